@@ -15,9 +15,6 @@ const OLDER = [
   /^test\/fixtures\/harness\/(contract|prices|test_harness)\.py$/
 ]
 
-/** These modules are older than this check too, and get ruff alone. */
-const UNTYPED = /^src\/sdk\/python_(client|testing)\//
-
 const files = ['examples', 'scripts', 'src', 'templates', 'test']
   .flatMap((folder) => readdirSync(folder, { recursive: true }).map((path) => join(folder, path)))
   .filter((path) => !path.includes('node_modules') && !OLDER.some((older) => older.test(path)))
@@ -50,7 +47,7 @@ function installTools() {
 
 function checkPython(tools) {
   const env = { ...process.env, PYTHONPATH: tools }
-  const typed = python.filter((path) => path.startsWith('src/') && !UNTYPED.test(path))
+  const typed = python.filter((path) => path.startsWith('src/'))
   const rules = ['--isolated', '--no-cache', '--target-version', 'py38', '--select', 'E4,E7,E9,F']
   return [
     passes(join(tools, 'bin/ruff'), ['check', ...rules, ...python]),

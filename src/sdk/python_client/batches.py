@@ -1,13 +1,17 @@
 """Batches of signed requests, and their tickets."""
 
+from __future__ import annotations
+
 import base64
-import collections
 import contextlib
 import json
 import struct
 import time
+from typing import NamedTuple
 
 from .errors import ClientError, _MALFORMED, _Retry
+from .node import _Node
+from .replies import _Info
 
 _BATCH_MESSAGES_MAX = 1024
 _LIFE_USUAL, _LIFE_MOST = 45, 240
@@ -15,10 +19,15 @@ _CLOCK_LAG_MOST = 7200
 _TICKET_PREFIX = "hpticket1_"
 # The index in the ticket of `request_many`.
 _ALL = 0xFFFF
-_Batch = collections.namedtuple("_Batch", "user signature body")
 
 
-def _expiry_of(node, info, life, clock_lag):
+class _Batch(NamedTuple):
+    user: bytes
+    signature: bytes
+    body: bytes
+
+
+def _expiry_of(node: _Node, info: _Info, life: float, clock_lag: float) -> int:
     """The earlier clock counts: a node cannot lengthen the life, and a machine whose clock is ahead still works."""
     if info.lead_ms > (life + clock_lag) * 1000:
         message = f"this machine's clock is {info.lead_ms // 1000} s behind that of {node.url}"
@@ -26,12 +35,12 @@ def _expiry_of(node, info, life, clock_lag):
     return int((time.time() + life) * 1000) + min(int(clock_lag * 1000), info.lead_ms)
 
 
-def _ticket_of(batch, index):
+def _ticket_of(batch: _Batch, index: int) -> str:
     data = batch.user + batch.signature + struct.pack(">H", index) + batch.body
     return _TICKET_PREFIX + base64.urlsafe_b64encode(data).decode().rstrip("=")
 
 
-def _parse_ticket(ticket):
+def _parse_ticket(ticket: object) -> tuple[_Batch, int]:
     word = ticket.strip() if isinstance(ticket, str) else ""
     if not word.startswith(_TICKET_PREFIX):
         raise ValueError(f"this is no ticket: a ticket begins with {_TICKET_PREFIX}")
@@ -44,7 +53,7 @@ def _parse_ticket(ticket):
     raise ValueError("the ticket is damaged or cut short: give the whole word")
 
 
-def _scan_batch(body):
+def _scan_batch(body: bytes) -> tuple[int, bool]:
     """Returns the number of a batch's messages, and whether it is raw."""
     at, count = 74, 0
     while at < len(body):
@@ -54,7 +63,7 @@ def _scan_batch(body):
     return count, body[73] == 1
 
 
-def _encode(message):
+def _encode(message: object) -> bytes:
     if isinstance(message, (bytes, bytearray, memoryview)):
         return bytes(message)
     text = message if isinstance(message, str) else json.dumps(message, separators=(",", ":"), allow_nan=False)

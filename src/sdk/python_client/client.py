@@ -1,18 +1,24 @@
 """Requests and reads, at whichever node answers."""
 
+from __future__ import annotations
+
 import contextlib
-import itertools
 import os
 import socket
 import struct
 import time
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Any
 
 from .batches import _ALL, _BATCH_MESSAGES_MAX, _Batch, _CLOCK_LAG_MOST, _LIFE_MOST, _LIFE_USUAL, _encode, _expiry_of, _parse_ticket, _scan_batch, _ticket_of
 from .errors import ClientError, _MALFORMED, _NETWORK_ERRORS, _Retry, _Unsent
 from .key import Key
-from .node import _Node, _PROXY_REFUSALS, _is_passing
-from .replies import _KINDS, _decode, _or_raise, _parse_answers
+from .node import _Node, _PROXY_REFUSALS, _Result, _is_passing
+from .replies import _Info, _KINDS, _decode, _or_raise, _parse_answers
 from .subscription import Subscription
+
+if TYPE_CHECKING:
+    import ssl
 
 # A read waits this long for the outcome of each of the newest requests that were left in doubt.
 _DOUBT_WAIT, _DOUBTS_KEPT = 10, 64
@@ -33,7 +39,16 @@ class Client:
       time, so a lying node can keep a request for that much longer. It still runs at most once.
     """
 
-    def __init__(self, urls, key=None, network=None, timeout=60, patience=10, ssl_context=None, clock_lag=0):
+    def __init__(
+        self,
+        urls: str | Iterable[str],
+        key: Key | None = None,
+        network: str | None = None,
+        timeout: float = 60,
+        patience: float = 10,
+        ssl_context: ssl.SSLContext | None = None,
+        clock_lag: float = 0,
+    ) -> None:
         if not 0 <= clock_lag <= _CLOCK_LAG_MOST:
             raise ValueError(f"clock_lag must be from 0 to {_CLOCK_LAG_MOST} seconds")
         if isinstance(key, (str, bytes, os.PathLike)):
@@ -48,15 +63,17 @@ class Client:
             raise ClientError("connect_failed", "no URL to connect to")
         self._first, self._count = 0, 0
         # Pairs of a network and a ledger. Threads can add to a set without a lock, which no fork or pickle would survive.
-        self._seen = set()
-        self._doubts = []
+        self._seen: set[tuple[bytes, int]] = set()
+        self._doubts: list[_Batch] = []
 
     @property
-    def seen_seq(self):
+    def seen_seq(self) -> int:
         """The newest ledger that this client has seen in an answer, a read or an event. Its reads include that ledger."""
         return max((seq for _, seq in self._seen.copy()), default=0)
 
-    def request(self, message, receipt=False, life=None, on_ticket=None):
+    def request(
+        self, message: object, receipt: bool = False, life: float | None = None, on_ticket: Callable[[str], object] | None = None
+    ) -> Any:
         """Signs a request and returns the agreed answer. With `receipt=True`, it returns `(answer, receipt)`.
 
         Messages and answers are text, bytes or JSON values. A ledger takes the request within `life` seconds, or none does.
@@ -65,7 +82,13 @@ class Client:
         """
         return _or_raise(self._run([_encode(message)], False, receipt, life, on_ticket, 0)[0])
 
-    def request_many(self, messages, receipt=False, life=None, on_ticket=None):
+    def request_many(
+        self,
+        messages: Iterable[object],
+        receipt: bool = False,
+        life: float | None = None,
+        on_ticket: Callable[[str], object] | None = None,
+    ) -> list[Any]:
         """Runs up to 1,024 messages in order under one signature, or up to 32 with receipts.
 
         Returns a list of the answers. A message that the contract refused has a `ClientError` in its place.
@@ -74,11 +97,13 @@ class Client:
             raise TypeError("request_many takes a list of messages: for one message, use request")
         return self._run([_encode(message) for message in messages], False, receipt, life, on_ticket, _ALL)
 
-    def request_raw(self, message, receipt=False, life=None, on_ticket=None):
+    def request_raw(
+        self, message: object, receipt: bool = False, life: float | None = None, on_ticket: Callable[[str], object] | None = None
+    ) -> bytes | tuple[bytes, dict]:
         """Sends a request to a contract without a library. Returns all bytes it wrote to this user in that ledger."""
         return _or_raise(self._run([_encode(message)], True, receipt, life, on_ticket, 0)[0])
 
-    def outcome(self, ticket, receipt=False):
+    def outcome(self, ticket: str, receipt: bool = False) -> Any:
         """Learns what became of the request of a ticket, and returns or raises what that call would have.
 
         It sends the same signed bytes again, so the request runs now if it still can, and never twice.
@@ -88,7 +113,7 @@ class Client:
         results = self._carry(batch, None, index, receipt, self.timeout)
         return results if index == _ALL else _or_raise(results[index])
 
-    def read(self, message, raw=False, after=0):
+    def read(self, message: object, raw: bool = False, after: int = 0) -> Any:
         """Asks one node, as this user, and changes nothing. With `raw=True`, message and answer pass unchanged.
 
         The state includes all that this client has seen, and the ledger `after`, such as another client's `seen_seq`.
@@ -98,7 +123,7 @@ class Client:
         body = _encode(message)
         self._settle_doubts()
 
-        def attempt(node, wait):
+        def attempt(node: _Node, wait: float) -> Any:
             info = node.info(self.network, wait)
             expiry = _expiry_of(node, info, _LIFE_USUAL, self.clock_lag)
             headers = self._sign(b"hp-p2p/read/1\xff" + info.network + struct.pack(">Q", expiry) + body)
@@ -119,7 +144,14 @@ class Client:
 
         return self._try_nodes(attempt, lambda: False)
 
-    def subscribe(self, topics="*", cursor=None, on_gap=None, read=None, on_state=None):
+    def subscribe(
+        self,
+        topics: str | Iterable[str] = "*",
+        cursor: str | None = None,
+        on_gap: Callable[[str], object] | None = None,
+        read: object = None,
+        on_state: Callable[[Any], object] | None = None,
+    ) -> Subscription:
         """Follows the contract's events, and returns a `Subscription`.
 
         - `topics` is a topic or a list of topics. A topic that ends with `*` is a prefix.
@@ -130,16 +162,16 @@ class Client:
         """
         return Subscription(self, [topics] if isinstance(topics, str) else topics, cursor, on_gap, read, on_state)
 
-    def close(self):
+    def close(self) -> None:
         """Closes the idle connections. Calls of other threads go on, and a later call connects again."""
         for node in self._nodes:
             node.hang_up()
 
-    def _seen_in(self, network):
+    def _seen_in(self, network: bytes) -> int:
         """Another network at the same address, as after a restart of `dev`, numbers its ledgers anew."""
         return max((seq for seen_network, seq in self._seen.copy() if seen_network == network), default=0)
 
-    def _see(self, network, number, outdated=()):
+    def _see(self, network: bytes, number: object, outdated: Iterable[tuple[bytes, int]] = ()) -> None:
         """Takes a ledger's number, or a cursor, which begins with one. Ignores anything else.
 
         `outdated` is what the client had seen before it made the request that this ledger has run. A higher number
@@ -152,10 +184,10 @@ class Client:
             self._seen.difference_update([old for old in self._seen.copy() if old[0] != network or old[1] < seq])
             self._seen.difference_update([old for old in outdated if old[1] > seq])
 
-    def _sign(self, data):
+    def _sign(self, data: bytes) -> dict[str, str | int]:
         return {"HP-User": self.key.public_key, "HP-Signature": self.key.sign(data).hex()}
 
-    def _settle_doubts(self):
+    def _settle_doubts(self) -> None:
         """A read that did not wait for a request in doubt would look like proof that the request had no effect."""
         for batch in self._doubts.copy():
             try:
@@ -167,7 +199,15 @@ class Client:
             with contextlib.suppress(ValueError):
                 self._doubts.remove(batch)
 
-    def _run(self, messages, is_raw, wants_receipts, life, on_ticket, index):
+    def _run(
+        self,
+        messages: list[bytes],
+        is_raw: bool,
+        wants_receipts: bool,
+        life: float | None,
+        on_ticket: Callable[[str], object] | None,
+        index: int,
+    ) -> list[Any]:
         life = min(max(self.timeout - 15, _LIFE_USUAL), _LIFE_MOST) if life is None else life
         if not 0 < life <= _LIFE_MOST or not 0 < len(messages) <= _BATCH_MESSAGES_MAX:
             raise ValueError(f"send 1 to {_BATCH_MESSAGES_MAX} messages, with a life of at most {_LIFE_MOST} s")
@@ -176,7 +216,7 @@ class Client:
         rest = struct.pack(">Q8sB", self._count, os.urandom(8), is_raw)
         rest += b"".join(struct.pack(">I", len(message)) + message for message in messages)
 
-        def sign(node, info):
+        def sign(node: _Node, info: _Info) -> _Batch:
             expiry = _expiry_of(node, info, life, self.clock_lag)
             body = b"hp-p2p/request/1\xff" + info.network + struct.pack(">Q", expiry) + rest
             batch = _Batch(bytes.fromhex(self.key.public_key), self.key.sign(body), body)
@@ -192,20 +232,29 @@ class Client:
         except _Unsent as unsent:
             raise unsent.__cause__ from None
 
-    def _carry(self, batch, sign, index, wants_receipts, timeout):
+    def _carry(
+        self,
+        batch: _Batch | None,
+        sign: Callable[[_Node, _Info], _Batch] | None,
+        index: int,
+        wants_receipts: bool,
+        timeout: float,
+    ) -> list[Any]:
         """Sends the batch of a ticket, or the one that `sign` makes, until it has an outcome."""
         # The batch is signed once. With another expiry it would be another request, which could run as well.
         is_resumed = may_run = batch is not None
         # The nodes that will never know more of a ticket.
-        dead_ends = set()
+        dead_ends: set[_Node] = set()
         seen_before = () if is_resumed else self._seen.copy()
 
-        def attempt(node, wait):
+        def attempt(node: _Node, wait: float) -> list[Any]:
             nonlocal batch, may_run
             info = node.info(self.network, wait)
             if not info.takes_requests:
                 raise _Retry(ClientError("unsupported", f"the validators of {node.url} are not all updated"), False)
-            batch = batch or sign(node, info)
+            if batch is None:
+                assert sign is not None
+                batch = sign(node, info)
             if len(batch.body) > info.batch_bytes:
                 raise _Retry(ClientError("input_refused", f"{node.url} takes at most {info.batch_bytes} bytes"), False)
             connection = node.connect(wait)
@@ -232,7 +281,7 @@ class Client:
         try:
             return self._try_nodes(attempt, lambda: may_run and len(dead_ends) < len(self._nodes), timeout)
         except ClientError as error:
-            if may_run and error.code not in ("no_effect", "answer_dropped"):
+            if batch is not None and may_run and error.code not in ("no_effect", "answer_dropped"):
                 error.ticket = _ticket_of(batch, index)
                 if error.code != "timeout":
                     error.code = "unknown_outcome"
@@ -241,11 +290,14 @@ class Client:
                     del self._doubts[:-_DOUBTS_KEPT]
             raise
 
-    def _try_nodes(self, attempt, may_run, timeout=None):
+    def _try_nodes(
+        self, attempt: Callable[[_Node, float], _Result], may_run: Callable[[], bool], timeout: float | None = None
+    ) -> _Result:
         """Goes round the nodes until one gives a result. After a round, it goes on only if there is hope or doubt."""
         timeout = self.timeout if timeout is None else timeout
-        end, error = time.monotonic() + timeout, None
-        for turn in itertools.count():
+        end, turn = time.monotonic() + timeout, 0
+        error: ClientError | None = None
+        while True:
             is_passing = False
             first = self._first
             for index in (*range(first, len(self._nodes)), *range(first)):
@@ -254,7 +306,7 @@ class Client:
                 if wait <= 0:
                     doubt = "; the request may or may not be executed" * may_run()
                     message = f"no answer came within {timeout} s: {error}{doubt}"
-                    raise ClientError("timeout", message, status=error and error.status)
+                    raise ClientError("timeout", message, status=None if error is None else error.status)
                 try:
                     return attempt(node, wait)
                 except _Retry as retry:
@@ -267,5 +319,7 @@ class Client:
                 if self._first == index:
                     self._first = (index + 1) % len(self._nodes)
             if not is_passing and not may_run():
+                assert error is not None
                 raise error
             time.sleep(max(0, min(0.1 * 2 ** min(turn, 4), end - time.monotonic())))
+            turn += 1

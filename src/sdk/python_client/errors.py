@@ -1,5 +1,7 @@
 """The errors of a call."""
 
+from __future__ import annotations
+
 import http.client
 import struct
 
@@ -17,13 +19,13 @@ class ClientError(Exception):
     - `ticket` is set if the request may have run, or may still run. Give it to `outcome` to learn what became of it.
     """
 
-    ticket = None
+    ticket: str | None = None
 
-    def __init__(self, code, message, receipt=None, status=None):
+    def __init__(self, code: str, message: str, receipt: dict | None = None, status: int | None = None) -> None:
         super().__init__(message)
         self.code, self.receipt, self.status = code, receipt, status
 
-    def __reduce__(self):
+    def __reduce__(self) -> tuple[type[ClientError], tuple[str, str], dict[str, object]]:
         # A pool of processes hangs or breaks on an error that it cannot unpickle.
         return type(self), (self.code, str(self)), self.__dict__
 
@@ -31,10 +33,12 @@ class ClientError(Exception):
 class _Unsent(Exception):
     """Carries the error of `on_ticket` past the handlers for a node's errors."""
 
+    __cause__: Exception
+
 
 class _Retry(Exception):
     """This node gave no result. `is_passing` says whether it may do better a moment later."""
 
-    def __init__(self, error, is_passing=True):
+    def __init__(self, error: ClientError, is_passing: bool = True) -> None:
         super().__init__(error)
         self.error, self.is_passing = error, is_passing

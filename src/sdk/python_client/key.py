@@ -1,5 +1,7 @@
 """A user's key pair."""
 
+from __future__ import annotations
+
 import json
 import os
 import tempfile
@@ -14,18 +16,18 @@ class Key:
     `public_key` is the user as the contract sees it, in 64 hex digits.
     """
 
-    def __init__(self, seed=None):
+    def __init__(self, seed: bytes | None = None) -> None:
         self.seed = os.urandom(32) if seed is None else bytes(seed)
         if len(self.seed) != 32:
             raise ClientError("bad_key", "a seed must have 32 bytes")
         public, self.sign = _make_signer(self.seed)
         self.public_key = public.hex()
 
-    def __reduce__(self):
+    def __reduce__(self) -> tuple[type[Key], tuple[bytes]]:
         return type(self), (self.seed,)
 
     @classmethod
-    def load_or_create(cls, path):
+    def load_or_create(cls, path: str | os.PathLike) -> Key:
         """Loads a key file, such as `hp-p2p client --key` makes. Creates a missing file, which only you can read."""
         try:
             if not os.path.exists(path):
@@ -41,7 +43,7 @@ class Key:
         except (OSError, *_MALFORMED) as error:
             raise ClientError("bad_key", f"key file {path} is not usable: {error}") from error
 
-    def _save(self, path):
+    def _save(self, path: str | os.PathLike) -> None:
         fields = {"keytype": "ed25519", "pubkey": self.public_key, "seckey": self.seed.hex() + self.public_key}
         with tempfile.NamedTemporaryFile("w", dir=os.path.dirname(os.path.abspath(path))) as file:
             file.write(json.dumps(fields, indent=2) + "\n")

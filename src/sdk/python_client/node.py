@@ -1,38 +1,47 @@
 """The HTTP connections to one node."""
 
+from __future__ import annotations
+
 import functools
 import http.client
 import os
 import socket
 import time
 import urllib.parse
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, TypeVar
 
 from .errors import ClientError, _MALFORMED, _Retry
-from .replies import _Reply, _parse_error, _parse_info
+from .replies import _Info, _Reply, _parse_error, _parse_info
+
+if TYPE_CHECKING:
+    import ssl
 
 _BODY_BYTES_MAX = 256 * 1024 * 1024
 # A node closes an idle connection after some seconds, and a request on it would leave a needless doubt.
 _IDLE_MOST = 2
 # A proxy gives these statuses in place of passing a call on. After any other, the node may have got the call.
 _PROXY_REFUSALS = (301, 302, 307, 308, 400, 401, 403, 404, 405, 407, 411, 413, 414, 415, 421, 426, 429, 431)
+_Result = TypeVar("_Result")
 
 
 class _Node:
-    def __init__(self, url, ssl_context):
+    def __init__(self, url: str, ssl_context: ssl.SSLContext | None) -> None:
         parts = urllib.parse.urlsplit(url)
         if parts.scheme not in ("http", "https", "ws", "wss") or not parts.hostname:
             raise ClientError("connect_failed", f'"{url}" is not an http:// or https:// URL')
         secure = functools.partial(http.client.HTTPSConnection, context=ssl_context)
         kind = secure if parts.scheme in ("https", "wss") else http.client.HTTPConnection
         self._dial = functools.partial(kind, parts.netloc)
-        self.url, self._prefix, self._info = url, parts.path.rstrip("/"), None
+        self.url, self._prefix = url, parts.path.rstrip("/")
+        self._info: _Info | None = None
         # A call takes its connection out of this list, so no two threads have the same one.
-        self._idle = []
+        self._idle: list[tuple[http.client.HTTPConnection, int, float]] = []
 
-    def __getstate__(self):
+    def __getstate__(self) -> dict[str, object]:
         return {**self.__dict__, "_idle": [], "_info": None}
 
-    def _take_idle(self):
+    def _take_idle(self) -> http.client.HTTPConnection | None:
         while True:
             try:
                 connection, pid, since = self._idle.pop()
@@ -43,7 +52,7 @@ class _Node:
                 return connection
             connection.close()
 
-    def connect(self, wait):
+    def connect(self, wait: float) -> http.client.HTTPConnection:
         connection = self._take_idle()
         if connection is None:
             connection = self._dial(timeout=wait)
@@ -51,15 +60,22 @@ class _Node:
         connection.sock.settimeout(wait)
         return connection
 
-    def hang_up(self):
+    def hang_up(self) -> None:
         for connection in iter(self._take_idle, None):
             connection.close()
 
-    def forget(self):
+    def forget(self) -> None:
         self._info = None
         self.hang_up()
 
-    def call(self, path, body, headers, wait, connection=None):
+    def call(
+        self,
+        path: str,
+        body: bytes | None,
+        headers: Mapping[str, str | int],
+        wait: float,
+        connection: http.client.HTTPConnection | None = None,
+    ) -> _Reply:
         end, connection, is_reusable = time.monotonic() + wait, connection or self.connect(wait), False
         try:
             is_sent = False
@@ -80,25 +96,25 @@ class _Node:
             else:
                 connection.close()
 
-    def ask_for_stream(self, path, after, wait):
+    def ask_for_stream(self, path: str, after: int, wait: float) -> http.client.HTTPConnection:
         connection = self._dial(timeout=wait)
         connection.request("GET", self._prefix + path, headers={"Connection": "close", "HP-After": after})
         return connection
 
-    def parse(self, reply, parse_body):
+    def parse(self, reply: _Reply, parse_body: Callable[[bytes], _Result]) -> _Result:
         """A page with status 200 may be a proxy's, such as its form for logging in."""
         if reply.headers.get_content_type() == "text/html":
             raise self._foreign(reply, "bad_answer")
         return parse_body(reply.body)
 
-    def error_of(self, reply, code_of_refusal):
+    def error_of(self, reply: _Reply, code_of_refusal: str) -> tuple[str, str, str]:
         """Returns the code, effect and reason of a node's error. For anybody else's, it raises `_Retry`."""
         try:
             return _parse_error(reply.body)
         except _MALFORMED:
             raise self._foreign(reply, code_of_refusal) from None
 
-    def _foreign(self, reply, code, advice="check the URL, and any proxy before the node"):
+    def _foreign(self, reply: _Reply, code: str, advice: str = "check the URL, and any proxy before the node") -> _Retry:
         status, location = reply.status, reply.headers.get("Location")
         words = f"{status} {http.client.responses.get(status, '')}".strip()
         if location is not None:
@@ -106,7 +122,7 @@ class _Node:
         message = f"{self.url} answered with HTTP status {words}: {advice}"
         return _Retry(ClientError(code, message, status=status), _is_passing(status))
 
-    def info(self, network, wait):
+    def info(self, network: str | None, wait: float) -> _Info:
         info = self._info
         if info is None or time.monotonic() > info.until:
             reply = self.call("/v1/info", None, {}, wait)
@@ -124,11 +140,11 @@ class _Node:
         return info
 
 
-def _is_passing(status):
+def _is_passing(status: int) -> bool:
     return status in (408, 429) or status >= 500
 
 
-def _read_body(response, end):
+def _read_body(response: http.client.HTTPResponse, end: float) -> bytes:
     body = bytearray()
     for chunk in iter(lambda: response.read1(65536), b""):
         body += chunk

@@ -1,20 +1,35 @@
 """Reads a node's replies and events."""
 
+from __future__ import annotations
+
 import base64
-import collections
 import contextlib
+import http.client
 import json
 import struct
 import time
+from typing import Any, NamedTuple
 
 from .errors import ClientError, _Retry
 
 _KINDS = {"application/json": "json", "text/plain": "text"}
-_Info = collections.namedtuple("_Info", "network lead_ms takes_requests batch_bytes until")
-_Reply = collections.namedtuple("_Reply", "status headers body")
 
 
-class Event(collections.namedtuple("Event", "topic value seq index time_ms cursor")):
+class _Info(NamedTuple):
+    network: bytes
+    lead_ms: int
+    takes_requests: bool
+    batch_bytes: int
+    until: float
+
+
+class _Reply(NamedTuple):
+    status: int
+    headers: http.client.HTTPMessage
+    body: bytes
+
+
+class Event(NamedTuple("Event", [("topic", str), ("value", Any), ("seq", int), ("index", int), ("time_ms", int), ("cursor", str)])):
     """An event that the contract has emitted, as a named tuple.
 
     - `topic` and `value` are what the contract gave to `emit`.
@@ -26,7 +41,7 @@ class Event(collections.namedtuple("Event", "topic value seq index time_ms curso
     __slots__ = ()
 
 
-def _decode(kind, payload):
+def _decode(kind: str, payload: bytes) -> Any:
     """Text that is not UTF-8 stays bytes, so that none of it is lost."""
     if kind == "json":
         return json.loads(payload)
@@ -36,29 +51,30 @@ def _decode(kind, payload):
     return payload
 
 
-def _or_raise(result):
+def _or_raise(result: Any) -> Any:
     if isinstance(result, ClientError):
         raise result
     return result
 
 
-def _parse_info(reply):
+def _parse_info(reply: bytes) -> _Info:
     fields = json.loads(reply)
     (network,) = struct.unpack("32s", bytes.fromhex(fields["network"]))
     lead_ms, batch_bytes = int(fields["timeMs"] - time.time() * 1000), int(fields["limits"]["batchBytes"])
     return _Info(network, lead_ms, fields["takesRequests"] is True, batch_bytes, time.monotonic() + 10)
 
 
-def _parse_error(reply):
+def _parse_error(reply: bytes) -> tuple[str, str, str]:
     fields = json.loads(reply)
     return str(fields["error"]), str(fields["effect"]), str(fields["reason"])
 
 
-def _parse_answers(reply, count, is_raw, wants_receipts):
+def _parse_answers(reply: bytes, count: int, is_raw: bool, wants_receipts: bool) -> list[Any]:
     fields = json.loads(reply)
     if wants_receipts and "receipts" not in fields:
         raise _Retry(ClientError("unknown_outcome", f"the node has no receipt: {fields['noReceipts']}"))
-    receipts, results = fields["receipts"] if wants_receipts else [None] * count, []
+    receipts = fields["receipts"] if wants_receipts else [None] * count
+    results: list[object] = []
     if len(fields["answers"]) != count or len(receipts) != count:
         raise ValueError("the answers do not match the requests")
     for answer, receipt in zip(fields["answers"], receipts):
@@ -75,7 +91,7 @@ def _parse_answers(reply, count, is_raw, wants_receipts):
     return results
 
 
-def _parse_message(data):
+def _parse_message(data: bytes) -> dict | None:
     """Returns None for a kind that this client does not know."""
     fields = json.loads(data)
     kind, cursor = fields["type"], fields.get("cursor")

@@ -1,19 +1,36 @@
 """Follows a contract's events."""
 
+from __future__ import annotations
+
 import contextlib
+import http.client
 import os
 import socket
 import threading
 import time
 import urllib.parse
+from collections.abc import Callable, Iterable
+from typing import Any, Protocol
 
 from .batches import _encode
 from .errors import ClientError, _MALFORMED, _NETWORK_ERRORS, _Retry
-from .node import _BODY_BYTES_MAX, _PROXY_REFUSALS
-from .replies import _Reply, _parse_message
+from .node import _BODY_BYTES_MAX, _Node, _PROXY_REFUSALS, _Result
+from .replies import Event, _Reply, _parse_message
 
 # A node speaks at least every 15 s in a stream of events.
 _STREAM_SILENCE = 45
+
+
+class _Subscriber(Protocol):
+    """What a subscription uses of `Client`, whose module imports this one."""
+
+    network: str | None
+
+    def _seen_in(self, network: bytes) -> int: ...
+
+    def _see(self, network: bytes, number: object) -> None: ...
+
+    def _try_nodes(self, attempt: Callable[[_Node, float], _Result], may_run: Callable[[], bool]) -> _Result: ...
 
 
 class Subscription:
@@ -24,23 +41,34 @@ class Subscription:
     Threads that share a subscription get each event once between them. A forked process goes on at the cursor alone.
     """
 
-    def __init__(self, client, topics, cursor, on_gap, read, on_state):
+    def __init__(
+        self,
+        client: _Subscriber,
+        topics: Iterable[str],
+        cursor: str | None,
+        on_gap: Callable[[str], object] | None,
+        read: object,
+        on_state: Callable[[Any], object] | None,
+    ) -> None:
         if (read is None) != (on_state is None):
             raise ValueError("give both read and on_state, or neither")
         self.cursor = None if cursor is None else str(cursor)
         self._client, self._on_gap, self._on_state = client, on_gap, on_state
         self._query = {"topics": ",".join(topics), **({} if read is None else {"read": _encode(read)})}
-        self._stream, self._socket, self._network, self._is_closed = None, None, None, False
+        self._stream: http.client.HTTPResponse | None = None
+        self._socket: socket.socket | None = None
+        self._network, self._is_closed = b"", False
         self._pid, self._reading = os.getpid(), threading.Lock()
         # From the node's first word on, nothing is missed, even if the loop begins later.
-        self._unread = self._open()
-        if self._unread["type"] == "progress":
-            self.cursor = self._unread["cursor"]
+        first = self._open()
+        self._unread: dict | None = first
+        if first["type"] == "progress":
+            self.cursor = first["cursor"]
 
-    def __iter__(self):
+    def __iter__(self) -> Subscription:
         return self
 
-    def __next__(self):
+    def __next__(self) -> Event:
         self._leave_parent()
         try:
             with self._reading:
@@ -48,7 +76,7 @@ class Subscription:
         finally:
             self._free_if_closed()
 
-    def close(self):
+    def close(self) -> None:
         """Ends the subscription and its loop. Any thread or signal handler may call it, and it does not wait."""
         self._leave_parent()
         self._is_closed, stream_socket = True, self._socket
@@ -58,31 +86,32 @@ class Subscription:
                 socket.socket.shutdown(stream_socket, socket.SHUT_RDWR)
         self._free_if_closed()
 
-    def _leave_parent(self):
+    def _leave_parent(self) -> None:
         """After a fork, the stream is the parent's: reading it would steal events, and a shutdown would end it."""
         if self._pid != os.getpid():
             self._stream, self._socket, self._reading, self._pid = None, None, threading.Lock(), os.getpid()
 
-    def _free_if_closed(self):
+    def _free_if_closed(self) -> None:
         """Closing a stream waits for its reader, so a thread that is reading does it afterwards."""
         if self._is_closed and self._reading.acquire(blocking=False):
             self._drop_stream()
             self._reading.release()
 
-    def _drop_stream(self):
+    def _drop_stream(self) -> None:
         parts, self._stream, self._socket = (self._stream, self._socket), None, None
         for part in parts:
             if part is not None:
                 part.close()
 
-    def _next_event(self):
+    def _next_event(self) -> Event:
         while not self._is_closed:
             message, self._unread = self._unread or self._receive(), None
             kind = message["type"]
             if kind in ("state", "event"):
                 self._client._see(self._network, message["cursor"])
             if kind == "state":
-                self._on_state(message["value"])
+                # An honest node sends a state only for a `read`, which comes with `on_state`.
+                self._on_state(message["value"])  # type: ignore[misc]
             elif kind == "gap" and self._on_gap is not None:
                 self._on_gap(message["reason"])
             elif kind == "gap" and self._on_state is None:
@@ -93,11 +122,11 @@ class Subscription:
                 return message["event"]
         raise StopIteration
 
-    def _receive(self):
+    def _receive(self) -> dict:
         while True:
             try:
                 if self._stream is not None:
-                    return self._read_message()
+                    return self._read_message(self._stream)
             except (_Retry, *_NETWORK_ERRORS, *_MALFORMED):
                 self._drop_stream()
                 self._stop_if_closed()
@@ -111,12 +140,12 @@ class Subscription:
                 if is_refused or error.code not in ("connect_failed", "timeout", "bad_answer"):
                     raise
 
-    def _stop_if_closed(self):
+    def _stop_if_closed(self) -> None:
         if self._is_closed:
             raise StopIteration
 
-    def _open(self):
-        def attempt(node, wait):
+    def _open(self) -> dict:
+        def attempt(node: _Node, wait: float) -> dict:
             self._drop_stream()
             self._stop_if_closed()
             self._network = node.info(self._client.network, wait).network
@@ -128,16 +157,16 @@ class Subscription:
             self._stream = stream = connection.getresponse()
             self._socket.settimeout(_STREAM_SILENCE)
             if stream.status == 200:
-                return node.parse(_Reply(200, stream.headers, b""), lambda _: self._read_message())
+                return node.parse(_Reply(200, stream.headers, b""), lambda _: self._read_message(stream))
             reply = _Reply(stream.status, stream.headers, stream.read(65536))
             error = ClientError("refused", node.error_of(reply, "refused")[2])
             raise _Retry(error) if stream.status in (429, 503) else error
 
         return self._client._try_nodes(attempt, lambda: False)
 
-    def _read_message(self):
+    def _read_message(self, stream: http.client.HTTPResponse) -> dict:
         while True:
-            line = self._stream.readline(_BODY_BYTES_MAX)
+            line = stream.readline(_BODY_BYTES_MAX)
             if not line.endswith(b"\n"):
                 raise ConnectionError("the stream of events has ended")
             message = _parse_message(line[5:]) if line.startswith(b"data:") else None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 _UNESCAPED = {b"n": b"\n", b"s": b"\x1e", b"\\": b"\\"}
 
@@ -28,7 +28,12 @@ def _parse_answers(output: bytes, raw: bool) -> Iterator[tuple[bytes, object]]:
     if raw:
         yield from [(b"-", output)] if output else []
         return
-    decoders = {b"bytes": bytes, b"json": json.loads, b"text": bytes.decode, b"error": lambda data: Refused(data.decode())}
+    decoders: dict[bytes, Callable[[bytes], object]] = {
+        b"bytes": bytes,
+        b"json": json.loads,
+        b"text": bytes.decode,
+        b"error": lambda data: Refused(data.decode()),
+    }
     for request_id, kind, escaped in re.findall(rb"\x1e(\S+) (\w+) ([^\n]*)\n", output):
         yield request_id, decoders[kind](re.sub(rb"\\(.)", lambda pair: _UNESCAPED[pair[1]], escaped))
 

@@ -106,7 +106,8 @@ class Network:
 
     def together(self, *requests: tuple[User, object]) -> list[object]:
         """Runs several (user, message) pairs in one ledger. Returns the answers, with a `Refused` for each refusal."""
-        raw, inputs = self._program.parts["raw"], {}
+        raw = self._program.parts["raw"]
+        inputs: dict[str, bytes] = {}
         for index, (user, message) in enumerate(requests):
             data = _bytes_of(message)
             escaped = data.replace(b"\\", b"\\\\").replace(b"\n", b"\\n").replace(b"\x1e", b"\\s")
@@ -184,12 +185,14 @@ class Network:
         results = [seat.result for seat in stage.seats if seat.validator.lie is None]
         if not results:
             raise LedgerFailed("no honest validator is up")
+        finished = []
         for result in results:
             if isinstance(result, BaseException):
                 raise LedgerFailed(str(result)) from result
-            if difference := _describe_difference(results[0], result):
+            finished.append(result)
+            if difference := _describe_difference(finished[0], result):
                 raise LedgerFailed(f"the contract is not deterministic: validators differ in {difference}")
-        outputs, self._state = results[0]
+        outputs, self._state = finished[0]
         for line in outputs["events"].splitlines():
             topic, _, data = line.partition(b" ")
             self.events.append((topic.decode(), json.loads(data)))

@@ -6,7 +6,7 @@ import importlib
 import os
 import runpy
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from .folders import _in_folders
@@ -17,7 +17,7 @@ _served: dict[Path, dict] = {}
 _loading: list[Path] = []
 
 
-def _serve(handle: Callable, *, raw: bool = False, on_ledger: Callable | None = None, migrations: list = (), may_upload: Callable | None = None) -> None:
+def _serve(handle: Callable, *, raw: bool = False, on_ledger: Callable | None = None, migrations: Sequence[str | Callable] = (), may_upload: Callable | None = None) -> None:
     _served[_loading[-1]] = {"handle": handle, "raw": raw, "on_ledger": on_ledger, "migrations": migrations, "may_upload": may_upload}
 
 
@@ -35,7 +35,7 @@ class _Program:
         self.library = importlib.import_module("hp_contract")
         if not hasattr(self.library.PartyLine, "median"):
             raise RuntimeError(f"{self.library.__file__} is older than this harness: copy the library of its release")
-        self.library.serve, argv = _serve, sys.argv
+        self.library.serve, argv = _serve, sys.argv  # type: ignore[attr-defined]
         _loading.append(self.path)
         try:
             sys.argv = [str(self.path)]

@@ -32,7 +32,7 @@ class _Seat:
         self.stage, self.index, self.validator = stage, index, validator
         self.mail: list[tuple[str, bytes]] = []
         self.turn, self.wake, self.is_over = threading.Semaphore(0), 0.0, False
-        self.result: object = None
+        self.result: tuple[dict, dict] | BaseException  # `play` sets it.
 
     def now(self) -> float:
         return self.stage.now
@@ -57,7 +57,7 @@ class _Seat:
         self.mail.remove(first)
         return first
 
-    def play(self, run: Callable[[_Seat], object]) -> None:
+    def play(self, run: Callable[[_Seat], tuple[dict, dict]]) -> None:
         self.turn.acquire()
         try:
             self.result = run(self)
@@ -74,7 +74,7 @@ class _Stage:
         self.now, self.rested = 0.0, threading.Semaphore(0)
         self.seats = [_Seat(self, index, each) for index, each in enumerate(validators) if not each.is_down]
 
-    def perform(self, enter: Callable[[int], None], run: Callable[[_Seat], object]) -> None:
+    def perform(self, enter: Callable[[int], None], run: Callable[[_Seat], tuple[dict, dict]]) -> None:
         for seat in self.seats:
             threading.Thread(target=seat.play, args=(run,), daemon=True).start()
         while waiting := [seat for seat in self.seats if not seat.is_over]:
