@@ -109,9 +109,8 @@ class Subscription:
             kind = message["type"]
             if kind in ("state", "event"):
                 self._client._see(self._network, message["cursor"])
-            if kind == "state":
-                # An honest node sends a state only for a `read`, which comes with `on_state`.
-                self._on_state(message["value"])  # type: ignore[misc]
+            if kind == "state" and self._on_state is not None:
+                self._on_state(message["value"])
             elif kind == "gap" and self._on_gap is not None:
                 self._on_gap(message["reason"])
             elif kind == "gap" and self._on_state is None:
