@@ -83,7 +83,7 @@ export const PAGES_MUTANTS: UnitMutant[] = [
   ),
   read('pages: an overtaken read counts', LENDER, 'state.snapshotRevision !== revision\n', 'false\n'),
   read('pages: an overtaken program serves on', LENDER, '(this.#revision ?? revision) !== revision || '),
-  read('pages: a snapshot that lags is lent', LENDER, ' || state.committedRoot !== version.root'),
+  read('pages: a snapshot that lags is lent', LENDER, 'rootOf(state.writtenTree) !== version.root', 'false'),
   read(
     'pages: a read that can write gets the snapshot',
     'node/reads/replica-pool.ts',

@@ -27,6 +27,8 @@ async function openPool(isWritable = false) {
     box.write('seq', String(seq))
     const { root } = await state.scan()
     const tree = state.scannedTree ?? state.committedTree
+    // As in a node, the snapshot then lags behind the commit.
+    await state.preserve()
     agreedState.current = { seq, timeMs: seq, root, tree, configHash: '', ledger: { seq, lcl: '', timeMs: seq } }
     agreedState.onChange()
     return async () => {
@@ -54,10 +56,11 @@ describe('reads of a large state', () => {
     expect((await lease(1)).lent.stateDir).not.toBe(state.snapshotDir)
   })
 
-  it('hold up no commit, and neither they nor their programs count after one', async () => {
+  it('hold up no write to it, and neither they nor their programs count after one', async () => {
     const { state, agree, lease, beforeRemoval } = await openPool()
     const { lent } = await lease(1)
     await agree(2)
+    await state.writeBack()
     const next = lease(2).then(({ seen }) => [seen, beforeRemoval.mock.calls.flat()])
     await new Promise(setImmediate)
     await lent.release()
