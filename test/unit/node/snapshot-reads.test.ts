@@ -79,6 +79,7 @@ describe('reads of a large state', () => {
 
   it('never get the snapshot if they could write to it', async () => {
     const { state, lease, finishCopy } = await openPool(true)
+    await state.writeBack()
     const waiting = lease(1)
     finishCopy()
     expect((await waiting).lent.stateDir).not.toBe(state.snapshotDir)
