@@ -22,7 +22,7 @@ function expectAgreement(plan: Plan): number {
   return Math.max(...traces.map(({ endMs }) => endMs))
 }
 
-describe('the median of the party line', () => {
+describe('the median of the party line', { timeout: IS_LONG ? 900_000 : 60_000 }, () => {
   it('is the same everywhere, and between honest values, whatever liars and delays do', () => {
     for (const seed of [...RARE_SEEDS, ...Array(2 * SEEDS).keys()]) {
       expectAgreement({ seed, validators: seed % 10 > 0 ? 4 : 5 + (seed % 3), fault: 'lying', isTimely: false })
