@@ -1,15 +1,18 @@
 /** Lets a Byzantine validator search for attacks on the real cores. See docs/development/simulator.md. */
+import { WIRE } from '../src/model/wire.js'
 import { importBundled } from '../test/sim/bundle.js'
 import { parseOptions, readCount, refuse } from './options.js'
 
-const USAGE = `usage: npm run search -- [--goal halt|slow|exclude] [--n 4,5,7] [--wire 5,6] [--seed 1] [--count 1]
+/** The newest version and the two before it. */
+const WIRES = [WIRE.newest - 2, WIRE.newest - 1, WIRE.newest].join()
+const USAGE = `usage: npm run search -- [--goal halt|slow|exclude] [--n 4,5,7] [--wire ${WIRES}] [--seed 1] [--count 1]
          [--games 2000] [--setting JSON] [--mutant TEXT] [--story]`
 
 const { values } = parseOptions(USAGE, {
   options: {
     goal: { type: 'string', default: 'halt' },
     n: { type: 'string', default: '4,5,7' },
-    wire: { type: 'string', default: '5,6' },
+    wire: { type: 'string', default: WIRES },
     seed: { type: 'string', default: '1' },
     count: { type: 'string', default: '1' },
     games: { type: 'string' },

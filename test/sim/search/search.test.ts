@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { WIRE } from '../../../src/model/wire.js'
 import { importBundled } from '../bundle.js'
 import { applyReplacements } from '../replacements.js'
 import type { Search } from './search.js'
@@ -20,7 +21,7 @@ describe('the searching attacker', { timeout: 300_000 }, () => {
     expect(search(CORE, found!).result.end).toBe('closed')
   })
 
-  test.each([4, 5, 7].flatMap((n) => [5, 6].map((wire) => ({ n, wire }))))(
+  test.each([4, 5, 7].flatMap((n) => [5, 6, WIRE.newest].map((wire) => ({ n, wire }))))(
     'cannot halt $n validators at wire version $wire',
     ({ n, wire }) => {
       expect(search(CORE, { goal: 'halt', n, wire, seed: n + wire, games: 150 }).result.end).toBe('closed')
