@@ -130,7 +130,11 @@ const LINUX_USES: readonly Use[] = [
     effect: 'a node that runs as root in a systemd unit makes no control group for its contract'
   },
   { calls: ['lookAt'], functions: 'statx', effect: 'users without outputs cost more time' },
-  { calls: ['prefetch'], functions: 'posix_fadvise', effect: 'a database that is not in memory is hashed more slowly' }
+  {
+    calls: ['prefetch'],
+    functions: 'posix_fadvise',
+    effect: 'a database that is not in memory takes writes more slowly'
+  }
 ]
 
 /** Returns a sentence for each feature that the node has to do without. Most machines lack nothing. */

@@ -7,6 +7,7 @@ import { readAtSync } from '../disk/file-io.js'
 import { OPEN_READ } from '../disk/files.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
 import type { Pacer } from '../disk/pacer.js'
+import { prefetching } from '../disk/prefetch.js'
 import type { BlockHashes, HashRun } from '../tree/block-hashes.js'
 import { ZERO_BLOCK, ZERO_BLOCK_HASH } from '../tree/changes.js'
 import { blockCount, blocksOf, type FileNode, HASH_BYTES, makeFile } from '../tree/tree.js'
@@ -15,10 +16,6 @@ import { hasSameStat, type TrackedFile, trustAt } from './tracked.js'
 
 /** The size of one read, which must be a whole number of blocks. */
 const CHUNK_BYTES = 16 * BLOCK_BYTES
-/** The disk is asked for this many reads in advance, so that it works on them side by side. */
-const READS_AHEAD = 64
-/** For fewer reads, asking in advance costs more calls than it is worth. */
-const READS_MIN = 8
 /** A file that changes while it is read gets this many attempts. */
 const ATTEMPTS = 3
 const SMALL_BUFFER = Buffer.allocUnsafeSlow(CHUNK_BYTES)
@@ -122,13 +119,11 @@ async function hashWritten(
   const resized = size === base.size ? [] : [{ start: Math.min(size, base.size), end: size }]
   const chunks = widenToBlocks([...written, ...resized], size).flatMap(cutIntoChunks)
   // The program has used only some pages of these blocks. In a large database, the others may not be in memory.
-  const prefetch = chunks.length < READS_MIN ? undefined : loadLibc().prefetch
+  const prefetch = ({ start, end }: ByteRange) => loadLibc().prefetch?.(fd, start, end - start)
   const runs: HashRun[] = []
-  let [readBytes, asked] = [0, 0]
-  for (const [index, { start, end }] of chunks.entries()) {
+  let readBytes = 0
+  for (const { start, end } of prefetching(chunks, prefetch)) {
     if (pacer.due(16)) await pacer.pause()
-    for (const next of chunks.slice(asked, index + READS_AHEAD)) prefetch?.(fd, next.start, next.end - next.start)
-    asked = index + READS_AHEAD
     const first = start / BLOCK_BYTES
     const hashes = hashChunk(fd, first, end)
     if (hashes === undefined) return undefined

@@ -3,6 +3,7 @@ import type { FileWrites } from '../../system/file-writes.js'
 import { toStateError } from '../disk/errors.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
 import { Pacer } from '../disk/pacer.js'
+import { prefetching } from '../disk/prefetch.js'
 import type { KnownChange } from '../scan/own-writes.js'
 import { type BlockReader, type Change, type FileChange, type Operation, operationsOf } from '../tree/changes.js'
 import { sameNode } from '../tree/tree.js'
@@ -21,6 +22,8 @@ type Block = Extract<Operation, { kind: 'block' }>
 
 /** Fills `bytes` with the committed content of a file at `position`, within one block. Returns false if it cannot. */
 type OldReader = (path: string, position: number, bytes: Uint8Array) => boolean
+/** Announces that `length` bytes of a file's committed content will be read soon. */
+type OldPrefetcher = (path: string, position: number, length: number) => void
 
 /** Where the content of a group's changed files comes from. */
 export interface Content {
@@ -54,7 +57,7 @@ export function findOwnParts(changes: readonly Change[], known?: ReadonlyMap<str
 export async function recordChanges(
   journal: SnapshotJournal,
   changes: readonly Change[],
-  content: Content & { readOld: OldReader },
+  content: Content & { readOld: OldReader; prefetchOld: OldPrefetcher },
   complete: () => Promise<void>
 ): Promise<Pick<Group, 'operations' | 'weight'> | undefined> {
   const pacer = new Pacer()
@@ -65,7 +68,7 @@ export async function recordChanges(
       const parts = content.parts?.get(change.path)
       const whole =
         change.kind === 'file' && parts !== undefined
-          ? operationsOfParts(change, parts)
+          ? operationsOfParts(change, parts, content.prefetchOld)
           : operationsOf(change, content.readBlock, content.staged.get(change.path))
       for await (const each of whole) {
         const narrowed =
@@ -87,9 +90,15 @@ export async function recordChanges(
   return operations && { operations, weight }
 }
 
-function* operationsOfParts({ path, node }: FileChange, parts: Parts): Generator<Operation> {
+function* operationsOfParts(
+  { path, node }: FileChange,
+  parts: Parts,
+  prefetchOld: OldPrefetcher
+): Generator<Operation> {
   yield { kind: 'file', path, executable: node.executable, size: node.size, base: 'patch' }
-  for (const { offset: start, bytes } of parts) {
+  // Each part is compared with the snapshot's copy of it, which in a large database is seldom in memory.
+  const prefetch = ({ offset, bytes }: Parts[number]) => prefetchOld(path, offset, bytes.length)
+  for (const { offset: start, bytes } of prefetching(parts, prefetch)) {
     for (let at = start, end = Math.min(start + bytes.length, node.size); at < end; ) {
       const offset = at % BLOCK_BYTES
       const data = bytes.subarray(at - start, Math.min(end, at - offset + BLOCK_BYTES) - start)

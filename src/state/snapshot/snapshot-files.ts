@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
 import { SetAside } from '../../base/set-aside.js'
+import { loadLibc } from '../../system/libc.js'
 import { isNotAFile, isUnreadable, toStateError } from '../disk/errors.js'
 import { readAtSync } from '../disk/file-io.js'
 import { OPEN_READ, removeTree, syncPaths } from '../disk/files.js'
@@ -15,6 +16,13 @@ import { stagingDir } from './staging.js'
 import { replacesEntry, UnreadableFiles } from './unreadable-files.js'
 import { TreeWriter } from './writer.js'
 
+interface OpenFile {
+  path: string
+  size: number
+  /** Missing if the file cannot be relied on. */
+  fd?: number
+}
+
 /** The snapshot's directory: what it holds, and which of its files may not be on the disk yet. */
 export class SnapshotFiles {
   readonly dir: string
@@ -26,8 +34,8 @@ export class SnapshotFiles {
   readonly #unreadable: UnreadableFiles
   /** Paths that were written since the last sync. */
   #touched = new Set<string>()
-  /** The file that was read last, which most ledgers change again. Without `fd` it cannot be relied on. */
-  #open: { path: string; size: number; fd?: number } | undefined
+  /** The file that was read last, which most ledgers change again. */
+  #open: OpenFile | undefined
 
   constructor(metaDir: string, log: Logger, tracked: TrackedDir) {
     this.#metaDir = metaDir
@@ -55,13 +63,8 @@ export class SnapshotFiles {
 
   /** Fills `bytes` from a file, with zeros beyond its end. Returns false if the file is damaged, or somebody else has changed it. */
   read(file: string, position: number, bytes: Uint8Array): boolean {
+    const { fd, size } = this.#openForReading(file)
     try {
-      if (this.#open?.path !== file) {
-        this.close()
-        this.#open = { path: file, size: countBytes(findTracked(this.tracked, file)) }
-        if (!this.isAltered(file)) this.#open.fd = fs.openSync(`${this.dir}/${file}`, OPEN_READ)
-      }
-      const { fd, size } = this.#open
       const length = Math.max(0, Math.min(bytes.length, size - position))
       bytes.fill(0, length)
       return fd !== undefined && readAtSync(fd, bytes.subarray(0, length), position) === length
@@ -69,6 +72,13 @@ export class SnapshotFiles {
       if (isUnreadable(error) || isNotAFile(error)) return false
       throw error
     }
+  }
+
+  /** Asks the disk for bytes that `read` will want soon. */
+  prefetch(file: string, position: number, length: number): void {
+    const { fd } = this.#openForReading(file)
+    // To the kernel, a length of 0 means all the rest of the file.
+    if (fd !== undefined && length > 0) loadLibc().prefetch?.(fd, position, length)
   }
 
   /** True if a file of the tracked tree no longer has its stat data. */
@@ -132,5 +142,17 @@ export class SnapshotFiles {
     const fd = this.#open?.fd
     this.#open = undefined
     if (fd !== undefined) fs.closeSync(fd)
+  }
+
+  #openForReading(file: string): OpenFile {
+    if (this.#open?.path === file) return this.#open
+    this.close()
+    this.#open = { path: file, size: countBytes(findTracked(this.tracked, file)) }
+    try {
+      if (!this.isAltered(file)) this.#open.fd = fs.openSync(`${this.dir}/${file}`, OPEN_READ)
+    } catch (error) {
+      if (!isUnreadable(error) && !isNotAFile(error)) throw error
+    }
+    return this.#open
   }
 }

@@ -283,7 +283,8 @@ export class Snapshot {
       const readFile = (part: Uint8Array) => this.#files.read(file, position, part)
       return this.#ahead === undefined ? readFile(bytes) : this.#ahead.overlay.read(file, position, bytes, readFile)
     }
-    const kept = await recordChanges(journal, changes, { ...content, readOld }, complete)
+    const prefetchOld = this.#files.prefetch.bind(this.#files)
+    const kept = await recordChanges(journal, changes, { ...content, readOld, prefetchOld }, complete)
     const group = kept && { ...kept, base: this.root, root }
     if (group !== undefined) this.recent.add(group)
     return group

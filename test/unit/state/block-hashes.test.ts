@@ -97,7 +97,7 @@ describe("the root after the node's own writes", NEEDS_LINUX, () => {
       return store.scan([(await writeParts(box.stateDir, { name: 'db', size, parts })) as WrittenFile])
     }
     await scan(bytes, [0])
-    return { box, scan }
+    return { box, store, scan }
   }
 
   it('is the one that the protocol defines, as a file grows and shrinks past a block and past a list', async () => {
@@ -129,6 +129,21 @@ describe("the root after the node's own writes", NEEDS_LINUX, () => {
     const firstRead = read.mock.calls.findIndex(([, bytes]) => bytes.byteLength === BLOCK_BYTES)
     expect(prefetch.mock.invocationCallOrder[32]).toBeLessThan(read.mock.invocationCallOrder[firstRead]!)
     expect(root).toBe(naiveRoot(box.stateDir))
+  })
+
+  it("asks for the snapshot's pages in advance too, before it compares them", async () => {
+    const { store, scan } = await open(200 * BLOCK_BYTES)
+    await store.commit((await scan(200 * BLOCK_BYTES, [])).root)
+    await store.writeBack()
+    const starts = Array.from({ length: 100 }, (_, index) => 2 * index * BLOCK_BYTES)
+    await scan(200 * BLOCK_BYTES, starts)
+    const [prefetch, read] = [vi.spyOn(loadLibc() as Libc, 'prefetch'), vi.spyOn(fs, 'readSync')]
+    onTestFinished(() => void vi.restoreAllMocks())
+    await store.preserve()
+    const firstRead = read.mock.calls.findIndex(([, bytes]) => bytes.byteLength === 4096)
+    const [fd] = read.mock.calls[firstRead]!
+    expect(prefetch.mock.calls).toEqual(starts.map((start) => [fd, start, 4096]))
+    expect(prefetch.mock.invocationCallOrder[32]).toBeLessThan(read.mock.invocationCallOrder[firstRead]!)
   })
 
   it('does not make the node save its index, however much is written', async () => {
