@@ -7,15 +7,16 @@ import { createKeyPairs, startNode, until } from './helpers.js'
 
 it('gossip that strangers do not read has a common bound', { timeout: 60_000 }, async () => {
   const [pair] = createKeyPairs(1) as [KeyPair]
-  const limits = { maxUnsentGossipBytes: 900_000 }
+  // Four messages fit even if no byte of them has left, as on a busy machine. Eight do not.
+  const limits = { maxUnsentGossipBytes: 2_200_000 }
   const node = await startNode(pair, { validators: () => [pair.publicKey], limits })
   const { network } = node
   const first = await (await startAttacker(node, true)).neglectGossip()
   await until('it is subscribed', () => network.subscribers('consensus').length === 1)
-  await network.publish('consensus', randomBytes(500_000))
+  for (let count = 0; count < 4; count++) await network.publish('consensus', randomBytes(500_000))
   const second = await (await startAttacker(node, true)).neglectGossip()
   await until('both are subscribed', () => network.subscribers('consensus').length === 2)
-  for (let count = 0; count < 2; count++) await network.publish('consensus', randomBytes(500_000))
+  for (let count = 0; count < 4; count++) await network.publish('consensus', randomBytes(500_000))
   await until('the slower one is cut', () => first.status !== 'open')
   expect(second.status).toBe('open')
 })
