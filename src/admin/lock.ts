@@ -1,9 +1,9 @@
-import { type FileHandle, mkdir, open, readdir, readFile, stat } from 'node:fs/promises'
+import { type FileHandle, open, readdir, readFile, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { statOrNull, withOpen } from '../base/files.js'
+import { makeDirs, statOrNull, withOpen } from '../base/files.js'
 import { findFormatProblem, readFormatFile } from '../base/storage-format.js'
-import { errorCodeOf } from '../base/thrown.js'
+import { errorCodeOf, isDiskFull } from '../base/thrown.js'
 import { tryLock } from '../system/file-lock.js'
 import { usesLinux } from '../system/platform.js'
 import { AdminError } from './errors.js'
@@ -129,12 +129,12 @@ export async function acquireNodeLock(dir: string, kind: LockHolder = 'node'): P
   await refuseAsRoot(dir)
   let file: FileHandle
   try {
-    await mkdir(join(resolve(dir), 'hist'), { recursive: true, mode: 0o700 })
+    await makeDirs(join(resolve(dir), 'hist'), 0o700)
     await checkHistory(dir)
     await refuseNewerFormat(dir)
     file = await open(pidPath(dir), 'a+', 0o600)
   } catch (error) {
-    if (error instanceof AdminError) throw error
+    if (error instanceof AdminError || isDiskFull(error)) throw error
     const code = errorCodeOf(error)
     const remedy = code === 'EACCES' || code === 'EPERM' ? ': check the owner of hist/' : ''
     throw new AdminError('failed', `${pidPath(dir)} cannot be opened (${code})${remedy}`)

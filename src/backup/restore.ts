@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { lstat, mkdir, readdir, realpath, rename, stat } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { syncDir } from '../base/durable-file.js'
-import { removeAll, statOrNull } from '../base/files.js'
+import { makeDirs, removeAll, statOrNull } from '../base/files.js'
 import { errorCodeOf } from '../base/thrown.js'
 import { networkIdOf } from '../codec/index.js'
 import {
@@ -107,7 +107,7 @@ async function checkPlace(place: string): Promise<void> {
 }
 
 async function makeDraft(draft: string): Promise<void> {
-  await mkdir(dirname(draft), { recursive: true })
+  await makeDirs(dirname(draft))
   await mkdir(draft)
   await mkdir(contractPaths(draft).cfg)
   await ensureContractDirs(draft)
@@ -215,7 +215,7 @@ class Restore {
         }
         await state.commit(root)
       } catch (error) {
-        if (!(error instanceof StateError) || error.code === 'disk-full' || error.code === 'io') throw error
+        if (!(error instanceof StateError) || ['disk-full', 'io', 'not-kept'].includes(error.code)) throw error
         throw this.#archive.damaged(`its state cannot be one: ${error.message}`)
       }
     })

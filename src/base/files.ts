@@ -1,6 +1,7 @@
 /** Small file operations that many parts need. durable-file.ts has the writes that survive a power cut. */
 import type { Stats } from 'node:fs'
-import { type FileHandle, mkdtemp, readdir, rm, stat } from 'node:fs/promises'
+import { type FileHandle, mkdir, mkdtemp, readdir, rm, stat } from 'node:fs/promises'
+import { dirname } from 'node:path'
 import { errorCodeOf } from './thrown.js'
 
 /** Runs `use` on a file, a store or an archive, and closes it afterwards. */
@@ -20,6 +21,25 @@ export async function withOpen<Resource extends { close(): Promise<void> }, T>(
 export async function withTempDir<T>(prefix: string, use: (dir: string) => Promise<T>): Promise<T> {
   const dir = await mkdtemp(prefix)
   return await use(dir).finally(() => removeAll(dir))
+}
+
+/**
+ * Creates a directory and its missing parents. Use it instead of a recursive `mkdir`, which reports a full disk, an
+ * exhausted quota and a read-only file system as ENOENT.
+ */
+export async function makeDirs(path: string, mode = 0o777): Promise<void> {
+  try {
+    await mkdir(path, { recursive: true, mode })
+  } catch (error) {
+    if (errorCodeOf(error) !== 'ENOENT' || dirname(path) === path) throw error
+    await makeDirs(dirname(path), mode)
+    // A plain `mkdir` gives the system's own error.
+    await mkdir(path, { mode }).catch(async (cause: unknown) => {
+      if (errorCodeOf(cause) !== 'EEXIST') throw cause
+      // Either another process has made the directory meanwhile, or the path is a link that leads nowhere.
+      if (!(await exists(path))) throw error
+    })
+  }
 }
 
 /** Removes a file, or a directory with its content. A missing path is no error. */

@@ -1,9 +1,9 @@
 import fs from 'node:fs'
-import { mkdir, open, rename } from 'node:fs/promises'
+import { open, rename } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Logger } from 'pino'
 import { syncDir } from './durable-file.js'
-import { listIfThere, removeAll, withOpen } from './files.js'
+import { listIfThere, makeDirs, removeAll, withOpen } from './files.js'
 
 export const SET_ASIDE_FOLDER = 'set-aside'
 /** The bounds hold for each kind, so that many small repairs never displace dropped ledgers. */
@@ -61,7 +61,7 @@ export class SetAside {
   }
 
   async #add(kind: SetAsideKind, why: string, fill: (entry: string) => Promise<void>): Promise<void> {
-    await mkdir(this.#folder, { recursive: true, mode: 0o700 })
+    await makeDirs(this.#folder, 0o700)
     const numbers = await this.#listNumbers(kind)
     const entry = this.#pathOf(kind, (numbers.at(-1) ?? 0) + 1)
     await fill(entry)

@@ -1,7 +1,7 @@
 import { mkdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { replaceFile } from '../base/durable-file.js'
-import { isFile, listIfThere, removeAll } from '../base/files.js'
+import { isFile, listIfThere, makeDirs, removeAll } from '../base/files.js'
 import { shellWord } from '../base/shell-word.js'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
 import { createKeyPair, type KeyPair } from '../crypto/index.js'
@@ -81,8 +81,8 @@ export async function writeConfig(dir: string, value: Record<string, unknown>): 
 /** Creates the missing folders that a node writes to. The node's private folders are closed to other users. */
 export async function ensureContractDirs(dir: string): Promise<void> {
   const paths = contractPaths(dir)
-  for (const path of [paths.bin, paths.state, paths.log]) await mkdir(path, { recursive: true })
-  await mkdir(paths.hist, { recursive: true, mode: 0o700 })
+  for (const path of [paths.bin, paths.state, paths.log]) await makeDirs(path)
+  await makeDirs(paths.hist, 0o700)
 }
 
 /** Describes what occupies the path of a new directory. */
@@ -101,7 +101,7 @@ export async function createContractDir(dir: string, options: CreateOptions = {}
   checkConfig(value)
   const paths = contractPaths(dir)
   try {
-    await mkdir(dirname(paths.dir), { recursive: true })
+    await makeDirs(dirname(paths.dir))
     await mkdir(paths.dir)
   } catch (error) {
     const code = errorCodeOf(error)

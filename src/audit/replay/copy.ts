@@ -1,6 +1,7 @@
 import { constants } from 'node:fs'
-import { cp, lstat, mkdir, realpath } from 'node:fs/promises'
+import { cp, lstat, realpath } from 'node:fs/promises'
 import { join } from 'node:path'
+import { makeDirs } from '../../base/files.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { contractPaths, type NodeConfig } from '../../config/index.js'
 import { listOwnFiles } from '../../contract/run/own-files.js'
@@ -26,7 +27,7 @@ export class DirectoryCopy {
   /** Copies the files beside the state as they are today. Scripts and libraries may be among them. */
   async copyPrivateFiles(): Promise<void> {
     const { cfg, hist } = contractPaths(this.dir)
-    for (const folder of [cfg, hist]) await mkdir(folder, { recursive: true })
+    for (const folder of [cfg, hist]) await makeDirs(folder)
     for (const name of listOwnFiles(this.config.dir)) {
       if (name !== 'bin') await this.#replace(name, join(this.config.dir, name))
     }
@@ -37,7 +38,7 @@ export class DirectoryCopy {
     await this.close()
     await this.#replace('state', source)
     const { state } = contractPaths(this.dir)
-    await mkdir(state, { recursive: true })
+    await makeDirs(state)
     const found = await hashState(state).catch((error: unknown) => {
       if (error instanceof StateError) return null
       throw error

@@ -1,7 +1,7 @@
-import { cp, mkdir, readdir, writeFile } from 'node:fs/promises'
+import { cp, readdir, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
-import { removeAll } from '../../base/files.js'
+import { makeDirs, removeAll } from '../../base/files.js'
 import { PACKAGE_DIR } from '../../base/package.js'
 import { shellWord } from '../../base/shell-word.js'
 import { errorCodeOf } from '../../base/thrown.js'
@@ -31,7 +31,7 @@ function nameOf(dir: string): string {
 
 /** Writes all files or none. Other files, such as those of a new repository, may be there already. */
 async function writeProject(dir: string, paths: string[], write: () => Promise<unknown>): Promise<void> {
-  await mkdir(dir, { recursive: true }).catch((error: unknown) => {
+  await makeDirs(dir).catch((error: unknown) => {
     const why = errorCodeOf(error) === 'EEXIST' ? 'there is a file of that name' : errorCodeOf(error)
     throw new CliError(`${dir} cannot be made (${why}): choose another directory`)
   })
@@ -77,7 +77,7 @@ async function runInit(dir: string, options: InitOptions): Promise<void> {
   const files = await renderProject(nameOf(dir), template, withClient)
   await writeProject(dir, [...files.keys()], async () => {
     for (const [path, text] of files) {
-      await mkdir(dirname(join(dir, path)), { recursive: true })
+      await makeDirs(dirname(join(dir, path)))
       await writeFile(join(dir, path), text, { flag: 'wx' })
     }
   })

@@ -4,6 +4,7 @@ import { type Command, Option } from 'commander'
 import { adminPost, adminRequest, MAX_SEQ } from '../../admin/index.js'
 import type { LedgerSource } from '../../audit/replay/ledgers.js'
 import type { ReplayReport, VERDICTS, Verdict } from '../../audit/replay/replay.js'
+import { makeDirs } from '../../base/files.js'
 import { formatCount } from '../../base/format.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { loadConfig } from '../../config/index.js'
@@ -57,7 +58,7 @@ async function openLedgers(dir: string, signal: AbortSignal): Promise<LedgerSour
 async function makeKeptFolder(named: string, dir: string): Promise<string> {
   const folder = resolve(named)
   if (isWithin(folder, resolve(dir))) throw usageError(`--keep ${named}: name a folder outside the contract directory`)
-  await mkdir(dirname(folder), { recursive: true })
+  await makeDirs(dirname(folder))
   await mkdir(folder, { mode: 0o700 }).catch((error: unknown) => {
     throw errorCodeOf(error) === 'EEXIST' ? new CliError(`--keep ${named} is there already: name a new folder`) : error
   })

@@ -1,9 +1,9 @@
-import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises'
+import { readdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { acquireNodeLock, refuseAsRoot, refuseNewerFormat } from '../../admin/index.js'
-import { removeAll, withTempDir } from '../../base/files.js'
+import { makeDirs, removeAll, withTempDir } from '../../base/files.js'
 import { formatCount } from '../../base/format.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import {
@@ -145,7 +145,7 @@ async function createNodes(
 
 async function createNetwork(options: NetworkOptions): Promise<Network> {
   const { dir, contract: named, basePort } = options
-  await mkdir(dir, { recursive: true }).catch((error: unknown) => {
+  await makeDirs(dir).catch((error: unknown) => {
     const why = errorCodeOf(error) === 'EEXIST' ? 'there is a file of that name' : errorCodeOf(error)
     throw new CliError(`--dir ${dir} cannot be made (${why}): choose another`)
   })

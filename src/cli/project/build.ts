@@ -1,9 +1,9 @@
 /** Runs a project's build. It runs in the project, where it finds its caches and the folders beside it. */
 import { spawn } from 'node:child_process'
 import { constants } from 'node:fs'
-import { access, cp, lstat, mkdir, readdir, realpath } from 'node:fs/promises'
+import { access, cp, lstat, readdir, realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
-import { exists, removeAll } from '../../base/files.js'
+import { exists, makeDirs, removeAll } from '../../base/files.js'
 import { PACKAGE_DIR } from '../../base/package.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { CliError } from '../errors.js'
@@ -116,7 +116,7 @@ export async function buildProject(
 ): Promise<string> {
   const whyCopied = await findWhyCopied(folder)
   const root = whyCopied === null ? folder : await copyProject(folder, workDir)
-  await mkdir(join(root, 'bin'), { recursive: true })
+  await makeDirs(join(root, 'bin'))
   signal?.throwIfAborted()
   const failure = await run(build, root, signal)
   signal?.throwIfAborted()

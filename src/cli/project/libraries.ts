@@ -1,7 +1,7 @@
 /** The files of this package that projects hold as copies. A copy needs no registry, and is the same on every node. */
-import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { readFile, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { exists } from '../../base/files.js'
+import { exists, makeDirs } from '../../base/files.js'
 import { PACKAGE_DIR } from '../../base/package.js'
 
 /** Each file's text, by its place in the project. */
@@ -68,7 +68,7 @@ async function findLibraries(project: string): Promise<LibraryName[]> {
 export async function updateLibraries(project: string): Promise<string[]> {
   const files = await renderLibraries(await findLibraries(project))
   for (const [path, text] of files) {
-    await mkdir(dirname(join(project, path)), { recursive: true })
+    await makeDirs(dirname(join(project, path)))
     // Writing would follow a link, and change a file outside of the project.
     await rm(join(project, path), { force: true })
     await writeFile(join(project, path), text)

@@ -1,7 +1,7 @@
 /** The one way from a project, a folder or a file to a program. Every command that takes a program goes through here. */
-import { mkdir, readdir, realpath, stat } from 'node:fs/promises'
+import { readdir, realpath, stat } from 'node:fs/promises'
 import { basename, join, relative, resolve } from 'node:path'
-import { exists, ifThere, isFile, statOrNull } from '../../base/files.js'
+import { exists, ifThere, isFile, makeDirs, statOrNull } from '../../base/files.js'
 import { messageOf } from '../../base/thrown.js'
 import { toSettings } from '../../config/index.js'
 import { copyFiles, holds } from '../../node/program/files.js'
@@ -275,7 +275,7 @@ function checkAsPeers(manifest: ContractManifest): ContractManifest {
 /** Replaces the bin/ below `root` with the program's files. */
 export async function writeBin({ manifest, sourceOf }: Program, root: string): Promise<void> {
   await emptyFolder(join(root, 'bin'))
-  await mkdir(join(root, 'bin'), { recursive: true })
+  await makeDirs(join(root, 'bin'))
   await copyFiles(manifest.files, sourceOf, root)
   if (!(await holds(root, manifest)))
     throw new CliError("the program's files changed while they were copied: try again")

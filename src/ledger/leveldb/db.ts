@@ -1,18 +1,18 @@
-import { mkdir, readdir, rm, stat, writeFile } from 'node:fs/promises'
+import { readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { LevelDatastore } from 'datastore-level'
 import type { Key } from 'interface-datastore'
 import type { Logger } from 'pino'
 import { syncDir } from '../../base/durable-file.js'
-import { exists } from '../../base/files.js'
+import { exists, makeDirs } from '../../base/files.js'
 import { SetAside } from '../../base/set-aside.js'
 import { messageOf } from '../../base/thrown.js'
 import { measureDisk } from '../../system/disk-room.js'
 import { LedgerStoreError, REMEDY_DAMAGED } from '../errors.js'
 import { seqDigits } from '../keys.js'
 import { checkAfterEarlyEnds, forgetEarlyEnds } from './early-ends.js'
-import { keepDamagedLogs } from './log-files.js'
+import { holdsOnlyCutLogs, keepDamagedLogs } from './log-files.js'
 import { emptyDamagedBlocks, LOST } from './sstable-repair.js'
 
 /** This file records that LevelDB failed to compact a damaged table, and refuses writes. LevelDB ignores the file. */
@@ -82,8 +82,10 @@ export class LedgerDb {
     const aside = new SetAside(path, log)
     // The folder may also be left from a repair that was interrupted.
     if (await exists(join(path, LOST))) {
-      const why =
-        'Files of the ledger store were damaged: check the disk for faults. The store goes on with what could be read'
+      const isCutShort = !isDamaged && (await holdsOnlyCutLogs(join(path, LOST)).catch(fail))
+      const why = isCutShort
+        ? 'The last write to the ledger store was cut short, as by a full disk or a power cut. The store goes on without it'
+        : 'Files of the ledger store were damaged: check the disk for faults. The store goes on with what could be read'
       await aside.move('ledger-files', join(path, LOST), why).catch(fail)
     }
     return new LedgerDb(path, level, isDamaged, aside)
@@ -185,7 +187,7 @@ export class LedgerDb {
  */
 async function checkFiles(path: string): Promise<boolean> {
   try {
-    await mkdir(path, { recursive: true })
+    await makeDirs(path)
     const names = await readdir(path)
     // A manifest alone is no data. A kill leaves it behind while the database is being created.
     const hasData = names.some((name) => /\.(ldb|sst|log)$/.test(name))
@@ -247,6 +249,8 @@ async function checkRoom(path: string): Promise<void> {
 
 /** Matches LevelDB's messages for a lock that any process holds. */
 const HELD = /temporarily unavailable|already held/i
+/** Matches LevelDB's messages for damage. Broken bytes may also name a missing file or an invalid offset. */
+const DAMAGE = /corrupt|no such file|does not exist|snappy|invalid/i
 
 function storeError(error: unknown, path: string): LedgerStoreError {
   if (error instanceof LedgerStoreError) return error
@@ -263,7 +267,9 @@ function storeError(error: unknown, path: string): LedgerStoreError {
   if (code === 'LEVEL_DATABASE_NOT_OPEN' || /not open/.test(words)) {
     return new LedgerStoreError('closed', `The ledger store ${path} is closed.`, { cause })
   }
-  if (code === 'LEVEL_CORRUPTION' || /corrupt|no such file|does not exist|snappy|invalid/i.test(words)) {
+  // Only LevelDB can find damage. A system call of our own that fails says nothing about the stored data.
+  const isOwnCall = cause instanceof Error && 'syscall' in cause
+  if (code === 'LEVEL_CORRUPTION' || (!isOwnCall && DAMAGE.test(words))) {
     const message = `The ledger store ${path} is damaged (${reason}). ${REMEDY_DAMAGED}`
     return new LedgerStoreError('damaged', message, { cause })
   }

@@ -1,8 +1,8 @@
-import { copyFile, mkdir, open, readdir, readFile } from 'node:fs/promises'
+import { copyFile, open, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { uncompress } from 'snappyjs'
 import { syncDir } from '../../base/durable-file.js'
-import { withOpen } from '../../base/files.js'
+import { makeDirs, withOpen } from '../../base/files.js'
 import { errorCodeOf, messageOf } from '../../base/thrown.js'
 import { LedgerStoreError, REMEDY_DAMAGED } from '../errors.js'
 
@@ -56,7 +56,7 @@ export async function emptyDamagedBlocks(
 /** Makes a durable copy. It has a name of its own, because LevelDB's repair may move the changed file there too. */
 export async function copyToLost(path: string, name: string): Promise<void> {
   const copy = join(path, LOST, `${name}.original`)
-  await mkdir(join(path, LOST), { recursive: true })
+  await makeDirs(join(path, LOST))
   await copyFile(join(path, name), copy)
   await withOpen(open(copy, 'r'), (file) => file.sync())
   await syncDir(join(path, LOST))

@@ -1,8 +1,9 @@
-import { appendFile, mkdir, rm, stat } from 'node:fs/promises'
+import { appendFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import type { LevelDatastore } from 'datastore-level'
 import type { Logger } from 'pino'
+import { makeDirs } from '../../base/files.js'
 import { SetAside } from '../../base/set-aside.js'
 
 type Level = ClassicLevel<string, Uint8Array>
@@ -16,7 +17,7 @@ export async function openPeerStore(store: LevelDatastore, log: Logger): Promise
   const level = store.db as unknown as Level
   const path = level.location
   const mark = join(path, OPENING)
-  await mkdir(path, { recursive: true })
+  await makeDirs(path)
   try {
     const ends = await stat(mark).then(
       ({ size }) => size,

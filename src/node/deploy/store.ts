@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Logger } from 'pino'
 import { commandLog } from '../../base/command-log.js'
 import { replaceFile, syncDir } from '../../base/durable-file.js'
-import { exists, listIfThere, removeAll, statOrNull, withTempDir } from '../../base/files.js'
+import { exists, listIfThere, makeDirs, removeAll, statOrNull, withTempDir } from '../../base/files.js'
 import { SetAside } from '../../base/set-aside.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { CodecError } from '../../codec/index.js'
@@ -74,7 +74,7 @@ export class ProgramStore {
     const hash = manifestHash(manifest)
     const root = this.rootOf(hash)
     if ((await this.verified(hash)) !== null) return await this.markUsed(hash)
-    await mkdir(this.#folder, { recursive: true })
+    await makeDirs(this.#folder)
     await withTempDir(join(this.#folder, DRAFT), async (draft) => {
       await mkdir(join(draft, 'bin'))
       await fill(draft)
@@ -94,7 +94,7 @@ export class ProgramStore {
     const { bin, originalProgram, deployedMark } = contractPaths(this.#dir)
     if (!(await isDeployed(this.#dir))) {
       await removeAll(originalProgram)
-      await mkdir(bin, { recursive: true })
+      await makeDirs(bin)
       await copyFolder(bin, join(originalProgram, 'bin'))
       await syncFolder(originalProgram)
       await syncDir(this.#folder)

@@ -1,6 +1,7 @@
-import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises'
+import { rename, rm, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
+import { makeDirs } from '../../base/files.js'
 import { formatBytes } from '../../base/format.js'
 import type { NodeConfig } from '../../config/index.js'
 import type { ContractRunner } from '../../contract/index.js'
@@ -113,7 +114,7 @@ export class Checkpoints {
     const draft = join(checkpointsDir(config.dir), 'draft')
     const written = new Set<string>()
     const writeDir = async (dir: DirNode, at: string): Promise<void> => {
-      await mkdir(join(draft, at), { recursive: true })
+      await makeDirs(join(draft, at))
       for (const [name, node] of dir.children) {
         signal.throwIfAborted()
         const path = join(at, name)

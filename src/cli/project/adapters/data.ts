@@ -1,7 +1,7 @@
 /** The key `data` of contract.json: the paths beside its code that an adapted program writes. */
-import { lstat, mkdir, writeFile } from 'node:fs/promises'
+import { lstat, writeFile } from 'node:fs/promises'
 import { join, posix } from 'node:path'
-import { ifThere, statOrNull } from '../../../base/files.js'
+import { ifThere, makeDirs, statOrNull } from '../../../base/files.js'
 import { showValue, WrongValue } from '../../../config/specs.js'
 import { describeFile, listBelow } from '../../../node/program/files.js'
 import { isLeftOut } from '../../../node/program/left-out.js'
@@ -91,7 +91,7 @@ export async function withEmptyFolders(
       const path = `${top}${name}/${FOLDER_MARK}`
       if (hasBelow(paths, top + name) || isLeftOut(path)) continue
       const source = join(workDir, FOLDER_MARK)
-      await mkdir(workDir, { recursive: true })
+      await makeDirs(workDir)
       await writeFile(source, '')
       files.push(await describeFile(path, source))
       sources.set(path, source)

@@ -47,10 +47,10 @@ export async function examineSetAside(dir: string): Promise<DoctorCheck[]> {
   // Another check reports a directory that cannot be read.
   const names = await listIfThere(folder).catch(() => [])
   if (names.length === 0) return []
-  const found = `${folder} holds damaged data from ${formatCount(names.length, 'repair')}`
-  return [
-    check('repairs', 'note', found, 'check the disk for faults; delete the folder once `hp-p2p ledger verify` passes')
-  ]
+  const found = `${folder} holds old data from ${formatCount(names.length, 'repair')}`
+  const advice =
+    'unless a full disk or a power cut explains it, check the disk for faults; delete the folder once `hp-p2p ledger verify` passes'
+  return [check('repairs', 'note', found, advice)]
 }
 
 /** Others must not read the secret key. */

@@ -1,6 +1,7 @@
 import type { DoctorCheck } from '../../../admin/index.js'
+import { isDamage } from '../../../ledger/errors.js'
 import { type LedgerStore, LedgerStoreError, verifyChain } from '../../../ledger/index.js'
-import { check } from './check.js'
+import { adviseOnFiles, check } from './check.js'
 
 /** Only the newest ledgers are checked. `ledger verify` checks the whole chain. */
 const CHECKED = 200
@@ -24,6 +25,6 @@ export async function examineLedgers(store: LedgerStore): Promise<DoctorCheck> {
     return check(name, 'warning', `${found}; ${repair}`, `check the disk for faults; ${advice}`)
   } catch (error) {
     if (!(error instanceof LedgerStoreError)) throw error
-    return check(name, 'problem', error.message, advice)
+    return check(name, 'problem', error.message, isDamage(error) ? advice : adviseOnFiles(error, 'hist/ledgers'))
   }
 }

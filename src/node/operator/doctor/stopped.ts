@@ -5,6 +5,7 @@ import { pino } from 'pino'
 import { AdminError, type DoctorCheck, type DoctorReport, withCommandLock } from '../../../admin/index.js'
 import { withLedgerStore } from '../../../backup/stores.js'
 import { exists, isReachable, removeAll } from '../../../base/files.js'
+import { isDiskFull, messageOf } from '../../../base/thrown.js'
 import { networkIdOf } from '../../../codec/index.js'
 import { ConfigError, checkPorts, contractPaths, loadConfig, type NodeConfig } from '../../../config/index.js'
 import { type LedgerStore, LedgerStoreError } from '../../../ledger/index.js'
@@ -12,7 +13,7 @@ import type { ConsensusConfig, Hash } from '../../../model/index.js'
 import { describeLacks, findLacks } from '../../../state/index.js'
 import { examineBin } from '../../deploy/fault-watch.js'
 import { createRunner } from '../../disk.js'
-import { check } from './check.js'
+import { adviseOnFiles, check } from './check.js'
 import {
   examineFileSystem,
   examineJournal,
@@ -91,6 +92,10 @@ async function examineLocked(
       return { ...(await examineStores(dir, config, checks)), running: false }
     })
   } catch (error) {
+    if (isDiskFull(error)) {
+      checks.unshift(check('node', 'problem', `it cannot start (${messageOf(error)})`, adviseOnFiles(error, dir)))
+      return { running: false }
+    }
     if (!(error instanceof AdminError)) throw error
     const isRunning = error.code === 'already-running'
     const found = isRunning ? 'it runs and does not answer' : error.message
@@ -140,7 +145,7 @@ async function examineStore(dir: string, config: NodeConfig | null, checks: Doct
     })
   } catch (error) {
     if (!(error instanceof LedgerStoreError)) throw error
-    checks.push(check('ledgers', 'problem', error.message))
+    checks.push(check('ledgers', 'problem', error.message, adviseOnFiles(error, ledgers)))
     return {}
   }
 }
