@@ -138,8 +138,6 @@ export class EntryWriter {
         await file.writeFile(frame.payload)
         left -= frame.payload.length
       }
-      // The state is durable in its snapshot.
-      if (!path.startsWith('state/')) await file.sync()
     })
   }
 }

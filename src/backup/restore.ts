@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { lstat, mkdir, readdir, realpath, rename, stat } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
-import { syncDir } from '../base/durable-file.js'
+import { syncFolder, syncUpwards } from '../base/durable-file.js'
 import { makeDirs, removeAll, statOrNull } from '../base/files.js'
 import { errorCodeOf } from '../base/thrown.js'
 import { networkIdOf } from '../codec/index.js'
@@ -114,6 +114,7 @@ async function makeDraft(draft: string): Promise<void> {
 }
 
 async function putInPlace(draft: string, place: string): Promise<void> {
+  await syncFolder(draft)
   try {
     await rename(draft, place)
   } catch (error) {
@@ -125,7 +126,7 @@ async function putInPlace(draft: string, place: string): Promise<void> {
     }
     throw error
   }
-  await syncDir(dirname(place))
+  await syncUpwards(dirname(place))
 }
 
 function frameBytes(type: number): number | undefined {

@@ -1,7 +1,11 @@
 import { randomUUID } from 'node:crypto'
 import fs from 'node:fs'
-import { open } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { lstat, open, readdir, realpath, stat } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { errorCodeOf } from './thrown.js'
+
+/** Syncs that run together share a commit of the file system's journal. */
+const SYNCS_AT_ONCE = 16
 
 export interface ReplaceOptions {
   /** Set to false for a cache, which need not survive a power cut. */
@@ -38,4 +42,63 @@ export async function replaceFile(
 export async function syncDir(path: string): Promise<void> {
   const dir = await open(path, 'r')
   await dir.sync().finally(() => dir.close())
+}
+
+/**
+ * Makes new files and folders survive a power cut: their content, their names, and the names of the folders above them.
+ * A command calls this before it reports success. Otherwise the kernel may take half a minute to write them.
+ */
+export async function makeDurable(...paths: string[]): Promise<void> {
+  for (const path of paths) {
+    const found = await lstat(path)
+    if (found.isDirectory()) await syncFolder(path)
+    else if (found.isFile()) await syncEntry(path)
+  }
+  for (const parent of new Set(paths.map((path) => dirname(path)))) await syncUpwards(parent)
+}
+
+/** Syncs a folder and everything below it, but not its own name. Links are not followed. */
+export async function syncFolder(root: string): Promise<void> {
+  const files: string[] = []
+  const folders = [root]
+  for (const folder of folders) {
+    for (const entry of (await readdir(folder, { withFileTypes: true }).catch(skipForeign)) ?? []) {
+      if (entry.isDirectory()) folders.push(join(folder, entry.name))
+      else if (entry.isFile()) files.push(join(folder, entry.name))
+    }
+  }
+  const paths = [...files, ...folders.reverse()]
+  for (let at = 0; at < paths.length; at += SYNCS_AT_ONCE) {
+    // All syncs end before a failure is thrown, because the caller may then remove the folder.
+    const results = await Promise.allSettled(paths.slice(at, at + SYNCS_AT_ONCE).map(syncEntry))
+    for (const result of results) if (result.status === 'rejected') throw result.reason
+  }
+}
+
+/** Syncs the names in a folder and in those above it on the same file system, because any of them may be new. */
+export async function syncUpwards(folder: string): Promise<void> {
+  let path = await realpath(folder)
+  const { dev } = await stat(path)
+  for (; ; path = dirname(path)) {
+    await syncEntry(path)
+    if (dirname(path) === path || (await stat(dirname(path))).dev !== dev) return
+  }
+}
+
+async function syncEntry(path: string): Promise<void> {
+  const entry = await open(path, 'r').catch(skipForeign)
+  try {
+    await entry?.sync()
+  } catch (error) {
+    // These mean that the system has no sync for such an entry, as on a read-only image. No write was lost.
+    if (errorCodeOf(error) !== 'EINVAL' && errorCodeOf(error) !== 'EPERM') throw error
+  } finally {
+    await entry?.close()
+  }
+}
+
+/** An entry that has vanished, or that this user may not read, such as lost+found, is not the caller's own work. */
+function skipForeign(error: unknown): null {
+  if (['ENOENT', 'EACCES', 'EPERM'].includes(errorCodeOf(error) ?? '')) return null
+  throw error
 }

@@ -1,5 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { link, open, readFile, unlink } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { syncUpwards } from '../base/durable-file.js'
 import { withOpen } from '../base/files.js'
 import { errorCodeOf } from '../base/thrown.js'
 import { createKeyPair, isKeyPair } from '../crypto/keys.js'
@@ -75,6 +77,7 @@ async function writeKeyFile(path: string, keyPair: KeyPair): Promise<boolean> {
       await file.sync()
     })
     await link(temporary, path)
+    await syncUpwards(dirname(path))
     return true
   } catch (error) {
     if (errorCodeOf(error) === 'EEXIST') return false

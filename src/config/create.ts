@@ -1,6 +1,6 @@
 import { mkdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { replaceFile } from '../base/durable-file.js'
+import { makeDurable, replaceFile } from '../base/durable-file.js'
 import { isFile, listIfThere, makeDirs, removeAll } from '../base/files.js'
 import { shellWord } from '../base/shell-word.js'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
@@ -112,6 +112,7 @@ export async function createContractDir(dir: string, options: CreateOptions = {}
     await mkdir(paths.cfg)
     await ensureContractDirs(dir)
     await writeConfig(dir, value)
+    await makeDurable(paths.dir)
   } catch (error) {
     await removeAll(paths.dir)
     throw error

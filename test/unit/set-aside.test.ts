@@ -184,6 +184,31 @@ describe('a repair of the ledger store', () => {
     expect(warnings.join()).toContain(entryOf(hist, 'ledger-files-1'))
   })
 
+  it.each([1, 20])('keeps a log that lacks its last %d bytes, and does not blame the disk', async (missing) => {
+    const log = join(dir.path, fileEndingIn('.log'))
+    fs.truncateSync(log, fs.statSync(log).size - missing)
+    await open()
+    expect(listSetAside(hist)).toContain('ledger-files-1')
+    expect(warnings.join()).toContain('cut short')
+    expect(warnings.join()).not.toMatch(/damaged|faults/)
+  })
+
+  it('blames the disk for a flipped length that makes a record reach beyond its log', async () => {
+    await open().then((store) => store.putMeta('note', GARBAGE).then(() => store.close()))
+    const log = join(dir.path, fileEndingIn('.log'))
+    const bytes = fs.readFileSync(log)
+    bytes.writeUInt16LE(bytes.readUInt16LE(4) ^ 0x4000, 4)
+    fs.writeFileSync(log, bytes)
+    await open()
+    expect(warnings.join()).toContain('check the disk for faults')
+  })
+
+  it('does not take a failure of its own system calls for damage', async () => {
+    flipByte(fileEndingIn('.log'), 4000)
+    fs.symlinkSync('nowhere', join(dir.path, 'lost'))
+    await expect(open()).rejects.toMatchObject({ code: 'io', message: expect.stringContaining('ENOENT') })
+  })
+
   it('keeps a damaged table as it was', async () => {
     await readAll()
     const name = fileEndingIn('.ldb')

@@ -1,8 +1,9 @@
 import { existsSync } from 'node:fs'
-import { readdir } from 'node:fs/promises'
+import { readdir, realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { type Command, Option } from 'commander'
 import { AdminError, withCommandLock } from '../../admin/index.js'
+import { makeDurable } from '../../base/durable-file.js'
 import { removeAll } from '../../base/files.js'
 import { shellWord } from '../../base/shell-word.js'
 import { CONFIG_KEY_NAMES, CONFIG_KEYS, contractPaths, createContractDir, loadConfig } from '../../config/index.js'
@@ -43,20 +44,25 @@ const KEYS_OF_CONTRACT = [
   ...CONFIG_KEY_NAMES.filter((name) => CONFIG_KEYS[name].scope === 'network')
 ]
 
-/** A failure removes the new directory, so that the operator can retry the same command. */
-async function removeOnFailure(dir: string, filling: Promise<unknown>): Promise<void> {
-  await filling.catch(async (error: unknown) => {
+/** Fills a new directory durably. A failure removes it, so that the operator can retry the same command. */
+async function fillNew(dir: string, fill: () => Promise<void>): Promise<void> {
+  try {
+    await fill()
+    await makeDurable(dir)
+  } catch (error) {
     await removeAll(dir)
     throw error
-  })
+  }
 }
 
 async function createForHotPocket(dir: string, folder: string, options: NewOptions, extra: object): Promise<void> {
   const { keys = {}, note, install } = await readDevkitFolder(folder, dir)
   const taken = Object.entries(keys).filter(([name]) => KEYS_OF_CONTRACT.includes(name))
   await createContractDir(dir, { ...options, extra: { ...Object.fromEntries(taken), ...extra } })
-  await removeOnFailure(dir, install(dir, 0))
-  await removeOnFailure(dir, loadConfig(dir))
+  await fillNew(dir, async () => {
+    await install(dir, 0)
+    await loadConfig(dir)
+  })
   if (note !== null) printNote(note)
   // HotPocket's contracts may read such files, so they are copied all the same.
   const secrets = (await readdir(contractPaths(dir).state, { recursive: true })).filter((path) =>
@@ -95,10 +101,7 @@ async function createWithProgram(
       const { binary, args: binargs, settings } = program.manifest
       const keys = { ...extra, ...(settings && { binsettings: settings }), ...decideOnNeeds(settings, options) }
       await createContractDir(dir, { ...options, binary, binargs, extra: keys })
-      await removeOnFailure(
-        dir,
-        writeProgram(program, dir).then(() => signal.throwIfAborted())
-      )
+      await fillNew(dir, () => writeProgram(program, dir).then(() => signal.throwIfAborted()))
       for (const note of program.notes) printNote(printable(note))
     })
   )
@@ -173,6 +176,8 @@ async function runRekey(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const agreed = await readAgreed(dir)
   await withCommandLock(dir, async () => {
+    // The directory is usually a fresh copy, and `cp` syncs nothing.
+    await makeDurable(await realpath(dir))
     const result = await (await loadRekey()).rekeyContractDir(dir)
     const config = await loadConfig(dir, { checkFiles: false })
     const id = identify(config)

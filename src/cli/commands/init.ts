@@ -1,6 +1,7 @@
 import { cp, readdir, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
+import { makeDurable } from '../../base/durable-file.js'
 import { makeDirs, removeAll } from '../../base/files.js'
 import { PACKAGE_DIR } from '../../base/package.js'
 import { shellWord } from '../../base/shell-word.js'
@@ -40,6 +41,7 @@ async function writeProject(dir: string, paths: string[], write: () => Promise<u
   if (taken.length > 0) throw new CliError(`${dir} already has ${taken.join(', ')}: choose a new directory`)
   try {
     await write()
+    await makeDurable(...[...names].map((name) => join(dir, name)))
   } catch (error) {
     for (const name of names) await removeAll(join(dir, name))
     throw error

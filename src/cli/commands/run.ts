@@ -1,8 +1,17 @@
 import { type Command, Option } from 'commander'
 import type { Logger } from 'pino'
 import { acquireNodeLock } from '../../admin/index.js'
+import { makeDurable } from '../../base/durable-file.js'
+import { exists } from '../../base/files.js'
 import { toError } from '../../base/thrown.js'
-import { checkPorts, ensureContractDirs, LOG_LEVELS, loadConfig, type NodeConfig } from '../../config/index.js'
+import {
+  checkPorts,
+  contractPaths,
+  ensureContractDirs,
+  LOG_LEVELS,
+  loadConfig,
+  type NodeConfig
+} from '../../config/index.js'
 import type { RunningNode } from '../../node/index.js'
 import { CliError } from '../errors.js'
 import { loadNode } from '../operator/node-api.js'
@@ -53,6 +62,9 @@ async function prepare(dir: string, admin: NodeConfig['admin']): Promise<NodeCon
   // The lock comes first: the directory may belong to another user, or its running node may hold the ports.
   await (await acquireNodeLock(dir)).release()
   await ensureContractDirs(dir)
+  const { bin, cfg, ledgers } = contractPaths(dir)
+  // Before the first start, operators copy a program into bin/ or edit hp.cfg with tools that sync nothing.
+  if (!(await exists(ledgers))) await makeDurable(bin, cfg)
   // These errors name hp.cfg, so an address from the command line is left to the console's own error.
   await checkPorts(admin === undefined ? config : { ...config, admin: undefined })
   return admin === undefined ? config : { ...config, admin }

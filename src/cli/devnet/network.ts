@@ -1,8 +1,9 @@
-import { readdir, readFile, rename, writeFile } from 'node:fs/promises'
+import { readdir, readFile, rename } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import * as v from 'valibot'
 import { acquireNodeLock, refuseAsRoot, refuseNewerFormat } from '../../admin/index.js'
+import { makeDurable, replaceFile } from '../../base/durable-file.js'
 import { makeDirs, removeAll, withTempDir } from '../../base/files.js'
 import { formatCount } from '../../base/format.js'
 import { errorCodeOf } from '../../base/thrown.js'
@@ -79,9 +80,7 @@ export const interfaceOf = ({ peerBasePort }: PortPlan): ContractInterface =>
   peerBasePort === undefined ? 'fdlist' : 'hotpocket'
 
 async function writeRecord(dir: string, record: NetworkRecord): Promise<void> {
-  const path = join(dir, 'devnet.json')
-  await writeFile(`${path}.tmp`, `${JSON.stringify(record, null, 2)}\n`)
-  await rename(`${path}.tmp`, path)
+  await replaceFile(join(dir, 'devnet.json'), `${JSON.stringify(record, null, 2)}\n`)
 }
 
 async function readRecord(dir: string): Promise<NetworkRecord | null> {
@@ -138,6 +137,7 @@ async function createNodes(
       }
     })
     await contract.install(path, index)
+    await makeDurable(path)
     // A HotPocket contract's program is part of the genesis, and could not be corrected later.
     if (interfaceOf(plan) === 'hotpocket') await loadConfig(path)
   }
@@ -224,7 +224,10 @@ async function renewProgram(dir: string, record: NetworkRecord, contract: Contra
   if (await isDeployed(nodeDir(dir, 0)))
     throw new CliError(`${dir} runs a deployed program: leave out --contract, and change it with \`hp-p2p deploy\``)
   const { binary, binargs } = contract
-  for (const path of listNodeDirs(dir, record.nodes)) await contract.installProgram(path)
+  for (const path of listNodeDirs(dir, record.nodes)) {
+    await contract.installProgram(path)
+    await makeDurable(join(path, 'bin'))
+  }
   await changeNodes(dir, record.nodes, () => ({ binary, binargs }))
   await regrant(dir, record.nodes, contract)
   return { ...record, ...summaryOf(contract) }

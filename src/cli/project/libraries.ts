@@ -1,6 +1,8 @@
 /** The files of this package that projects hold as copies. A copy needs no registry, and is the same on every node. */
+
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { makeDurable } from '../../base/durable-file.js'
 import { exists, makeDirs } from '../../base/files.js'
 import { PACKAGE_DIR } from '../../base/package.js'
 
@@ -73,5 +75,6 @@ export async function updateLibraries(project: string): Promise<string[]> {
     await rm(join(project, path), { force: true })
     await writeFile(join(project, path), text)
   }
+  await makeDurable(...[...files.keys()].map((path) => join(project, path)))
   return [...files.keys()]
 }

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { Logger } from 'pino'
 import { commandLog } from '../../base/command-log.js'
-import { replaceFile, syncDir } from '../../base/durable-file.js'
+import { replaceFile, syncDir, syncFolder } from '../../base/durable-file.js'
 import { exists, listIfThere, makeDirs, removeAll, statOrNull, withTempDir } from '../../base/files.js'
 import { SetAside } from '../../base/set-aside.js'
 import { errorCodeOf } from '../../base/thrown.js'
@@ -13,7 +13,7 @@ import type { Hash } from '../../model/index.js'
 import { NodeError } from '../errors.js'
 import { findDeployedBinary } from '../program/command.js'
 import { copyFiles, describeFiles, forEachFile, holds } from '../program/files.js'
-import { copyFolder, emptyFolder, syncFolder } from '../program/folders.js'
+import { copyFolder, emptyFolder } from '../program/folders.js'
 import {
   type ContractFile,
   type ContractManifest,

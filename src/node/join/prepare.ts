@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
 import type { Logger } from 'pino'
 import { acquireNodeLock } from '../../admin/index.js'
+import { syncFolder, syncUpwards } from '../../base/durable-file.js'
 import { exists, removeAll, withOpen, withTempDir } from '../../base/files.js'
 import { formatCount } from '../../base/format.js'
 import { VERSION } from '../../base/package.js'
@@ -116,7 +117,9 @@ export async function prepareJoin(options: JoinOptions): Promise<Joined> {
     const draft = join(place, 'node')
     await removeAll(draft)
     const joined = await prepareIn(draft, options)
+    await syncFolder(draft)
     await rename(draft, dir)
+    await syncUpwards(dirname(dir))
     return joined
   } finally {
     await removeAll(place)

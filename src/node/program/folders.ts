@@ -1,8 +1,7 @@
 import fs, { constants } from 'node:fs'
-import { access, copyFile, lstat, open, readdir } from 'node:fs/promises'
+import { access, copyFile, lstat, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { syncDir } from '../../base/durable-file.js'
-import { ifThere, removeAll, withOpen } from '../../base/files.js'
+import { ifThere, removeAll } from '../../base/files.js'
 import { forEachFile, listBelow } from './files.js'
 
 /** Copies files, folders and links. Links are not followed, and special files are left out. */
@@ -11,13 +10,6 @@ export async function copyFolder(from: string, to: string): Promise<void> {
   await forEachFile(['', ...folders], async (path) => fs.mkdirSync(join(to, path), { recursive: true }))
   await forEachFile(links, async (path) => fs.symlinkSync(fs.readlinkSync(join(from, path)), join(to, path)))
   await forEachFile(files, (path) => copyFile(join(from, path), join(to, path), constants.COPYFILE_FICLONE))
-}
-
-/** Makes everything below a folder survive a power cut. */
-export async function syncFolder(root: string): Promise<void> {
-  const { folders, files } = await listBelow(root)
-  await forEachFile(files, (path) => withOpen(open(join(root, path), 'r'), (file) => file.sync()))
-  await forEachFile([...folders, ''], (path) => syncDir(join(root, path)))
 }
 
 /** Empties a folder in place, because it may be a mount point. A link is removed instead, and its target stays intact. */
