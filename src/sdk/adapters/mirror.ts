@@ -6,7 +6,7 @@ import * as fs from 'node:fs'
 import { basename, dirname, extname, join, resolve } from 'node:path'
 import { FIRST_DATA, findFirstContent, innerPathOf, isThere, provideData } from './data.js'
 import { findWritten, isWritable, listEntries, listLinks, roomIn } from './files.js'
-import { IS_SANDBOXED, listOpenFiles } from './http/machine.js'
+import { IS_SANDBOXED, listHeldPaths } from './http/machine.js'
 import type { AdapterOptions } from './options.js'
 
 /** All of the mirror has this time, so it looks the same on all nodes, and any change of a folder shows. */
@@ -216,7 +216,7 @@ export class Mirror {
       const path = join(parent, name)
       const [place, target] = [this.#placeOf(path), join(this.#stateDir, path)]
       if (fs.lstatSync(place, { throwIfNoEntry: false })?.isDirectory() !== true) continue
-      if (listOpenFiles(pids())?.some((file) => file.path.startsWith(`${fs.realpathSync(place)}/`))) continue
+      if (listHeldPaths(pids())?.some((held) => held.startsWith(`${fs.realpathSync(place)}/`))) continue
       fs.rmSync(target, { recursive: true, force: true })
       fs.cpSync(place, target, { recursive: true, verbatimSymlinks: true })
       fs.rmSync(place, { recursive: true })
@@ -224,17 +224,17 @@ export class Mirror {
     }
   }
 
-  /** A file that the program holds open must stay where it is, and is saved again each time. */
+  /** A file that the program holds open or mapped must stay where it is, and is saved again each time. */
   #save(paths: string[], pids: () => number[]): void {
     if (paths.length === 0) return
-    const open = listOpenFiles(pids())
+    const held = listHeldPaths(pids())
     // All are read first, because a link that was renamed to a backup still leads to the file that is saved next.
     const read = (place: string) => (fs.existsSync(place) ? fs.readFileSync(place) : null)
     for (const [path, content] of paths.map((each) => [each, read(this.#placeOf(each))] as const)) {
       const [place, target] = [this.#placeOf(path), join(this.#stateDir, path)]
       if (content !== null && read(target)?.equals(content) !== true) fs.writeFileSync(target, content)
       const isFile = fs.lstatSync(place).isFile()
-      if (!isFile || open?.some((file) => file.path === fs.realpathSync(place)) === false) this.#link(path)
+      if (!isFile || held?.includes(fs.realpathSync(place)) === false) this.#link(path)
     }
   }
 

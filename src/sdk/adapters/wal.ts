@@ -12,37 +12,28 @@ import {
   pageBytesOf
 } from '../node/committed-pages.js'
 import type { OpenFile } from './http/machine.js'
+import { type DatabaseShape, decodeGeneration, encodeEmptyIndex, INDEX_BYTES, updateChecksum } from './wal-index.js'
 
 /** The lowest bit says that the checksums take words as big-endian. */
 const MAGIC = 0x377f0682
 const DATABASE_MARK = 'SQLite format 3\0'
 /** This byte of a database is 2 in WAL mode. */
 const WRITE_VERSION_AT = 18
-/** The size of an index for up to 4,062 frames. */
-const INDEX_BYTES = 32_768
+const PAGE_SIZE_AT = 16
+const SCHEMA_COOKIE_AT = 40
+const HEADER_BYTES = 100
 /** Each process that has the index mapped holds a shared lock on this byte of it. Transactions lock the bytes before it. */
 const PRESENCE_LOCK = 'READ 128 128'
 
 /** A log may hold committed writes that cannot be told from rolled-back ones. */
 export class UnreadableLog extends Error {}
 
-type Sum = [number, number]
-
-function addUp([first, second]: Sum, bytes: Buffer, isBigEndian: boolean): Sum {
-  const words = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-  for (let at = 0; at < bytes.length; at += 8) {
-    first = (first + words.getUint32(at, !isBigEndian) + second) >>> 0
-    second = (second + words.getUint32(at + 4, !isBigEndian) + first) >>> 0
-  }
-  return [first, second]
-}
-
 /** Counts the frames that SQLite would recover after a crash. `isAll` is false if a commit follows that it would drop. */
-function countSummedFrames(log: Buffer): { frames: number; isAll: boolean } {
+function countValidFrames(log: Buffer): { frames: number; isAll: boolean } {
   if (log.length <= LOG_HEAD_BYTES) return { frames: 0, isAll: true }
   const [magic, pageBytes] = [log.readUInt32BE(0), pageBytesOf(log)]
   const isBigEndian = magic % 2 === 1
-  let sum = addUp([0, 0], log.subarray(0, 24), isBigEndian)
+  let sum = updateChecksum([0, 0], log.subarray(0, 24), isBigEndian)
   const isSumAt = (at: number) => sum[0] === log.readUInt32BE(at) && sum[1] === log.readUInt32BE(at + 4)
   if (magic >>> 1 !== MAGIC >>> 1 || pageBytes === null || !isSumAt(24)) return { frames: 0, isAll: false }
   const step = FRAME_HEAD_BYTES + pageBytes
@@ -52,7 +43,7 @@ function countSummedFrames(log: Buffer): { frames: number; isAll: boolean } {
     // Frames with other salts are left from an earlier use of the file.
     const isCurrent = salt === log.readBigUInt64BE(16)
     const page = log.subarray(at + FRAME_HEAD_BYTES, at + step)
-    if (isSound) sum = addUp(addUp(sum, log.subarray(at, at + 8), isBigEndian), page, isBigEndian)
+    if (isSound) sum = updateChecksum(updateChecksum(sum, log.subarray(at, at + 8), isBigEndian), page, isBigEndian)
     isSound &&= isCurrent && log.readUInt32BE(at) !== 0 && isSumAt(at + 16)
     if (log.readUInt32BE(at + 4) === 0) continue
     if (isSound) frames = count
@@ -68,7 +59,7 @@ function countSummedFrames(log: Buffer): { frames: number; isAll: boolean } {
  * @throws UnreadableLog
  */
 export function readCommitted(log: Buffer, index: Buffer = Buffer.alloc(0)): Committed | null {
-  const [summed, indexed] = [countSummedFrames(log), countIndexedFrames(log, index) ?? 0]
+  const [summed, indexed] = [countValidFrames(log), countIndexedFrames(log, index) ?? 0]
   if (indexed > 0 && indexed >= summed.frames) return collectPages(log, indexed)
   if (summed.isAll) return collectPages(log, summed.frames)
   throw new UnreadableLog(
@@ -76,18 +67,33 @@ export function readCommitted(log: Buffer, index: Buffer = Buffer.alloc(0)): Com
   )
 }
 
-/** The journal mode of an SQLite database, or null for another file. */
-export function journalModeOf(path: string): 'wal' | 'rollback' | null {
+/** The header of an SQLite database, or null for another file. */
+function readHeader(path: string): Buffer | null {
   if (fs.lstatSync(path, { throwIfNoEntry: false })?.isFile() !== true) return null
-  const head = Buffer.alloc(WRITE_VERSION_AT + 1)
+  const header = Buffer.alloc(HEADER_BYTES)
   const fd = fs.openSync(path, 'r')
   try {
-    fs.readSync(fd, head, 0, head.length, 0)
+    fs.readSync(fd, header, 0, header.length, 0)
   } finally {
     fs.closeSync(fd)
   }
-  if (head.toString('latin1', 0, DATABASE_MARK.length) !== DATABASE_MARK) return null
-  return head[WRITE_VERSION_AT] === 2 ? 'wal' : 'rollback'
+  return header.toString('latin1', 0, DATABASE_MARK.length) === DATABASE_MARK ? header : null
+}
+
+/** The journal mode of an SQLite database, or null for another file. */
+export function journalModeOf(path: string): 'wal' | 'rollback' | null {
+  const header = readHeader(path)
+  if (header === null) return null
+  return header[WRITE_VERSION_AT] === 2 ? 'wal' : 'rollback'
+}
+
+/** SQLite raises this number with each change of the schema. A connection parses the schema again only if it differs. */
+export const schemaCookieOf = (path: string): number | undefined => readHeader(path)?.readUInt32BE(SCHEMA_COOKIE_AT)
+
+function shapeOf(database: string): DatabaseShape {
+  const field = readHeader(database)?.readUInt16BE(PAGE_SIZE_AT) ?? 0
+  const pageBytes = field === 1 ? 65_536 : field
+  return { pageBytes, pageCount: pageBytes === 0 ? 0 : Math.ceil(fs.statSync(database).size / pageBytes) }
 }
 
 /** Lists the databases below `root` that have a log beside them. It reads only names, since it may run for each request. */
@@ -132,44 +138,53 @@ function applyLog(database: string): void {
 
 const sizeOf = (path: string): number | undefined => fs.lstatSync(path, { throwIfNoEntry: false })?.size
 
-/** True if the log is as `emptyLog` leaves it, or the file is no database in WAL mode any longer. */
-export function isAtRest(database: string): boolean {
-  if (journalModeOf(database) !== 'wal') return true
-  if (sizeOf(`${database}-wal`) !== 0 || sizeOf(`${database}-shm`) !== INDEX_BYTES) return false
-  return fs.readFileSync(`${database}-shm`).equals(Buffer.alloc(INDEX_BYTES))
+/** The generation that `checkpointInPlace` has left, or null if the log or its index has changed since. */
+export function readGeneration(database: string): number | null {
+  if (sizeOf(`${database}-wal`) !== 0 || sizeOf(`${database}-shm`) !== INDEX_BYTES) return null
+  return decodeGeneration(fs.readFileSync(`${database}-shm`), shapeOf(database))
+}
+
+function locksOn(open: OpenFile[], realPath: string): string[] {
+  return open.flatMap(({ path, locks }) => (path === realPath ? locks() : []))
 }
 
 /**
- * True if the log can be emptied under the processes that hold these files. They must be outside any transaction, and
- * keep their index in the shared file, which must not shrink under their mapping.
+ * True if the locks show an open transaction, or the exclusive locking mode. A connection in either state does not
+ * expect the database to change. sqlite.org/lockingv3.html and sqlite.org/walformat.html, section 2.3, list the locks.
  */
-export function isIdleIn(open: OpenFile[], database: string): boolean {
+export function isLocked(open: OpenFile[], database: string): boolean {
   const real = fs.realpathSync(database)
-  const locksOn = (suffix: string) => open.flatMap(({ path, locks }) => (path === real + suffix ? locks() : []))
-  if (!open.some(({ path }) => path === `${real}-wal`)) return !locksOn('').some((lock) => lock.startsWith('WRITE'))
-  const locks = locksOn('-shm')
-  return locks.length > 0 && locks.every((lock) => lock === PRESENCE_LOCK) && sizeOf(`${real}-shm`) === INDEX_BYTES
+  if (journalModeOf(real) !== 'wal') return locksOn(open, real).length > 0
+  // In WAL mode, even an idle connection holds a shared lock on the database.
+  if (locksOn(open, real).some((lock) => lock.startsWith('WRITE'))) return true
+  return locksOn(open, `${real}-shm`).some((lock) => lock !== PRESENCE_LOCK)
 }
 
 /**
- * Drops the log's content, and fills the index with zeros. SQLite takes such an index for damaged: it builds a new one
- * from the log, and forgets the pages that it has cached. Both files stay the ones that a server has open.
+ * True if another SQLite process could checkpoint and truncate the log now. The processes that have the log open must
+ * also keep their index in the shared file, which must not shrink under their mapping.
  */
-export function emptyLog(database: string): void {
-  if (journalModeOf(database) !== 'wal') return
+export function canCheckpoint(open: OpenFile[], database: string): boolean {
+  if (isLocked(open, database)) return false
+  const real = fs.realpathSync(database)
+  if (!open.some(({ path }) => path === `${real}-wal`)) return true
+  return locksOn(open, `${real}-shm`).length > 0 && sizeOf(`${real}-shm`) === INDEX_BYTES
+}
+
+/** Drops the log's content, and begins a generation of its index. Both files stay the ones that a server has open. */
+export function resetLog(database: string, generation: number): void {
   fs.writeFileSync(`${database}-wal`, '')
   const fd = fs.openSync(`${database}-shm`, fs.constants.O_RDWR | fs.constants.O_CREAT)
   try {
-    fs.writeFileSync(fd, Buffer.alloc(INDEX_BYTES))
+    fs.writeFileSync(fd, encodeEmptyIndex(shapeOf(database), generation))
     fs.ftruncateSync(fd, INDEX_BYTES)
   } finally {
     fs.closeSync(fd)
   }
 }
 
-/** Like `checkpoint`, but a server that `isIdleIn` the database may keep it open. */
-export function leaveEmptyLog(database: string): void {
-  if (journalModeOf(database) !== 'wal') return
+/** Does what `PRAGMA wal_checkpoint(TRUNCATE)` does. A server may have the database open, if it stands still and `canCheckpoint`. */
+export function checkpointInPlace(database: string, generation: number): void {
   if (sizeOf(`${database}-wal`) !== undefined) applyLog(database)
-  emptyLog(database)
+  resetLog(database, generation)
 }

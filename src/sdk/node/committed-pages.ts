@@ -8,7 +8,7 @@
 export const LOG_HEAD_BYTES = 32
 export const FRAME_HEAD_BYTES = 24
 
-const INDEX_VERSION = 3_007_000
+export const INDEX_VERSION = 3_007_000
 /** The index begins with two copies of its header. They differ if a writer died between them. */
 export const INDEX_HEAD_BYTES = 48
 /** Each block of the index lists the page numbers of this many frames. In the first block, the headers take some of the places. */

@@ -9,6 +9,7 @@ import { LedgerServer } from '../../../src/sdk/adapters/http/writer.js'
 import { DEFAULT_OPTIONS } from '../../../src/sdk/adapters/options.js'
 import { flushWarnings } from '../../../src/sdk/adapters/program.js'
 import { retries } from '../../../src/sdk/adapters/undo-request.js'
+import { readGeneration } from '../../../src/sdk/adapters/wal.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { NEEDS_LINUX, NEEDS_PYTHON } from '../../helpers/needs.js'
 
@@ -127,11 +128,11 @@ import time; time.sleep(0.3); open("starts", "a", buffering=1).write("x\\n"); se
   })
 
   it('leaves only an empty write-ahead log in the state, and readers open its database', NEEDS_PYTHON, async () => {
-    const { ask, read, writer, fileOf } = await open(['/usr/bin/python3', '-c', PYTHON_SERVER])
+    const { ask, read, writer, fileOf, state } = await open(['/usr/bin/python3', '-c', PYTHON_SERVER])
     for (const count of [1, 2]) {
       expect((await ask('POST /')).text).toBe(`${count} 127.0.0.1`)
       await writer.endLedger()
-      expect(['db-wal', 'db-shm'].map(fileOf)).toEqual(['', '\0'.repeat(32_768)])
+      expect([fileOf('db-wal'), readGeneration(join(state, 'db'))]).toEqual(['', count])
     }
     expect((await read('GET /', 'one')).text).toBe('2 127.0.0.1')
   })

@@ -81,8 +81,8 @@ export class HttpAdapter {
 
   async endLedger(): Promise<void> {
     if (this.#isOnTrial) await this.#writer.prove()
+    else if (this.#budget === null) return
     this.#isOnTrial = false
-    if (this.#budget === null) return
     this.#budget = null
     await this.#writer.endLedger()
   }

@@ -136,6 +136,20 @@ export function listOpenFiles(pids: number[]): OpenFile[] | null {
   )
 }
 
+/**
+ * Lists the paths that these processes can still write through: open files, and shared mappings, which outlive their
+ * descriptors. Returns null where the system does not tell.
+ */
+export function listHeldPaths(pids: number[]): string[] | null {
+  const open = listOpenFiles(pids)
+  if (open === null) return null
+  const mapped = pids.flatMap((pid) => {
+    const maps = orElse(() => fs.readFileSync(`/proc/${pid}/maps`, 'utf8'), '')
+    return Array.from(maps.matchAll(/^\S+ ...s \S+ \S+ \S+ +(\/.*)$/gm), ([, path = '']) => path)
+  })
+  return [...open.map(({ path }) => path), ...mapped]
+}
+
 export interface TcpListener {
   host: string
   port: number

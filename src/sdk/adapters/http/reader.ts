@@ -3,7 +3,6 @@ import { nextFileTime } from '../changes.js'
 import { Mirror } from '../mirror.js'
 import type { AdapterOptions } from '../options.js'
 import { whileStopped } from '../quiet.js'
-import { isIdleIn, journalModeOf } from '../wal.js'
 import { exchange } from './exchange.js'
 import { listOpenFiles } from './machine.js'
 import { type HttpRequest, STARTING } from './message.js'
@@ -92,14 +91,10 @@ export class ReadServer {
   }
 
   #refresh(pids: number[], databases: string[]): Promise<boolean> {
-    const logged = databases.map((path) => `${this.#copy.dir}/${path}`).filter((path) => journalModeOf(path) === 'wal')
-    const refresh = (): boolean => {
-      const open = logged.length === 0 ? [] : listOpenFiles(pids)
-      if (open === null || !logged.every((path) => isIdleIn(open, path))) return false
-      this.#copy.refresh(databases)
-      return true
-    }
-    return whileStopped(logged.length === 0 ? [] : pids, refresh)
+    return whileStopped(pids, () => {
+      const open = listOpenFiles(pids)
+      return open !== null && this.#copy.refresh(databases, open)
+    })
   }
 
   /** Returns null if the copy is not complete yet. */

@@ -6,7 +6,8 @@ import * as fs from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { isMadeByReading } from '../changes.js'
 import { type Entries, findWritten, listEntries, roomIn } from '../files.js'
-import { emptyLog, journalModeOf } from '../wal.js'
+import { canCheckpoint, checkpointInPlace, isLocked, journalModeOf, resetLog, schemaCookieOf } from '../wal.js'
+import type { OpenFile } from './machine.js'
 
 /** A file takes at least this much room. */
 const BLOCK_BYTES = 4096
@@ -87,6 +88,10 @@ export class StateCopy {
   /** What the server has written to the copy. */
   readonly #written = new Set<string>()
   readonly #linkedInodes = new Map<string, bigint | undefined>()
+  /** The schema cookie of each database, when it was copied. */
+  readonly #cookies = new Map<string, number | undefined>()
+  /** Of the copy's WAL-indexes. It rises with each refresh, so that every connection drops its cache: see wal-index.ts. */
+  #generation = 0
   #room: number | null = null
 
   /** @param folder is replaced */
@@ -107,7 +112,11 @@ export class StateCopy {
   /** Lists the state again. */
   look(): void {
     const now = listEntries(this.#stateDir)
-    for (const path of findWritten(this.#agreed, now)) this.#changed.add(path)
+    for (const path of findWritten(this.#agreed, now)) {
+      // A WAL-index changes in each ledger that has requests. It holds no data, and the copy has its own.
+      const isIndex = path.endsWith('-shm') && journalModeOf(`${this.#stateDir}/${path.slice(0, -4)}`) === 'wal'
+      if (!isIndex) this.#changed.add(path)
+    }
     this.#agreed = now
   }
 
@@ -136,19 +145,32 @@ export class StateCopy {
       return mode === journalModeOf(`${this.dir}/${path}`) && growth <= roomIn(this.dir) / 4
     }
     const databases = [...new Set(paths)]
-    return databases.every(isKept) ? databases.filter((path) => !isLinked(path)) : null
+    return databases.every(isKept) ? databases : null
   }
 
-  /** Brings databases up to date under a server that has them open. It must stand still outside any transaction. */
-  refresh(databases: string[]): void {
-    for (const path of databases) {
-      updateInPlace(`${this.#stateDir}/${path}`, `${this.dir}/${path}`)
-      emptyLog(`${this.dir}/${path}`)
+  /**
+   * Brings databases up to date under a server that stands still. Returns false if one of its connections might not
+   * notice, so that the server must restart.
+   */
+  refresh(databases: string[], open: OpenFile[]): boolean {
+    if (databases.some((path) => isLocked(open, `${this.dir}/${path}`))) return false
+    this.#generation++
+    for (const path of databases.filter((each) => this.#ways.get(each) !== 'link')) {
+      const [agreed, copy] = [`${this.#stateDir}/${path}`, `${this.dir}/${path}`]
+      const hasLog = journalModeOf(copy) === 'wal'
+      if (hasLog && !canCheckpoint(open, copy)) return false
       this.#written.add(path)
+      if (hasLog) checkpointInPlace(copy, this.#generation)
+      // If the server has changed its copy's schema, the agreed database may reach the same cookie with another schema.
+      if (schemaCookieOf(copy) !== this.#cookies.get(path)) return false
+      updateInPlace(agreed, copy)
+      this.#cookies.set(path, schemaCookieOf(copy))
+      if (hasLog) resetLog(copy, this.#generation)
     }
     for (const path of this.#changed) this.#written.add(path)
     this.#changed.clear()
     this.#copied = listEntries(this.dir)
+    return true
   }
 
   /** Makes the copy equal to the state. No server may run. Returns false if more is left to do after this time. */
@@ -185,7 +207,10 @@ export class StateCopy {
     if (way === 'folder') fs.mkdirSync(to)
     else if (way === 'link') fs.symlinkSync(from, to)
     else if (this.#agreed.get(path)?.isSymbolicLink()) fs.symlinkSync(fs.readlinkSync(from), to)
-    else fs.copyFileSync(from, to, fs.constants.COPYFILE_FICLONE)
+    else {
+      fs.copyFileSync(from, to, fs.constants.COPYFILE_FICLONE)
+      this.#cookies.set(path, schemaCookieOf(to))
+    }
   }
 
   /** Returns the room for the copy. The node restarts a program that fills three quarters of /tmp. */

@@ -7,14 +7,13 @@ import { failLedger, warnOperator } from '../program.js'
 import { whileStopped } from '../quiet.js'
 import { saveSurvey } from '../survey.js'
 import { CANNOT_UNDO, retries } from '../undo-request.js'
-import { findLogged, isAtRest, isIdleIn, leaveEmptyLog } from '../wal.js'
 import { world } from '../world.js'
 import { exchange } from './exchange.js'
 import { type LateWrite, LateWrites } from './late-writes.js'
-import { listOpenFiles } from './machine.js'
 import { type HttpRequest, parseResponse } from './message.js'
 import { describeMiss, ownResponse, toMessage } from './responses.js'
 import { StartFailure, WebServer } from './server.js'
+import { StateLogs } from './state-logs.js'
 
 /** A start may take this many times as long as a request. */
 const START_FACTOR = 3
@@ -33,6 +32,7 @@ export class LedgerServer {
   readonly #mirror: Mirror
   readonly #changes: FileChanges
   readonly #late: LateWrites
+  readonly #logs: StateLogs
   #server: WebServer | null = null
   /** The server's start has written, in a network whose nodes cannot restart their servers together. So none keeps it. */
   #isForOneLedger = false
@@ -42,8 +42,8 @@ export class LedgerServer {
   #restsSinceNs: bigint | null = null
   /** When the last start of the server began. */
   #beganNs = 0n
-  /** The databases that have had a write-ahead log. */
-  readonly #logged = new Set<string>()
+  /** True once the present ledger has had a request. */
+  #hasServed = false
 
   constructor(
     private readonly words: readonly string[],
@@ -53,6 +53,7 @@ export class LedgerServer {
   ) {
     this.#mirror = new Mirror(options, stateDir, 'adapter-program')
     this.#changes = new FileChanges(stateDir)
+    this.#logs = new StateLogs(stateDir)
     this.#late = new LateWrites(options, {
       findSince: (timeNs) => this.#changes.findSince(timeNs),
       // The server may be in the middle of a save, and must not replace a file between its copy and its link.
@@ -62,6 +63,7 @@ export class LedgerServer {
   }
 
   async serve(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer> {
+    this.#hasServed = true
     await this.#wake()
     let result: Buffer | Failure | undefined = retries.noted<Failure>()
     if (result === undefined) result = await this.#try(request, user, budget)
@@ -80,9 +82,8 @@ export class LedgerServer {
 
   /** Starts the server without a request. Many servers migrate their data then, and one that cannot must fail its trial. */
   async prove(): Promise<void> {
-    const server = await this.#start()
+    const server = this.#server ?? (await this.#start())
     if (typeof server === 'string') failLedger(server)
-    await this.endLedger()
   }
 
   /** Leaves the state with all that the server has acknowledged, and in a form that is the same on all nodes. */
@@ -100,7 +101,9 @@ export class LedgerServer {
     this.#mirror.fillCopiedLinks()
     const stray = this.#collect()
     if (stray !== null) this.#late.noteOverdue(stray, 'beside its code')
-    await this.#restLogs()
+    if (this.#hasServed) this.#logs.advance()
+    this.#hasServed = false
+    await this.#checkpointLogs()
     this.#late.endLedger()
     this.#restsSinceNs = fileClock() + 1n
   }
@@ -113,7 +116,7 @@ export class LedgerServer {
     await this.#shutDown()
     const path = this.#changes.findSince(beganNs)
     if (path?.endsWith('/') === false) this.#late.noteOverdue(path, 'when it was stopped')
-    await this.#restLogs()
+    await this.#checkpointLogs()
   }
 
   async #try(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer | Failure> {
@@ -155,7 +158,7 @@ export class LedgerServer {
   /** Returns the reason if the server does not start. */
   async #start(): Promise<WebServer | string> {
     this.#mirror.attach(this.stateDir)
-    this.#closeLogs()
+    this.#logs.checkpoint()
     const seconds = START_FACTOR * this.options.timeout
     this.#beganNs = await nextFileTime()
     const server = new WebServer(this.words, this.stateDir, this.folder, this.#mirror.bin)
@@ -213,30 +216,13 @@ export class LedgerServer {
     this.#collect()
   }
 
-  /** No server may run. */
-  #closeLogs(): void {
-    for (const database of findLogged(this.stateDir)) this.#logged.add(database)
-    for (const database of this.#logged) if (!isAtRest(database)) leaveEmptyLog(database)
-  }
-
-  /**
-   * A write-ahead log differs between nodes, so its pages go into the database. Whether the log exists depends on when a
-   * server has opened its database, so it stays as an empty file.
-   */
-  async #restLogs(): Promise<void> {
-    for (const database of findLogged(this.stateDir)) this.#logged.add(database)
-    const due = [...this.#logged].filter((database) => !isAtRest(database))
-    if (due.length === 0) return
-    const pids = this.#server?.pids() ?? []
-    const isDone = await whileStopped(pids, () => {
-      const open = listOpenFiles(pids)
-      if (open === null || !due.every((database) => isIdleIn(open, database))) return false
-      due.forEach(leaveEmptyLog)
-      return true
-    })
-    if (isDone) return
-    await this.#shutDown()
-    this.#closeLogs()
+  /** A server that is in the middle of a transaction, or has locked its database for good, must stop for the checkpoint. */
+  async #checkpointLogs(): Promise<void> {
+    if (!(await this.#logs.checkpointUnder(() => this.#server?.pids() ?? []))) {
+      await this.#shutDown()
+      this.#logs.checkpoint()
+    }
+    this.#logs.endLedger()
   }
 
   async #endSurvey(late: LateWrite | null): Promise<void> {

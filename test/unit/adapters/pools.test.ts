@@ -1,0 +1,168 @@
+// Slow: starts web servers.
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { LedgerBudget } from '../../../src/sdk/adapters/budget.js'
+import { parseRequest, parseResponse, STARTING } from '../../../src/sdk/adapters/http/message.js'
+import { ReadServer } from '../../../src/sdk/adapters/http/reader.js'
+import { LedgerServer } from '../../../src/sdk/adapters/http/writer.js'
+import { DEFAULT_OPTIONS } from '../../../src/sdk/adapters/options.js'
+import { retries } from '../../../src/sdk/adapters/undo-request.js'
+import { encodeEmptyIndex } from '../../../src/sdk/adapters/wal-index.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+import { NEEDS_LINUX, NEEDS_PYTHON } from '../../helpers/needs.js'
+
+const PYTHON = '/usr/bin/python3'
+const NEEDS = NEEDS_PYTHON.skip ? NEEDS_PYTHON : NEEDS_LINUX
+
+/** Runs the SQL of the path `/CONNECTION/SQL`, and answers with the count of its requests and the rows. */
+const serverWith = (journalMode: string) => `
+import http.server, sqlite3, urllib.parse
+pool = [sqlite3.connect("db", isolation_level=None) for _ in range(3)]
+pool[0].executescript("PRAGMA journal_mode=${journalMode}; CREATE TABLE IF NOT EXISTS t(a)")
+for db in pool: db.execute("PRAGMA synchronous=OFF")
+served = 0
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        global served
+        served += 1
+        _, number, sql = urllib.parse.unquote(self.path).split("/", 2)
+        rows = pool[int(number)].execute(sql).fetchall()
+        self.send_response(200); self.end_headers()
+        self.wfile.write(("%d %s" % (served, ",".join(str(row[0]) for row in rows))).encode())
+    do_POST = do_GET
+    def log_message(*_): pass
+http.server.HTTPServer(("", 1), Handler).serve_forever()`
+
+async function open(journalMode: string) {
+  const dir = await makeTempDir()
+  const [state = '', own = '', other = ''] = ['state', 'w', 'r'].map((name) => join(dir, name))
+  for (const folder of [state, own, other]) mkdirSync(folder)
+  const words = [PYTHON, '-c', serverWith(journalMode)]
+  const options = { ...DEFAULT_OPTIONS, timeout: 600, linger: 0 }
+  let writer = new LedgerServer(words, options, state, own)
+  const reader = new ReadServer(words, options, state, other, join(dir, 'copy'))
+  onTestFinished(async () => void (await Promise.all([writer.stop(), reader.stop()])))
+  const requestOf = (method: string, connection: number, sql: string) => ({
+    ...parseRequest(Buffer.from(`${method} /${connection}/${encodeURIComponent(sql)}`)),
+    headers: [['host', 'a']] as [string, string][]
+  })
+  let ledgers = 0
+
+  /** Runs one ledger, and returns its answers. */
+  async function ledger(...requests: [connection: number, sql: string][]): Promise<string[]> {
+    const answers: string[] = []
+    for (const [connection, sql] of requests) {
+      const response = await writer.serve(requestOf('POST', connection, sql), 'ann', new LedgerBudget(9))
+      answers.push(String(parseResponse(response).body))
+    }
+    await writer.endLedger()
+    ledgers++
+    return answers
+  }
+
+  async function read(connection: number, sql: string): Promise<string> {
+    const { headers, body } = parseResponse(await reader.serve(requestOf('GET', connection, sql), String(ledgers)))
+    return headers.some(([name]) => name === STARTING[0]) ? await read(connection, sql) : String(body)
+  }
+
+  async function replaceAdapter(): Promise<void> {
+    await writer.stop()
+    writer = new LedgerServer(words, options, state, own)
+  }
+
+  /** The trial of a deploy starts the server in a ledger without requests. */
+  async function runTrial(): Promise<void> {
+    await writer.prove()
+    await writer.endLedger()
+  }
+
+  const files = () => ['db', 'db-wal', 'db-shm'].map((name) => readFileSync(join(state, name)))
+  return { ledger, read, replaceAdapter, runTrial, files }
+}
+
+beforeEach(() => {
+  vi.spyOn(console, 'error').mockImplementation(() => {})
+  // As in a network of today's wire version, where a server stays although its start has written.
+  vi.spyOn(retries, 'areOffered', 'get').mockReturnValue(true)
+})
+afterEach(() => void vi.restoreAllMocks())
+
+const ALL = 'SELECT a FROM t'
+const insert = (value: number) => `INSERT INTO t VALUES (${value})`
+
+describe.each(['WAL', 'DELETE'])('a pool of connections in the journal mode %s', (mode) => {
+  it('loses no write, although its server keeps running', NEEDS, async () => {
+    const { ledger } = await open(mode)
+    for (let row = 1; row <= 8; row++) await ledger([row % 2, ALL], [(row + 1) % 2, insert(row)])
+    expect(await ledger([2, ALL], [0, 'PRAGMA integrity_check'])).toEqual(['17 1,2,3,4,5,6,7,8', '18 ok'])
+  })
+
+  it('shows the last write to each connection of a server for reads, and takes back its own', NEEDS, async () => {
+    const { ledger, read } = await open(mode)
+    const counts: string[] = []
+    for (let row = 1; row <= 3; row++) {
+      await ledger([0, insert(row)])
+      if (row === 3) await read(2, insert(9))
+      for (const connection of [0, 1, 2]) counts.push(await read(connection, 'SELECT count(*) FROM t'))
+    }
+    expect(counts).toEqual(['1 1', '2 1', '3 1', '4 2', '5 2', '6 2', '8 3', '9 3', '10 3'])
+  })
+
+  it('restarts a server for reads that has left a transaction open', NEEDS, async () => {
+    const { ledger, read } = await open(mode)
+    await ledger([0, insert(1)])
+    await read(0, 'BEGIN')
+    await read(0, ALL)
+    await ledger([0, insert(2)])
+    expect(await read(0, ALL)).toBe('1 1,2')
+  })
+
+  it('restarts a server for reads that has changed the schema of its copy', NEEDS, async () => {
+    const { ledger, read } = await open(mode)
+    await ledger([0, insert(1)])
+    await read(0, 'CREATE TABLE discarded(a)')
+    await ledger([0, 'CREATE TABLE agreed AS SELECT 7 AS a'])
+    expect(await read(0, 'SELECT a FROM agreed')).toBe('1 7')
+  })
+})
+
+describe('a database in WAL mode', () => {
+  it('is not read from a cache after the server has truncated the log itself', NEEDS, async () => {
+    const { ledger } = await open('WAL')
+    await ledger([0, insert(1)])
+    await ledger([1, ALL])
+    await ledger([0, insert(2)], [0, 'PRAGMA wal_checkpoint(TRUNCATE)'])
+    expect(await ledger([1, ALL])).toEqual(['5 1,2'])
+  })
+
+  it('has the same files whether or not the adapter restarts', NEEDS, async () => {
+    const [kept, restarted] = [await open('WAL'), await open('WAL')]
+    for (const sql of [insert(1), ALL, 'INSERT INTO t VALUES (zeroblob(99999))', 'DELETE FROM t', 'VACUUM']) {
+      await kept.ledger([1, sql])
+      await restarted.ledger([1, sql])
+      await restarted.replaceAdapter()
+      if (sql === ALL) await restarted.runTrial()
+      expect(restarted.files()).toEqual(kept.files())
+    }
+  })
+
+  it.each([512, 4096, 65_536])(
+    "gets the index that SQLite's checkpoint leaves, with pages of %i bytes",
+    NEEDS,
+    async (pageBytes) => {
+      const script = `
+import sqlite3, subprocess, sys
+db = sqlite3.connect(sys.argv[1], isolation_level=None)
+db.executescript("PRAGMA page_size=${pageBytes}; PRAGMA journal_mode=WAL; CREATE TABLE t(a); PRAGMA wal_checkpoint(TRUNCATE)")
+subprocess.run(["cat", sys.argv[1] + "-shm"])`
+      const real = execFileSync(PYTHON, ['-c', script, join(await makeTempDir(), 'db')])
+      const ours = encodeEmptyIndex({ pageBytes, pageCount: 2 }, 1)
+      // Left out: the change counter, the salts and checksums, the second copy of the header, and the stale hash table.
+      const fixedParts = (index: Buffer) => [index.subarray(0, 8), index.subarray(12, 24), index.subarray(96, 136)]
+      expect(fixedParts(ours)).toEqual(fixedParts(real))
+      expect(ours.length).toBe(real.length)
+    }
+  )
+})
