@@ -13,7 +13,7 @@ import {
 } from '../../config/index.js'
 import { findJsonProblem } from '../../config/json.js'
 import { showValue, WrongValue } from '../../config/specs.js'
-import type { AdapterOptions } from '../../sdk/adapters/options.js'
+import { type AdapterOptions, OPTION_NAMES } from '../../sdk/adapters/options.js'
 import { type AdapterChoice, readAdapterOptions } from './adapters/choice.js'
 import { readDataPaths } from './adapters/data.js'
 
@@ -86,6 +86,7 @@ export function nameOfFile(path: string): string {
 }
 
 function adviseOnUnknown(key: string): string {
+  if (OPTION_NAMES.includes(key)) return 'it is an option of the adapters: move it into "adapteroptions"'
   if (Object.hasOwn(CONFIG_KEYS, key)) return 'it is a key of hp.cfg that only an operator sets: remove it'
   const near =
     nearestWord(key, [...KEYS.keys()]) ?? [...KEYS.keys()].find((name) => key.length > 3 && name.endsWith(key))

@@ -14,6 +14,7 @@ import {
   encodeManifest,
   type ProgramCommand
 } from '../../node/program/manifest.js'
+import { describeIdleOptions } from '../../sdk/adapters/options.js'
 import { CliError } from '../errors.js'
 import { printNote } from '../terminal/output.js'
 import { isAdapter } from './adapters/choice.js'
@@ -161,6 +162,7 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
     throw new CliError('data in contract.json needs an adapter: a contract of your own keeps its data in state/')
   const adapterOptions = { ...json.adapteroptions, ...(data.length > 0 && { data }) }
   const adapter = isAdapter(choice) ? { name: choice, options: adapterOptions } : null
+  notes.push(...describeIdleOptions(adapter?.name ?? null, json.adapteroptions ?? {}))
   const listing = await list(join(root, 'bin'), [root, folder], options.signal)
   const written = { binary: json.binary, args: json.binargs, settings: toSettings({ ...json, adapter: 'none' }) }
   const command = await applyOptions(written, { ...options, adapter: choice ?? 'none' }, folder, listing)

@@ -1,6 +1,6 @@
 /** The adapter's command line: `hp-adapter.mjs <name> [key=value...] -- <program> [argument...]`. */
 import { DATA_PATHS_MAX, isDataPath } from './data.js'
-import { isPathPattern, WRITING_PATHS_MAX } from './http/writing-paths.js'
+import { findPatternDoubt, isPathPattern, WRITING_PATHS_MAX } from './http/writing-paths.js'
 
 export const ADAPTER_NAMES = ['stdio', 'http'] as const
 export type AdapterName = (typeof ADAPTER_NAMES)[number]
@@ -38,6 +38,15 @@ const RANGES = new Map([
   ['linger', [0, 20_000]]
 ])
 const SWITCHES = ['stderr', 'restart', 'shutdown', 'world']
+/** The keys of `adapteroptions` in contract.json. */
+export const OPTION_NAMES = [...RANGES.keys(), ...SWITCHES, 'writes']
+/** The options that only one adapter reads. */
+const READ_ONLY_BY: Partial<Record<string, AdapterName>> = {
+  stderr: 'stdio',
+  restart: 'http',
+  shutdown: 'http',
+  writes: 'http'
+}
 
 export interface AdaptedCommand {
   name: AdapterName
@@ -56,9 +65,29 @@ export function findOptionFault(key: string, value: unknown): string | null {
       : `writes must list up to ${WRITING_PATHS_MAX} paths as a URL spells them, such as ["/logout", "/confirm/*"]`
   }
   const [lowest, highest = 0] = RANGES.get(key) ?? []
-  if (lowest === undefined) return `it takes only ${[...RANGES.keys(), ...SWITCHES, 'writes'].join(', ')}`
+  if (lowest === undefined) return `it takes only ${OPTION_NAMES.join(', ')}`
   const isRight = typeof value === 'number' && Number.isInteger(value) && value >= lowest && value <= highest
   return isRight ? null : `${key} must be a whole number from ${lowest} to ${highest}`
+}
+
+/**
+ * Describes the options that are valid, but do not do what their author expects. They are not refused, because a project
+ * that has them must still deploy.
+ *
+ * @param name null for a program without an adapter
+ */
+export function describeIdleOptions(name: AdapterName | null, options: Partial<AdapterOptions>): string[] {
+  const keys = Object.keys(options)
+  if (name === null)
+    return keys.length === 0 ? [] : ['"adapteroptions" has no effect without an adapter: set "adapter", or remove it']
+  const ignored = keys
+    .filter((key) => (READ_ONLY_BY[key] ?? name) !== name)
+    .map((key) => `"${key}" in "adapteroptions" has no effect with the ${name} adapter: remove it`)
+  const doubts = (options.writes ?? []).flatMap((pattern) => {
+    const doubt = findPatternDoubt(pattern)
+    return doubt === null ? [] : `${JSON.stringify(pattern)} in "writes" may never match, because ${doubt}`
+  })
+  return [...ignored, ...doubts]
 }
 
 export function toArguments({

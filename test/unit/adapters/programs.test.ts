@@ -65,6 +65,17 @@ describe('a program with an adapter', () => {
     expect((await prepare(project, { adapter: 'none' })).settings).toBeUndefined()
   })
 
+  it.each([
+    [{ adapter: 'stdio', adapteroptions: { writes: ['/a'] } }, '"writes" in "adapteroptions" has no effect'],
+    [{ adapter: 'http', adapteroptions: { stderr: true } }, 'has no effect with the http adapter'],
+    [{ adapteroptions: { timeout: 2 } }, 'has no effect without an adapter']
+  ])('gets a warning with %j', async (json, words) => {
+    const text = JSON.stringify({ binary: 'node', binargs: ['bin/app.js'], ...json })
+    const project = await folderOf({ 'contract.json': text, 'bin/app.js': '' })
+    const { notes } = await prepareProgram(project, { workDir: await makeTempDir() })
+    expect(notes).toContainEqual(expect.stringContaining(words))
+  })
+
   it('is made by `new`, which names a missing program', async () => {
     const dir = join(await makeTempDir(), 'node')
     const missing = await callCli(['new', dir, '--binary', 'cat -u', '--adapter', 'stdio'])
@@ -77,6 +88,7 @@ describe('a program with an adapter', () => {
   it.each([
     [{ adapter: 'ftp' }, 'one of none, stdio, http'],
     [{ adapteroptions: { timeout: 0 } }, 'a whole number from 1'],
+    [{ linger: 1500 }, 'move it into "adapteroptions"'],
     [{ adapteroptions: { port: 1 } }, 'takes only timeout']
   ])('is refused with %j', (json, words) => {
     expect(() => parseContractJson(JSON.stringify({ binary: 'cat', ...json }), 'contract.json')).toThrow(words)

@@ -7,7 +7,7 @@ import { describeHiddenSettings } from '../../../src/cli/project/adapters/advice
 import { describeEmptyFolders } from '../../../src/cli/project/adapters/empty-folders.js'
 import { encodeFrame } from '../../../src/client/frames.js'
 import { isWritingPath } from '../../../src/sdk/adapters/http/writing-paths.js'
-import { findOptionFault, parseArguments, toArguments } from '../../../src/sdk/adapters/options.js'
+import { describeIdleOptions, findOptionFault, parseArguments, toArguments } from '../../../src/sdk/adapters/options.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 
 const frameOf = (kind: 'request' | 'text', text: string) =>
@@ -20,6 +20,14 @@ describe('the option writes', () => {
     ['/logout', '/logout/all', false],
     ['/a.php', '/a-php', false],
     ['/confirm/*', '/confirm/7/x', true],
+    ['/confirm/:token', '/confirm/abc', true],
+    ['/confirm/:token', '/other/abc', false],
+    ['/notes/<int:id>/delete', '/notes/7/delete', true],
+    ['/notes/{id:[0-9]+}/delete', '/notes/7/delete', true],
+    ['/notes/[id]/delete', '/notes/7/delete', true],
+    ['/notes/[id]/delete', '/notes/7', false],
+    ['/confirm?token=:token', '/confirm?token=abc', true],
+    ['/wiki/Special:Logout', '/wiki/Special:Search', false],
     ['/*/delete', '/notes/7/delete', true],
     ['/*/delete', '/delete', false],
     ['/*/delete', '/a?b=/delete', false],
@@ -27,6 +35,16 @@ describe('the option writes', () => {
     ['/wiki?*do=logout*', '/wiki?do=show', false]
   ])('compares %s with %s', (pattern, target, isMatch) => {
     expect(isWritingPath([pattern], target)).toBe(isMatch)
+  })
+
+  it('warns of a pattern that may never match, which a deployed program can still hold', () => {
+    for (const pattern of ['/a/(\\d+)', '/a/.*', '/(in|out)', '/a$', '/a/[0-9]+', '/a/:id?', '/a/:id(x)', '/#/out']) {
+      const options = { writes: [pattern] }
+      expect(describeIdleOptions('http', options), pattern).toEqual([expect.stringContaining('may never match')])
+      expect(parseArguments(toArguments({ name: 'http', options, words: ['app'] }))?.options).toEqual(options)
+    }
+    const writes = ['/*', '/a/:id', '/a/{id:[0-9]+}', '/index.php?*action=logout*', '/a.*', '/Items(*']
+    expect(describeIdleOptions('http', { writes, timeout: 2, shutdown: true })).toEqual([])
   })
 
   it('reaches the adapter, and takes only paths', () => {

@@ -6,6 +6,25 @@ export const WRITING_PATHS_MAX = 64
 export const isPathPattern = (pattern: unknown): boolean =>
   typeof pattern === 'string' && /^\/[!-~]{0,255}$/.test(pattern)
 
+/** A route's parameter as web frameworks spell it: `:token`, `<int:id>`, `{id}` or `[id]`. */
+const PARAMETER = /(?<=[/=]):[A-Za-z_]\w*|<[^<>]+>|\{[^{}]+\}|(?<=\/)\[[^/]+\](?=\/|$)/g
+
+/**
+ * A parameter matches any text, and not only one segment. To match too much only sends a read through a ledger, whereas
+ * to match too little loses a write.
+ */
+const withWildcards = (pattern: string): string => pattern.replace(PARAMETER, '*')
+
+/** Says why a valid pattern probably matches none of the requests that it is meant for, or returns null. */
+export function findPatternDoubt(pattern: string): string | null {
+  const plain = withWildcards(pattern)
+  if (plain.includes('#')) return 'a browser does not send the part from # on: leave it out'
+  if (/[\\^|]|\$$|\*\(|\(.*[*+?].*\)|\/\.[*+]|\][*+]|\*\+/.test(plain))
+    return 'it is not read as a regular expression: write * for any text, and list each alternative by itself'
+  if (/\?(\/|$)/.test(plain)) return 'a ? begins the query: list the path both with and without its optional part'
+  return null
+}
+
 /** Callers choose the text, so this never backtracks as a regular expression would. */
 function matches(pattern: string, text: string): boolean {
   const [first = '', ...others] = pattern.split('*')
@@ -21,8 +40,10 @@ function matches(pattern: string, text: string): boolean {
   return text.length - last.length >= at && text.endsWith(last)
 }
 
-/** A `*` stands for any text. The query counts only for a pattern that has a `?`. */
+/** A `*` or a parameter stands for any text. The query counts only for a pattern that has a `?`. */
 export function isWritingPath(patterns: readonly string[] | undefined, target: string): boolean {
   const [path = ''] = target.split('?', 1)
-  return patterns?.some((pattern) => matches(pattern, pattern.includes('?') ? target : path)) ?? false
+  return (
+    patterns?.map(withWildcards).some((pattern) => matches(pattern, pattern.includes('?') ? target : path)) ?? false
+  )
 }
