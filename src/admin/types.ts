@@ -1,5 +1,6 @@
 import type { ContentView, LedgerSummary, LedgerView } from '../ledger/views.js'
 import type { Hash, PublicKey } from '../model/index.js'
+import type { ProgramFault } from '../model/program-fault.js'
 import type { ConfigView, PendingChangeView, UnlView } from './membership.js'
 import type { AdminOperations, StateRootView } from './operations.js'
 import type { UndoneDeploy } from './rollout.js'
@@ -65,6 +66,8 @@ export interface ExecutionStatus {
   /** Why it failed, in words. */
   reason: string | null
   durationMs: number
+  /** Present if it succeeded although `onLedger` failed, or the migrations do not fit the state. */
+  faults?: ProgramFault[]
 }
 
 /** The last report on a ledger for which this node's result was not agreed. */

@@ -7,6 +7,7 @@ import { contractPaths, type NodeConfig } from '../config/index.js'
 import { ORIGINAL_PROGRAM } from '../consensus/approvals.js'
 import { ContractError } from '../contract/index.js'
 import type { ConsensusConfig, Hash } from '../model/index.js'
+import type { ProgramFault } from '../model/program-fault.js'
 import { WIRE, wireOf } from '../model/wire.js'
 import type { FoundProgram } from '../node/deploy/store.js'
 import { AuditError } from './errors.js'
@@ -32,8 +33,10 @@ export interface TrialReport {
   stateRoot: Hash
   durationMs: number
   reason: string | null
-  /** What a failed run has printed, or how two runs differ. */
+  /** What a failed run or a failed `onLedger` has printed, or how two runs differ. */
   lines: string[]
+  /** What is wrong with a program that passes all the same. */
+  faults?: ProgramFault[]
   /** Why the program ran without a sandbox, or null. */
   unconfined: string | null
 }
@@ -59,6 +62,7 @@ export async function tryProgram(
     const secret = wireOf(agreed) >= WIRE.secrets ? randomBytes(32).toString('hex') : undefined
     const facts = { stateRoot, durationMs: 0, reason: null, lines: [], unconfined: scratch.runner.sandbox.reason }
     const runs: ScratchRun[] = []
+    let printed = ''
     while (runs.length < 2) {
       await scratch.state.rollback()
       const run = await scratch.execute({ ...ledger, secret, continues: false }, signal).catch((error: unknown) => {
@@ -67,7 +71,7 @@ export async function tryProgram(
       })
       if (run instanceof ContractError) return { ...facts, verdict: 'failed', reason: run.message }
       facts.durationMs = run.outcome.durationMs
-      const printed = await scratch.takePrinted()
+      printed = await scratch.takePrinted()
       if (run.outcome.nplMessages > 0 && run.status === 'failed') return { ...facts, verdict: 'unknown' }
       if (run.status === 'failed')
         return { ...facts, verdict: 'failed', reason: run.result.parts.failure, lines: printed.split('\n') }
@@ -75,8 +79,11 @@ export async function tryProgram(
       runs.push(run)
     }
     const [first, second] = runs as [ScratchRun, ScratchRun]
-    if (first.stateRoot === second.stateRoot && first.outputsRoot === second.outputsRoot)
-      return { ...facts, verdict: 'passed' }
+    if (first.stateRoot === second.stateRoot && first.outputsRoot === second.outputsRoot) {
+      const { faults } = second.outcome
+      const lines = faults?.some(({ kind }) => kind === 'error') ? printed.split('\n') : []
+      return { ...facts, verdict: 'passed', lines, ...(faults && { faults }) }
+    }
     if (first.outcome.nplMessages > 0) return { ...facts, verdict: 'unknown' }
     const comparison = await compareResults(first.result, second.result)
     return { ...facts, verdict: 'differs', lines: describeComparison(comparison, ['first run', 'second run']) }

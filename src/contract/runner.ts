@@ -1,5 +1,6 @@
 import { BoundedMap } from '../base/collections/index.js'
 import type { Hash, PublicKey } from '../model/index.js'
+import { describeProgramFault } from '../model/program-fault.js'
 import { describeLacks } from '../system/libc.js'
 import { ContractError } from './errors.js'
 import { runFdList } from './fdlist/run.js'
@@ -34,6 +35,8 @@ import type {
 
 /** For this many finished executions, a late node still gets our end message. */
 const FINISHED_MAX = 16
+/** A fault of the program usually recurs in every ledger, and must not fill the log. */
+const FAULTS_PAUSE_MS = 60_000
 const EARLY_BYTES_MAX = 64 * 1024 * 1024
 
 const keyOf = ({ seq, lcl }: { seq: number; lcl: Hash }): string => `${seq} ${lcl}`
@@ -76,6 +79,7 @@ export class ContractRunner {
   #lastSeq: number | null = null
   #hasUsedPartyLine = false
   #isStopped = false
+  #faultsLoggedMs = Number.NEGATIVE_INFINITY
 
   /** Throws ContractError 'invalid-options' when a limit is out of range. */
   constructor(options: RunnerOptions) {
@@ -183,6 +187,7 @@ export class ContractRunner {
       const outcome = await done
       if (this.#isStopped) throw new ContractError('stopped', 'the contract was stopped')
       if (outcome.status === 'failed' && outcome.undo === undefined) this.#logFailure(execution, outcome)
+      this.#logFaults(execution, outcome)
       return outcome
     } catch (error) {
       // A start that `stop` interrupted also counts as stopped.
@@ -228,6 +233,7 @@ export class ContractRunner {
       ...result,
       ...(report && { report, costs: clock?.costs }),
       ...(clock?.mayBeInherited(failure) && { mayBeInherited: true }),
+      ...(supervisor.faults.length > 0 && { faults: supervisor.faults }),
       status: result.reason === null ? 'ok' : 'failed',
       durationMs: performance.now() - startMs,
       nplMessages: partyLine.sentMessages,
@@ -323,6 +329,13 @@ export class ContractRunner {
     if (finished.answered.has(sender) || finished.answered.size >= FINISHED_MAX * 16) return
     finished.answered.add(sender)
     this.onNpl({ seq, lcl, ordinal: finished.count, end: true }, sender)
+  }
+
+  #logFaults({ seq }: Execution, { faults }: ExecutionOutcome): void {
+    if (faults === undefined || this.#options.readOnly !== undefined) return
+    if (performance.now() - this.#faultsLoggedMs < FAULTS_PAUSE_MS) return
+    this.#faultsLoggedMs = performance.now()
+    for (const fault of faults) this.#options.log.warn({ seq }, describeProgramFault(fault))
   }
 
   #logFailure(execution: Execution, outcome: ExecutionOutcome): void {

@@ -1,5 +1,6 @@
 import type { Logger } from 'pino'
 import type { ConsensusConfig, Hash, PublicKey, UserOutput } from '../model/index.js'
+import type { ProgramFault } from '../model/program-fault.js'
 import type { RequestReport } from '../model/retry.js'
 import type { WrittenFile } from '../system/file-writes.js'
 import type { BoundLibc } from '../system/libc.js'
@@ -122,6 +123,8 @@ export interface ExecutionOutcome {
   written?: WrittenFile[]
   /** The version that a resident program has named. It only explains differences between nodes. */
   sqliteVersion?: string | undefined
+  /** Present if the program's library has reported any. */
+  faults?: ProgramFault[]
   /** Present if the program has marked a request. */
   report?: RequestReport | undefined
   /** The program has ended the run to have its request undone. `ledgerMs` is the time that all runs may take. */

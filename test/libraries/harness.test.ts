@@ -50,6 +50,22 @@ describe('the test harness for Node.js', () => {
     await expect(network.advance(-1)).rejects.toThrow('never goes back')
   })
 
+  it('rejects if onLedger throws an error, but not for a refusal', async () => {
+    const throwing = (name: string) => {
+      const onLedger = `onLedger() { throw new ${name}('no bell') }`
+      return write(
+        `bin/${name}.mjs`,
+        `import { Refusal, serve } from './hp-contract.mjs'\nserve(() => 1, { ${onLedger} })`
+      )
+    }
+    await expect(startNetwork(throwing('TypeError'))).rejects.toThrow(
+      'onLedger has thrown an error: TypeError: no bell'
+    )
+    const network = await startNetwork(throwing('Refusal'))
+    await expect(network.deploy(throwing('RangeError'))).rejects.toThrow('RangeError: no bell')
+    expect(await network.user('alice').request('')).toBe(1)
+  })
+
   it('lets migrations meet the seeded state', async () => {
     const doubledAfter = async (options: Parameters<typeof startNetwork>[1]) =>
       (await startNetwork(CONTRACT, options)).inspect(({ state }) => state.get('doubled'))
@@ -116,6 +132,6 @@ describe('the test harness for Node.js', () => {
 
 it('the test harness for Python passes its tests', needsLanguage('python'), () => {
   const { status, stderr } = spawnSync('python3', ['-B', '-m', 'unittest', 'bin/test_harness.py'], { cwd: project })
-  expect(String(stderr)).toMatch(/Ran 7 tests.*OK/s)
+  expect(String(stderr)).toMatch(/Ran 8 tests.*OK/s)
   expect(status).toBe(0)
 })

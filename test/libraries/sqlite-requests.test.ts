@@ -133,7 +133,7 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS.filter(({ name }
         [],
         ['ok']
       ])
-      expect(fs.readdirSync(join(contract.dir, 'state'))).toEqual(['db.sqlite', 'migrations.count'])
+      expect(fs.readdirSync(join(contract.dir, 'state'))).toEqual(['db.sqlite', 'migrations.count', 'migrations.sums'])
     })
 
     it('hands nothing of a request to the next', async () => {

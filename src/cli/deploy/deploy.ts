@@ -40,7 +40,7 @@ import { printable, printFields, printLine, printNote, printValue } from '../ter
 import { inWorkFolder } from '../work-folder.js'
 import { describeChanges, findChanges } from './changes.js'
 import { finishDryRun, tryOnCopy } from './dry-run.js'
-import { refuseDestructive, warnOfFaults } from './faults.js'
+import { refuseDestructive, warnOfFaults, warnOfProgramFaults } from './faults.js'
 import { awaitFirstRun, awaitTrial } from './first-run.js'
 import { refuseUndone } from './undone.js'
 
@@ -148,6 +148,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
   if (options.wait === undefined) return
   const made = (await adminRequest(dir, '/v1/programs')).deployments.findLast((each) => each.hash === hash)
   await (made?.trial === undefined ? awaitFirstRun(dirs, waitMsOf(options)) : awaitTrial(dirs, made, waitMsOf(options)))
+  warnOfProgramFaults((await adminRequest(dir, '/v1/status')).lastExecution?.faults)
   if (!options.json) printLine(`program ${nameProgram(hash)}: in force`)
 }
 

@@ -8,6 +8,7 @@ import { findProgram } from '../../node/deploy/store.js'
 import { CliError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS } from '../operator/long-task.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
+import { warnOfProgramFaults } from './faults.js'
 import { selectLastWords } from './undone.js'
 
 export interface DryRunTarget {
@@ -59,6 +60,8 @@ export function finishDryRun(report: TrialReport | null, isJson: boolean): void 
     const what = isFailed ? `fails (${report.reason})` : 'gives another result in each run'
     throw new CliError(`on a copy of this node's state, the program ${what}: nothing is approved`)
   }
+  for (const line of selectLastWords(report?.lines ?? [])) printNote(`  ${printable(line)}`)
+  warnOfProgramFaults(report?.faults)
   if (isJson) return
   if (report?.verdict === 'passed')
     printLine(`The program ran on a copy of this node's state, in ${Math.round(report.durationMs)} ms.`)

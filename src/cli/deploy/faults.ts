@@ -1,3 +1,4 @@
+import { describeProgramFault, type ProgramFault } from '../../model/program-fault.js'
 import { type FaultyFile, findFaultRefusal, formatFault, reportFaults } from '../../node/program/known-faults.js'
 import { CliError } from '../errors.js'
 import { printable, printNote } from '../terminal/output.js'
@@ -9,4 +10,8 @@ export function refuseDestructive(faulty: FaultyFile[], dir: string): void {
 
 export function warnOfFaults(faulty: FaultyFile[], dir: string): void {
   for (const report of reportFaults(faulty, dir)) printNote(printable(`warning: ${formatFault(report)}`))
+}
+
+export function warnOfProgramFaults(faults: readonly ProgramFault[] = []): void {
+  for (const fault of faults) printNote(printable(`warning: ${describeProgramFault(fault)}`))
 }

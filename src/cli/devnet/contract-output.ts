@@ -12,6 +12,8 @@ const LOGS = [LOG_FILES.stdout, LOG_FILES.stderr]
 /** Programs such as Flask colour their log even in a file. Escaped like other controls, the codes would clutter each line. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: colour codes begin with the escape character
 const COLOURS = /\x1b\[[\d;]*m/g
+/** A library repeats such a warning in every ledger, which would bury the prompt. */
+const STANDING_WARNING = /^migration \d+ has (changed|run)\b/
 
 /** Follows one log through its rotations. */
 class FollowedLog {
@@ -86,6 +88,7 @@ export class ContractOutput {
   readonly #nodeDirs: readonly string[]
   readonly #logs = new Map<string, FollowedLog>()
   readonly #timer: NodeJS.Timeout
+  readonly #shownWarnings = new Set<string>()
 
   constructor(nodeDirs: readonly string[], show: (line: string) => void) {
     this.#nodeDirs = nodeDirs
@@ -111,7 +114,11 @@ export class ContractOutput {
   }
 
   #pollFolder(folder: string, label: string, skipsOld: boolean): void {
-    const show = (line: string): void => this.show(`${label} | ${printable(line.replace(COLOURS, ''))}`)
+    const show = (line: string): void => {
+      if (this.#shownWarnings.has(line)) return
+      if (STANDING_WARNING.test(line)) this.#shownWarnings.add(line)
+      this.show(`${label} | ${printable(line.replace(COLOURS, ''))}`)
+    }
     for (const path of LOGS.map((name) => join(folder, name))) {
       try {
         const log = this.#logs.get(path) ?? new FollowedLog(path, show, skipsOld)

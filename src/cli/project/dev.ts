@@ -21,6 +21,7 @@ import { Conversation } from './conversation.js'
 import { type DevNetworkOptions, openDevNetwork } from './dev-network.js'
 import { installProgram, UndoneError } from './install.js'
 import { MergedOutput } from './merged-output.js'
+import { refuseFailedOnLedger } from './on-ledger.js'
 import { servePage } from './page-server.js'
 import { Project } from './project.js'
 import { hasPage } from './public-folder.js'
@@ -84,6 +85,7 @@ class DevRun {
       if (this.project.program.manifest.settings?.includes('resident=true')) await awaitColdNode(cluster)
       cluster.signal.throwIfAborted()
       conversation.session.checkExecuted()
+      await refuseFailedOnLedger(cluster)
     })
   }
 

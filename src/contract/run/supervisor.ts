@@ -1,4 +1,5 @@
 import { chmodSync, statSync } from 'node:fs'
+import type { ProgramFault } from '../../model/program-fault.js'
 import { startError } from '../errors.js'
 import type { ContractLimits } from '../limits.js'
 import type { DiskUsage } from '../process/disk-usage.js'
@@ -9,6 +10,7 @@ import type { DeviceGuard } from '../sandbox/devices.js'
 import type { Intercept, RecordProcess, RunningContract, StartSpec } from '../start/types.js'
 import { explainProgram } from './hints.js'
 import { LogPipe } from './log-pipe.js'
+import { findProgramFaults } from './program-faults.js'
 import type { RunTools } from './tools.js'
 
 /** The descriptors of one process, and the node's work on them. */
@@ -39,6 +41,8 @@ export interface SupervisorOptions {
 
 /** Runs the programs of one execution in turn, and holds them to the limits. Both interfaces use it. */
 export class Supervisor {
+  /** What the library of the last program has reported. */
+  faults: ProgramFault[] = []
   readonly #options: SupervisorOptions
   /** Null unless the contract's processes may be alive. */
   #contract: RunningContract | null = null
@@ -111,6 +115,7 @@ export class Supervisor {
     // The explanation is for the operator. A failure's reason also goes to the users, and is the same on every node.
     const [, stderr] = pipes
     const tail = stderr?.tail ?? ''
+    this.faults = findProgramFaults(tail)
     // A library catches a handler's error, so an execution that lacks a package may succeed.
     for (const hint of [explainProgram(tail), exit?.exitCode ? tools.sandbox.explainFailure(tail) : null])
       if (hint !== null) stderr?.note(hint)

@@ -3,6 +3,7 @@ import type { NodeConfig } from '../../config/index.js'
 import type { ContractRunner, Execution } from '../../contract/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { Hash, Ledger, LedgerHeader } from '../../model/index.js'
+import type { ProgramFault } from '../../model/program-fault.js'
 import type { StateStore } from '../../state/index.js'
 import type { PendingInputs } from '../../users/index.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
@@ -21,6 +22,7 @@ export interface LastExecution {
   status: 'ok' | 'failed'
   reason: string | null
   durationMs: number
+  faults?: ProgramFault[]
 }
 
 /** Monitoring learns through this of each run of the contract. */

@@ -116,7 +116,7 @@ export class LedgerRuns {
 
   async #conclude(ledger: Ledger, agreed: ConsensusConfig, outcome: ExecutionOutcome, isAgreed: boolean): Promise<Run> {
     const { state } = this.#options
-    const { status, reason, durationMs } = outcome
+    const { status, reason, durationMs, faults } = outcome
     if (status === 'failed') return await this.#undo(ledger, reason ?? 'failed', durationMs, describeFailure(outcome))
     let stateRoot: Hash
     try {
@@ -128,7 +128,7 @@ export class LedgerRuns {
     }
     const lackOfRoom = isAgreed ? null : await state.findLackOfRoom()
     if (lackOfRoom !== null) return await this.#undo(ledger, lackOfRoom, durationMs)
-    this.lastExecution = { seq: ledger.header.seq, status, reason, durationMs }
+    this.lastExecution = { seq: ledger.header.seq, status, reason, durationMs, ...(faults && { faults }) }
     this.#watchers.observer?.executed(this.lastExecution)
     return completedRun(ledger, agreed, outcome, stateRoot)
   }

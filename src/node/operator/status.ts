@@ -4,6 +4,7 @@ import { contractPaths } from '../../config/index.js'
 import { describeAbstention } from '../../consensus/abstention.js'
 import { BLAKE3_WARNINGS } from '../../crypto/index.js'
 import { verifyChain } from '../../ledger/index.js'
+import { describeProgramFault } from '../../model/program-fault.js'
 import { DUPLICATE_KEY_ADVICE } from '../../network/index.js'
 import { measureTree, type SyncProgress } from '../../state/index.js'
 import { describeFailures } from '../execution/failures.js'
@@ -115,6 +116,7 @@ function warningsOf(node: NodeView, standstill: Standstill | null): string[] {
   if (diverged !== null) warnings.push(diverged)
   else if (shortcomings !== null) warnings.push(shortcomings)
   if (failures !== null) warnings.push(describeFailures(failures, contractPaths(node.config.dir).log))
+  warnings.push(...(node.executor.lastExecution?.faults ?? []).map(describeProgramFault))
   if (copy?.running) warnings.push(copyProgress(copy.progress))
   if (node.scrub.lost !== null) {
     warnings.push(

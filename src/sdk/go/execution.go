@@ -206,7 +206,7 @@ func (l *Ledger) execute(inputOf func(user string) string, handle Handler, optio
 	}
 	if options.OnLedger != nil {
 		if failure := l.transact(func() { check(options.OnLedger(l)) }); failure != nil {
-			fmt.Fprintln(os.Stderr, "OnLedger:", failure)
+			fmt.Fprintln(os.Stderr, "OnLedger is undone:", failure)
 		}
 	}
 	l.State.save()

@@ -9,6 +9,7 @@ import { encodeFileOfRead, openPartQuestion } from './file-parts.js'
 import { FileStore } from './files.js'
 import { encode, type Message, splitMessages } from './framing.js'
 import { type BudgetFacts, marks } from './marks.js'
+import { checkMigrations } from './migration-sums.js'
 import { Outputs, SHARE } from './outputs.js'
 import { type Line, Party } from './party.js'
 import { requestOf } from './request.js'
@@ -46,6 +47,8 @@ export interface Job {
   leaveToNode?: ((writes: Buffer) => void) | undefined
   /** Present in a resident program. */
   cache?: Cache | undefined
+  /** Tells the test harness that `onLedger` has thrown something other than a refusal. */
+  onLedgerError?: (error: unknown) => void
 }
 
 export interface Contract extends ServeOptions {
@@ -57,6 +60,9 @@ export interface Contract extends ServeOptions {
 const origin = new (loadBuiltin('node:async_hooks').AsyncLocalStorage)<object>()
 
 const isPromise = (value: unknown): value is PromiseLike<unknown> => typeof Object(value).then === 'function'
+
+/** What users learn of an error. Its own text is only for the operator. */
+const UNEXPECTED = 'the contract failed on this request'
 
 const TRANSACTION = Symbol('transaction')
 /**
@@ -144,14 +150,18 @@ export class Execution {
   /** Serves all requests and saves the state. Returns each user's output, and the events under `EVENTS`, in latin1 strings. */
   async run(): Promise<Map<string, string>> {
     marks.begin(this.#job.facts)
-    const isMigrated = await this.#migrate()
-    const { facts, users } = this.#job
+    const { facts, users, cache = {} } = this.#job
+    const isMigrated = await this.#migrate(cache)
+    const warnings = this.#readOnly ? [] : checkMigrations(this.#contract.migrations ?? [], cache.migrations)
     for (const place of facts.order ?? users.keys()) await this.#serveUser(users[place] as string, place, isMigrated)
     marks.endRequests()
     const { onLedger } = this.#contract
     if (!this.#readOnly) {
       const refusal = await this.#transact(() => onLedger?.(this.#ledger))
-      if (refusal !== null) console.error(`onLedger: ${refusal.message}`)
+      if (refusal !== null) warnings.push(`onLedger is undone: ${refusal.message}`)
+      if (refusal?.message === UNEXPECTED) this.#job.onLedgerError?.(refusal.cause)
+      // The node reads only the end of what was printed.
+      for (const warning of warnings) console.error(warning)
       if (this.#contract.mayUpload !== undefined) this.#uploads.dropAbandoned()
       this.#fileDisk.save()
       this.#state.save()
@@ -161,10 +171,9 @@ export class Execution {
   }
 
   /** Returns false in a read that comes before the migrations. */
-  async #migrate(): Promise<boolean> {
+  async #migrate(cache: Cache): Promise<boolean> {
     const { migrations = [] } = this.#contract
     if (migrations.length === 0) return true
-    const { cache = {} } = this.#job
     cache.migrations ??= countMigrations()
     const done = cache.migrations
     if (done >= migrations.length) return true
@@ -260,6 +269,6 @@ export class Execution {
       return new Refusal('a read cannot change the state')
     }
     console.error(error)
-    return Object.assign(new Refusal('the contract failed on this request'), { cause: error })
+    return Object.assign(new Refusal(UNEXPECTED), { cause: error })
   }
 }

@@ -56,6 +56,7 @@ class Ledger:
         self._node_writes = facts.get("writes") is True
         self._file_writes: list[bytes | memoryview] = []
         self._is_in_request = False
+        self._on_ledger_failure: str | None = None  # For the test harness.
         self._draws = self._output_bytes = 0
         # Outputs are held back, so that the writes of a failed request can be withdrawn.
         self._outputs = {user: bytearray() for user in self.users}

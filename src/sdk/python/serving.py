@@ -11,6 +11,7 @@ from .ledger import Ledger
 from .limits import Refusal
 from .lines import _Channel, _DescriptorLine
 from .marks import _Marks
+from .migration_sums import _check_migrations
 from .cache import _Cache
 from .request import Request
 from .tree import _Tree
@@ -36,6 +37,8 @@ def _execute(
     """Serves all requests and saves the state."""
     if not ledger._migrate(migrations):
         handle = _refuse_unmigrated
+    # A program without migrations does not read their count.
+    warnings = [] if ledger._read_only else _check_migrations(migrations, ledger._cache.migrations if migrations else None)
     users = list(ledger._outputs)
     for place in ledger._order:
         user = users[place]
@@ -44,7 +47,11 @@ def _execute(
     ledger._marks.write(_Marks.END)
     if not ledger._read_only:
         if on_ledger and (refusal := ledger._transact(lambda: _refuse_coroutine(on_ledger(ledger)))):
-            print(f"on_ledger: {refusal}", file=sys.stderr)
+            ledger._on_ledger_failure = str(refusal)
+            warnings.append(f"on_ledger is undone: {refusal}")
+        # The node reads only the end of what was printed.
+        for warning in warnings:
+            print(warning, file=sys.stderr, flush=True)
         if may_upload:
             ledger._uploads.drop_abandoned()
             ledger._file_disk.end_request(True)

@@ -100,9 +100,15 @@ class Network:
         return self._users.setdefault(key, User(self, key))
 
     def advance(self, seconds: int = 0) -> None:
-        """Moves the clock forward, and runs a ledger without requests."""
+        """Moves the clock forward, and runs a ledger without requests.
+
+        Raises `LedgerFailed` if `on_ledger` raises anything but a `Refusal`. A real network would go on without its changes.
+        """
         self.time += seconds
+        self._program.has_on_ledger_failed = False
         self.together()
+        if self._program.has_on_ledger_failed:
+            raise LedgerFailed("on_ledger has raised an error, which standard error shows")
 
     def together(self, *requests: tuple[User, object]) -> list[object]:
         """Runs several (user, message) pairs in one ledger. Returns the answers, with a `Refused` for each refusal."""

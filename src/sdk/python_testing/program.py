@@ -27,6 +27,7 @@ class _Program:
         if not self.path.is_file():
             raise FileNotFoundError(f"there is no contract at {self.path}")
         self.bin = next((folder for folder in self.path.parents if folder.name == "bin"), self.path.parent)
+        self.has_on_ledger_failed = False
 
     def load(self, state: dict) -> None:
         """Runs the contract's file anew, and takes what it gives to `serve`."""
@@ -55,4 +56,7 @@ class _Program:
         # A library of release 0.3 knows no uploads.
         more = [parts["may_upload"]] if parts["may_upload"] else []
         self.library._execute(ledger, lambda user: inputs.get(user, b""), parts["handle"], parts["on_ledger"], parts["migrations"], *more)
+        # Older libraries do not tell. A refusal is the deliberate way to undo `on_ledger`, and has another text.
+        if getattr(ledger, "_on_ledger_failure", None) == "the contract failed on this request":
+            self.has_on_ledger_failed = True
         return {**{user: bytes(output) for user, output in ledger._outputs.items()}, "events": bytes(ledger._events)}

@@ -29,7 +29,7 @@ export interface TestNetwork {
   readonly running: number
   /** Returns the user with this name, whom `ledger.send` can reach from now on. A name always gives the same key. */
   user(name: string): TestUser
-  /** Moves the clock forward, and runs a ledger without requests. */
+  /** Moves the clock forward, and runs a ledger without requests. Rejects if `onLedger` throws anything but a `Refusal`. */
   advance(seconds?: number): Promise<void>
   /** Calls `look` with a ledger that cannot write, and returns its result. Use it to check the state. */
   inspect<Value>(look: (ledger: Ledger) => Value): Promise<Awaited<Value>>

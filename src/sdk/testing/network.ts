@@ -58,6 +58,8 @@ export class SimulatedNetwork implements TestNetwork {
   #seq = 0
   #lastTime = 0
   #requests = 0
+  /** Set if `onLedger` has thrown an error in the last ledger. */
+  #onLedgerFailure: Error | null = null
   /** The ledger that takes the requests of this turn of the event loop. */
   #open: { inputs: Map<string, string>; answers: Promise<Map<string, Answer[]>> } | null = null
 
@@ -99,7 +101,10 @@ export class SimulatedNetwork implements TestNetwork {
 
   async advance(seconds = 0): Promise<void> {
     this.time += seconds
-    await inTurn(() => this.#runLedger(new Map()))
+    await inTurn(async () => {
+      await this.#runLedger(new Map())
+      if (this.#onLedgerFailure !== null) throw this.#onLedgerFailure
+    })
   }
 
   inspect<Value>(look: (ledger: Ledger) => Value): Promise<Awaited<Value>> {
@@ -196,6 +201,10 @@ export class SimulatedNetwork implements TestNetwork {
   #executeAll(inputs: Map<string, string>, instead: Partial<Parts> | undefined): Promise<Outcome[]> {
     const users = [...this.#users.keys()].sort()
     const inputOf = (user: string): string => inputs.get(user) ?? ''
+    this.#onLedgerFailure = null
+    const onLedgerError = (cause: unknown): void => {
+      this.#onLedgerFailure ??= new Error(`onLedger has thrown an error: ${String(cause)}`, { cause })
+    }
     return inFolders(this.#program, this.#state, this.validators.length, async (folders) => {
       const all = folders.map((folder, index) => ({
         index,
@@ -205,7 +214,7 @@ export class SimulatedNetwork implements TestNetwork {
         },
         run: async (line: Line): Promise<Outcome> => {
           const facts: Facts = { ...this.#factsOf(index), events: true }
-          const outputs = await this.#program.execute({ facts, users, inputOf, line }, instead)
+          const outputs = await this.#program.execute({ facts, users, inputOf, line, onLedgerError }, instead)
           return { outputs, state: readFiles(join(folder, 'state')) }
         }
       }))

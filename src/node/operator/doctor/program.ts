@@ -15,6 +15,8 @@ export const toFaultChecks = (reports: FaultReport[]): DoctorCheck[] =>
 export async function examineProgram(node: NodeView, quick: boolean): Promise<DoctorCheck[]> {
   const unmet = describeUnmetNeeds(node)
   const checks = unmet === null ? [] : [check('program', 'warning', unmet)]
+  for (const { found, remedy } of node.executor.lastExecution?.faults ?? [])
+    checks.push(check('program', 'warning', found, remedy))
   const { faults } = node.programs
   checks.push(...toFaultChecks(quick ? faults.reports : await faults.settled()))
   if (quick) return checks

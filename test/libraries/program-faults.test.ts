@@ -1,0 +1,126 @@
+// Slow: starts programs in three languages.
+import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { PACKAGE_DIR } from '../../src/base/package.js'
+import { findProgramFaults } from '../../src/contract/run/program-faults.js'
+import { makeTempDir } from '../helpers/cluster.js'
+import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.js'
+import { needsLanguage } from '../helpers/projects.js'
+import { waitUntil } from '../helpers/wait.js'
+
+const programs = await installLibrarySuite()
+
+async function makeProject(): Promise<string> {
+  const dir = await makeTempDir()
+  mkdirSync(join(dir, 'state'))
+  return dir
+}
+
+describe('a failure of onLedger', () => {
+  for (const { language, interpreter, program } of LIBRARIES) {
+    it(`reaches the node from ${language} (${interpreter.join(' ')})`, needsLanguage(language), async () => {
+      for (const kind of ['error', 'refusal']) {
+        const contract = new ContractDriver(await makeProject(), [...interpreter, join(programs, program)], false)
+        await contract.run([['set', 'alarm', kind]])
+        await waitUntil('the fault', () => findProgramFaults(contract.log).length > 0)
+        expect(findProgramFaults(contract.log)).toMatchObject([{ kind }])
+      }
+    })
+  }
+
+  it("is recognised in the words of older libraries, and not in a program's own", () => {
+    for (const name of ['onLedger', 'on_ledger', 'OnLedger']) {
+      expect(findProgramFaults(`a\n${name}: the contract failed on this request\n`)).toMatchObject([{ kind: 'error' }])
+      expect(findProgramFaults(`${name}: swept 3 rows\n`)).toEqual([])
+    }
+  })
+})
+
+/** Each program ends its log with `end`, so that a test knows when it has all warnings. */
+const LANGUAGES = [
+  {
+    language: 'node' as const,
+    command: [process.execPath, 'contract.mjs'],
+    source: (steps: string) => `import { rmSync } from 'node:fs'
+import { serve } from './hp-contract.mjs'
+await serve(() => 1, { migrations: [${steps}] })
+console.error('end')`,
+    step: (key: string) => `({ state }) => state.set('${key}', 1)`,
+    reformatted: `\n  ({state}) =>\n    state.set("a", 1,),\n`,
+    accept: "() => rmSync('state/migrations.sums')"
+  },
+  {
+    language: 'python' as const,
+    command: ['python3', '-B', 'contract.py'],
+    source: (steps: string) => `import os, sys
+from hp_contract import serve
+serve(lambda request, ledger: 1, migrations=[
+    ${steps}])
+print("end", file=sys.stderr)`,
+    step: (key: string) => `lambda ledger: ledger.state.set('${key}', 1)`,
+    reformatted: `lambda ledger: ledger.state.set(  # It's the same.\n "a", 1,\n),\n`,
+    accept: 'lambda _: os.remove("state/migrations.sums")'
+  }
+]
+
+for (const { language, command, source, step, reformatted, accept } of LANGUAGES) {
+  describe(`a migration in ${language}`, needsLanguage(language), () => {
+    async function open() {
+      const dir = await makeProject()
+      copyFileSync(join(PACKAGE_DIR, 'dist/sdk/contract.js'), join(dir, 'hp-contract.mjs'))
+      copyFileSync(join(PACKAGE_DIR, 'dist/sdk/hp_contract.py'), join(dir, 'hp_contract.py'))
+      const runSource = async (text: string): Promise<string> => {
+        writeFileSync(join(dir, command.at(-1) as string), text)
+        const contract = new ContractDriver(dir, command, false)
+        await contract.run([])
+        await waitUntil('the whole log', () => contract.log.endsWith('end\n'))
+        return findProgramFaults(contract.log)
+          .map(({ found }) => found)
+          .join()
+      }
+      return { dir, runSource, run: (...steps: string[]) => runSource(source(steps.join(',\n    '))) }
+    }
+
+    it('gets a warning while it is edited or missing, also after going back', async () => {
+      const { run } = await open()
+      expect(await run(step('a'), step('b'))).toBe('')
+      expect(await run(step('a'))).toContain('migration 2 has run, but')
+      expect(await run()).toContain('migration 1 has run, but')
+      expect(await run(step('a'), step('c'), step('d'))).toContain('migration 2 has changed')
+      expect(await run(step('a'), step('c'), step('d'))).toContain('migration 2 has changed')
+      expect(await run(step('a'), step('b'), step('d'))).toBe('')
+      expect(await run(step('a'), step('c'), step('d'), accept)).toBe('')
+    })
+
+    it('is recorded in a state of an older library, and may be reformatted', async () => {
+      const { dir, run } = await open()
+      await run(step('a'))
+      rmSync(join(dir, 'state/migrations.sums'))
+      expect(await run(step('a'))).toBe('')
+      expect(await run(reformatted)).toBe('')
+      expect(await run(step('b'))).toContain('migration 1 has changed')
+      expect(readFileSync(join(dir, 'state/migrations.count'), 'utf8')).toBe('1\n')
+    })
+
+    it('has the same checksum in every library if it is SQL', async () => {
+      const { dir, run } = await open()
+      writeFileSync(join(dir, 'state/migrations.count'), '1\n')
+      expect(await run('"create table é(a)"')).toBe('')
+      expect(readFileSync(join(dir, 'state/migrations.sums'), 'utf8')).toBe('8d8acb822c5711ae\n')
+      expect(await run('"create table é(a, b)"')).toContain('migration 1 has changed')
+    })
+
+    if (language === 'python') {
+      it('covers the whole body of a function, and nothing after it', async () => {
+        const { runSource } = await open()
+        const withFunction = (last: number, after: number) =>
+          runSource(
+            `def step(\n    ledger,\n):\n    a = """\n)"""\n\n# Why.\n    b = ${last}\nc = ${after}\n${source('step')}`
+          )
+        expect([await withFunction(1, 1), await withFunction(1, 2)]).toEqual(['', ''])
+        expect(await withFunction(2, 1)).toContain('migration 1 has changed')
+      })
+    }
+  })
+}

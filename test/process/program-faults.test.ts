@@ -1,0 +1,39 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { callCli } from '../helpers/call-cli.js'
+import { runCli } from '../helpers/cli.js'
+import { Cluster } from '../helpers/cluster.js'
+
+const cluster = await Cluster.start({ contract: 'echo.sh', nodes: 1 })
+const { dir } = cluster.node(0)
+const project = join(cluster.dir, 'project')
+await callCli(['init', project, '--template', 'node'])
+
+function writeContract(options: string): void {
+  const source = `import { serve } from './hp-contract.mjs'\nserve(() => 'ok', { ${options} })\n`
+  writeFileSync(join(project, 'bin/contract.mjs'), source)
+}
+const deploy = () => callCli(['deploy', dir, project, '--wait', '200'])
+const SOUND = "migrations: [({ state }) => state.set('tax', 19)]"
+
+it('the dry run, the deploy, status and doctor name a failing onLedger and an edited migration', async () => {
+  const both = /onLedger has thrown an error.*migration 1 has changed/s
+  writeContract(SOUND)
+  expect(await deploy()).toMatchObject({ code: 0, stderr: expect.not.stringMatching(/onLedger|migration/) })
+  writeContract(`${SOUND.replace('tax', 'vat')}, onLedger() { throw new Error('no bell') }`)
+  const tried = await callCli(['deploy', dir, project, '--dry-run'])
+  expect(tried.stderr).toContain('no bell')
+  for (const ended of [tried, await deploy()])
+    expect(ended).toMatchObject({ code: 0, stderr: expect.stringMatching(both) })
+  for (const command of ['status', 'doctor']) expect((await callCli([command, dir])).stdout).toMatch(both)
+  writeContract(SOUND)
+  await deploy()
+  expect((await callCli(['status', dir])).stdout).not.toMatch(/onLedger|migration/)
+})
+
+it('`dev --once` fails if onLedger throws an error', async () => {
+  writeContract("onLedger() { throw new Error('no bell') }")
+  const { code, stderr } = await runCli(['dev', project, '--once', '--nodes', '1'], undefined, 'a\n')
+  expect([code, stderr]).toEqual([1, expect.stringMatching(/no bell.*onLedger has thrown an error/s)])
+})
