@@ -12,6 +12,7 @@ import './join-python-modules.mjs'
 import { LIBRARY_PLUGINS, PLUGINS } from './bundle-plugins.mjs'
 import { billOf, findBundled, licensesOf } from './bundled-packages.mjs'
 import { pruneTypes } from './prune-types.mjs'
+import { stateVersions } from './state-versions.mjs'
 
 const OUT = 'dist/program'
 const LIBRARY = 'dist/library'
@@ -97,6 +98,8 @@ await build({
   banner: { js: '// The adapters of hp-p2p, with its contract library (MIT licence). docs/adapters.md is the manual.' },
   logLevel: 'warning'
 })
+
+stateVersions()
 
 rmSync('dist/native', { recursive: true, force: true })
 cpSync('src/native/prebuilt', 'dist/native/prebuilt', { recursive: true })

@@ -1,6 +1,7 @@
 /**
  * A program carries its own copy of a contract library or adapter, so updating a node does not mend it. This recognises
- * faulty copies by their string constants, which survive bundlers, minifiers and compilers.
+ * faulty copies. Those of release 0.4 and earlier state no version, so they are told by their string constants, which
+ * survive bundlers, minifiers and compilers. Later ones state it: see scripts/state-versions.mjs.
  */
 import fs from 'node:fs'
 import { open, readdir, stat } from 'node:fs/promises'
@@ -13,6 +14,8 @@ export interface KnownFault {
   marks: string[]
   /** It has none of these, such as a text that came with the mend. */
   lacks: string[]
+  /** If this is set, only the file at this path can have the fault. */
+  path?: string
   /** What the file is, and what goes wrong. */
   effect: string
   /** What to do before the next deploy, if that alone does not replace the file. */
@@ -26,7 +29,18 @@ const READS_LOG_BY_INDEX = 'does not hold what SQLite has committed'
 /** The adapter holds parts of the library, and keeps nothing in the store. */
 const ADAPTER = 'hp-adapter-'
 
+const ADAPTER_VERSION = 'hp-p2p adapter, version '
+
 const KNOWN_FAULTS: KnownFault[] = [
+  {
+    marks: [READS_LOG_BY_INDEX, ADAPTER],
+    lacks: [ADAPTER_VERSION],
+    path: 'bin/hp-adapter.mjs',
+    effect:
+      'the adapter of release 0.4, which can lose answered writes and corrupt an SQLite database in WAL mode if a web server has several connections to it, as a pool has',
+    remedy:
+      'check each such database in a restored backup with `sqlite3 <file> "PRAGMA integrity_check"` (it cannot show rows that were lost without damage)'
+  },
   {
     marks: ['SQLite format 3', ADAPTER],
     lacks: [READS_LOG_BY_INDEX],
@@ -100,7 +114,7 @@ export async function findFaults(paths: Iterable<string>, sourceOf: (path: strin
     const texts = await findTexts(sourceOf(path), buffer).catch(ignoreGone)
     const has = (text: string) => texts?.has(text) === true
     for (const fault of KNOWN_FAULTS.filter(({ marks, lacks }) => marks.every(has) && !lacks.some(has)))
-      if (!faulty.some((other) => other.fault === fault)) faulty.push({ path, fault })
+      if ((fault.path ?? path) === path && !faulty.some((other) => other.fault === fault)) faulty.push({ path, fault })
   }
   return faulty
 }

@@ -9,7 +9,7 @@ import { unpackRelease } from '../../../helpers/release.js'
 import { type Tree, writeTree } from '../../../helpers/trees.js'
 
 const base = await makeTempDir()
-for (const release of ['2', '3']) await unpackRelease(release, join(base, release))
+for (const release of ['2', '3', '4']) await unpackRelease(release, join(base, release))
 const stored = (path: string) => readFileSync(join(base, path), 'utf8')
 const NODE_3 = stored('3/project/bin/hp-contract.mjs')
 const rootOf = (format: string) => ({ 'state/kv.tree/root': `${format} 1\n0\n` })
@@ -56,10 +56,29 @@ describe('a library of an older release', () => {
   })
 })
 
+describe('the adapter', () => {
+  it('of release 0.4 is named, with the way to check a database', async () => {
+    const adapter = stored('4/adapted-network/node1/bin/hp-adapter.mjs')
+    const reports = await examineBin(writeTree(await makeTempDir(), { 'bin/hp-adapter.mjs': adapter }))
+    expect(reports).toMatchObject([
+      { found: expect.stringContaining('adapter of release 0.4'), remedy: expect.stringContaining('integrity_check') }
+    ])
+    expect(await faultsOf({ 'bin/node_modules/hp-p2p/dist/program/hp-adapter.mjs': adapter })).toEqual([])
+  })
+
+  it('of today is not taken for it', async () => {
+    const adapter = readFileSync(join(PACKAGE_DIR, 'dist/program/hp-adapter.mjs'), 'utf8')
+    expect(await faultsOf({ 'bin/hp-adapter.mjs': adapter })).toEqual([])
+  })
+})
+
 it.each(['dist/sdk/contract.js', 'dist/sdk/hp_contract.py', 'dist/sdk/hp.go', 'dist/program/hp-adapter.mjs'])(
-  "today's %s has no known fault",
+  "today's %s states its version, and has no known fault",
   async (path) => {
-    expect(await faultsOf({ 'bin/app': readFileSync(join(PACKAGE_DIR, path), 'utf8'), ...rootOf('kv2') })).toEqual([])
+    const text = readFileSync(join(PACKAGE_DIR, path), 'utf8')
+    const { version } = JSON.parse(readFileSync(join(PACKAGE_DIR, 'package.json'), 'utf8'))
+    expect(/ hp-p2p (?:adapter|contract library), version (.*)\n$/.exec(text)?.[1]).toBe(version)
+    expect(await faultsOf({ 'bin/app': text, ...rootOf('kv2') })).toEqual([])
   }
 )
 
