@@ -33,6 +33,7 @@ import type { NplBridge } from './execution/npl-bridge.js'
 import { connectPartyLine } from './execution/party-line.js'
 import { PassedOver } from './execution/passed-over.js'
 import { StateRepair } from './execution/state-repair.js'
+import { StateScrub } from './execution/state-scrub.js'
 import { PeerChoice } from './fetch/peer-choice.js'
 import { ProposalFetcher } from './fetch/proposal-fetcher.js'
 import { serve } from './fetch/services.js'
@@ -182,6 +183,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const partyLine = connectPartyLine(base)
   connectContractPeers(base)
   const scrub = createScrub({ ...base, ...execution, driver, knownFrom })
+  const stateScrub = new StateScrub({ ...baseFor('state'), stateRepair, executor })
 
   lifecycle.onStop('execution', () => Promise.all([executor.stop(), passedOver.stop()]))
   lifecycle.onStop('reads', () => reads.stop())
@@ -190,6 +192,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   lifecycle.onStop('taken batches', () => taken.stop())
   lifecycle.onStop('catch-up', () => catchUp.stop())
   lifecycle.onStop('check of the ledgers', () => scrub.stop())
+  lifecycle.onStop('check of the state', () => stateScrub.stop())
   lifecycle.onStop('party line', () => partyLine.stop())
 
   const hpPort = await prepareHpPort({ ...baseFor('users'), genesis, driver, executor, catchUp, closes, proofs, reads })
@@ -252,6 +255,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   wire.hasten(approvals.own, driver)
   new VotedUntilPoll({ ...consensus, driver }).start()
   scrub.start()
+  stateScrub.start()
 
   const view = {
     ...base,

@@ -21,6 +21,7 @@ export { costOfCopy, Replica, removeReplicas, roomForReplicas } from './replica.
 export { type HashedState, hashState } from './scan/hash-state.js'
 export type { SnapshotReader } from './serve/reader.js'
 export { explainNoRoom } from './snapshot/disk-space.js'
+export type { StateCopy, Verifier } from './snapshot/verifier.js'
 export { type ScanResult, StateStore, type StateStoreOptions } from './store.js'
 export { type ChunkWant, isChunk, ROOT_LEVEL, rootWant } from './tree/chunks.js'
 export { measureTree } from './tree/measure.js'

@@ -9,7 +9,7 @@ import { DEFAULT_LIMITS, type StateLimits } from './disk/limits.js'
 import { prepareDirs } from './disk/places.js'
 import { hasTrueTimes, UNTRUE_TIMES } from './scan/file-times.js'
 import { IndexCache } from './scan/index-cache.js'
-import type { TrackedDir } from './scan/tracked.js'
+import { NOTHING_TRACKED, type TrackedDir } from './scan/tracked.js'
 import { Watcher } from './scan/watcher.js'
 import { SnapshotReader } from './serve/reader.js'
 import { findLackOfRoom, hasAmpleRoom } from './snapshot/disk-space.js'
@@ -18,6 +18,7 @@ import type { RecentGroups } from './snapshot/recent-groups.js'
 import { Snapshot } from './snapshot/snapshot.js'
 import { duplicatesDir } from './snapshot/staging.js'
 import { type ScanResult, StateDirectory } from './snapshot/state-directory.js'
+import { type StateCopy, Verifier } from './snapshot/verifier.js'
 import { WriteBackTimer } from './snapshot/write-back-timer.js'
 import type { DirNode } from './tree/tree.js'
 
@@ -240,6 +241,50 @@ export class StateStore {
     return this.#run('looking at the state', async () => {
       await this.#snapshot.check()
       return (await this.#directory.findOrRestore(result)) ?? null
+    })
+  }
+
+  /** Begins a pass over one copy of the state, which `findDamage` carries out. */
+  beginVerifying(copy: StateCopy): Verifier {
+    return copy === 'state'
+      ? new Verifier(copy, this.stateDir, this.scannedTree ?? this.committedTree)
+      : new Verifier(copy, this.snapshotDir, this.writtenTree)
+  }
+
+  /** Verifies the next blocks of a pass. Returns a file whose content has changed although its stat data have not, or null. */
+  findDamage(verifier: Verifier, blocks: number): Promise<string | null> {
+    return this.#run('verifying the state', () => {
+      const { state, snapshot } = this.#directory.index
+      const scanned = this.scannedTree === undefined ? undefined : state
+      // A copy whose content is not known has nothing to be compared with, and is read before its next use.
+      return verifier.findDamage((verifier.copy === 'state' ? scanned : snapshot) ?? NOTHING_TRACKED, blocks)
+    })
+  }
+
+  /**
+   * Reads one copy whole, and repairs it from the other and from the journal. The state directory keeps the root of its
+   * last scan. While that root waits for its commit, the snapshot may stay damaged until the commit.
+   *
+   * @returns false if both copies are damaged in the same block, so that only a peer has the state
+   */
+  repair(copy: StateCopy): Promise<boolean> {
+    return this.#run('repairing the state', async () => {
+      const wanted = this.#directory.scannedRoot ?? this.committedRoot
+      const isCommitted = wanted === this.committedRoot
+      if (copy === 'state') this.#directory.forget()
+      try {
+        await this.#snapshot.check(copy === 'snapshot')
+        if (copy === 'state' && (await this.#directory.findOrRestore(wanted)) !== wanted) return false
+        if (isCommitted && !this.#snapshot.isIntact) await this.#snapshot.advance(this.#directory.scanned(wanted))
+        return true
+      } catch (error) {
+        const isDamage =
+          error instanceof StateError && ['snapshot-damaged', 'changing', 'not-scanned'].includes(error.code)
+        if (!isDamage && !isUnreadable(error)) throw error
+        // A copy from peers must not take the damaged blocks for sound ones.
+        this.#directory.forget()
+        return false
+      }
     })
   }
 

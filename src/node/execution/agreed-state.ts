@@ -1,5 +1,5 @@
 import type { Hash, Ledger } from '../../model/index.js'
-import type { DirNode, StateStore } from '../../state/index.js'
+import { type DirNode, rootOf, type StateStore } from '../../state/index.js'
 import type { Run } from './run.js'
 
 /** A place in the chain. A state at this place includes the executions of all ledgers up to this number and time. */
@@ -45,8 +45,10 @@ export class AgreedState {
   /** The next ledger will agree on this run, whose files lie in the state directory. */
   certain({ ledger, result }: Run): void {
     const tree = this.#state.scannedTree
+    // During a repair, the state directory passes through other states.
+    if (tree === undefined || rootOf(tree) !== result.stateRoot) return
     // A state that comes with a new config is of use only when that config is in force.
-    if (tree === undefined || result.configHash !== ledger.header.result.configHash) return
+    if (result.configHash !== ledger.header.result.configHash) return
     this.#set(ledger, ledger.header, result.stateRoot, tree)
   }
 

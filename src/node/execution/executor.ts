@@ -40,6 +40,8 @@ export class Executor implements LedgerFollower {
   /** The newest result that is known before the ledger which agrees on it. */
   #certain: { seq: number; result: ExecutionResult } | null = null
   #working: Promise<void> | null = null
+  /** Work that waits for the end of the current ledger. */
+  #interlude: (() => Promise<void>) | null = null
   #nextPassOverMs = 0
   #diverged: string | null = null
 
@@ -95,6 +97,23 @@ export class Executor implements LedgerFollower {
     this.#answerIfCertain()
   }
 
+  /**
+   * Runs `work` while no ledger is settled or executed, for one caller at a time. An error of `work` stops the node.
+   * Resolves after the work, or as soon as `signal` is aborted.
+   */
+  betweenLedgers(work: () => Promise<void>, signal: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      if (signal.aborted) return resolve()
+      const done = (): void => {
+        signal.removeEventListener('abort', done)
+        resolve()
+      }
+      signal.addEventListener('abort', done)
+      this.#interlude = () => work().finally(done)
+      this.#wake()
+    })
+  }
+
   async stop(): Promise<void> {
     const { runner, ledgers, lifecycle } = this.#options
     await runner.stop()
@@ -105,9 +124,13 @@ export class Executor implements LedgerFollower {
   }
 
   #wake(): void {
-    if (this.#working !== null || this.#signal.aborted || this.#options.backlog.size === 0) return
+    const { backlog } = this.#options
+    if (this.#working !== null || this.#signal.aborted || backlog.next === null) return
+    const interlude = this.#interlude
+    this.#interlude = null
+    if (interlude === null && backlog.size === 0) return
     // After a failure `#working` stays set, and nothing more is executed.
-    this.#working = this.#step().then(
+    this.#working = (interlude?.() ?? this.#step()).then(
       () => {
         this.#working = null
         this.#wake()
@@ -206,6 +229,8 @@ export class Executor implements LedgerFollower {
       await answers.give({ status: 'repeated', ledger })
       return stateRepair.rollBack()
     }
+    if (!run.isSkipped && !isSame(result, agreed)) await stateRepair.reread()
+    if (stateRepair.isDamaged) return false
     if (agreed.status === 'void') {
       if (reason === null) this.failures.failed(seq, 'void: the nodes did not agree on a result')
       log.warn(

@@ -100,6 +100,7 @@ export class LedgerRuns {
     const renewal = runner.needsCommonStart && (await this.#commonStart.isDue(ledger)) && { renews: true }
     this.#signal.throwIfAborted()
     runner.setLimits(contractLimits(config, agreed))
+    if (this.#options.stateRepair.takeRewritten()) this.agreedRun = null
     const continues = this.agreedRun === ledger.header.result.stateRoot
     this.agreedRun = null
     const execution = { ...executionOf(ledger, agreed), ...installed, ...renewal, continues, isUntimed: isAgreed }

@@ -3,7 +3,14 @@ import { isDiskFull, messageOf } from '../../base/thrown.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
 import type { Hash, Ledger } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
-import { dropFetched, StateError, type StateErrorCode, type StateStore, type SyncProgress } from '../../state/index.js'
+import {
+  dropFetched,
+  StateError,
+  type StateErrorCode,
+  type StateStore,
+  type SyncProgress,
+  type Verifier
+} from '../../state/index.js'
 import { readToExecute } from '../driver/read-chain.js'
 import { copyState } from '../fetch/state-copy.js'
 import { findRoots } from '../fetch/state-sources.js'
@@ -21,6 +28,9 @@ const LEDGER_WAIT_MS = 2000
 const LEDGER_POLL_MS = 25
 /** Peers whose state is older than this many ledgers are behind themselves. */
 const LEDGERS_BACK_MAX = 64
+/** After a full read, none follows for this multiple of its time. A contract may cause differing results in every ledger. */
+const REREAD_REST_FACTOR = 9
+const REREAD_BLOCKS = 1024
 
 export interface StateRepairOptions {
   ledgers: LedgerStore
@@ -38,7 +48,11 @@ export class StateRepair {
   copyFailure: Error | null = null
   readonly #options: StateRepairOptions
   #isDamaged = false
+  #isRewritten = false
   #nextCopyMs = 0
+  #nextRereadMs = 0
+  /** The last pass that has met an error. Each pass logs only its first. */
+  #failedPass: Verifier | null = null
   /** The ledgers in a row that this node has settled while it was in step. */
   #inStep = 0
 
@@ -62,6 +76,42 @@ export class StateRepair {
       this.#isDamaged = true
       return false
     }
+  }
+
+  /** True once after each repair of the state directory. A resident program may remember damaged data, and must start anew. */
+  takeRewritten(): boolean {
+    const isRewritten = this.#isRewritten
+    this.#isRewritten = false
+    return isRewritten
+  }
+
+  /** Verifies the next blocks of a pass, and repairs what is damaged. No execution may run meanwhile. */
+  async verify(verifier: Verifier, blocks: number): Promise<void> {
+    const { state, log } = this.#options
+    const file = await state.findDamage(verifier, blocks).catch((error: unknown) => {
+      if (this.#failedPass !== verifier) log.warn(`a file of the state could not be checked: ${messageOf(error)}`)
+      this.#failedPass = verifier
+      return null
+    })
+    if (file === null || this.#isDamaged) return
+    const { copy } = verifier
+    const found = `${JSON.stringify(file)} in the ${copy === 'state' ? 'state directory' : 'snapshot of the state'}`
+    log.warn(`${found} is damaged on this disk and is being repaired: check the disk for faults`)
+    this.#isRewritten ||= copy === 'state'
+    if (await state.repair(copy)) return
+    log.warn('this node has no sound copy of the state: it executes nothing until it has copied the state from peers')
+    this.#isDamaged = true
+  }
+
+  /** Verifies the whole state directory at once. Call this when a result has differed, which damage would explain. */
+  async reread(): Promise<void> {
+    const { state, signal } = this.#options
+    const startMs = performance.now()
+    if (startMs < this.#nextRereadMs) return
+    const verifier = state.beginVerifying('state')
+    while (!verifier.isDone && !signal.aborted) await this.verify(verifier, REREAD_BLOCKS)
+    const endMs = performance.now()
+    this.#nextRereadMs = endMs + REREAD_REST_FACTOR * (endMs - startMs)
   }
 
   /** A copy that was given up leaves what it has fetched. That is of no use once a replay has caught up. */

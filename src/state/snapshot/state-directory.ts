@@ -89,6 +89,7 @@ export class StateDirectory {
   /** Makes the next scan read every file. */
   forget(): void {
     this.#tracked = undefined
+    this.#watcher?.reset()
   }
 
   async scan(written: readonly WrittenFile[] = []): Promise<ScanResult> {

@@ -69,9 +69,12 @@ class Rig {
   #scanned = rootAfter(0)
   executionMs = 0
   hasUsers = true
+  /** What a full read of the state would find. */
+  damagedFile: string | null = null
   metaDir = join(tmpdir(), 'hp-no-state')
   users = [USER]
   readonly audiences: unknown[] = []
+  readonly options: ExecutorOptions
   readonly executor: Executor
   readonly passedOver: PassedOver
   readonly lifecycle = new Lifecycle(tmpdir(), pino({ level: 'silent' }))
@@ -106,7 +109,10 @@ class Rig {
     const parts = {
       config: { contract: {} },
       ledgers,
-      state: Object.defineProperty(fakes.state, 'metaDir', { get: () => this.metaDir, configurable: true }),
+      state: Object.defineProperty(Object.assign(fakes.state, fakes.verifying), 'metaDir', {
+        get: () => this.metaDir,
+        configurable: true
+      }),
       runner: { ...fakes.contract, setLimits: () => {}, stop: async () => {} },
       driver: { executed: fakes.onExecuted, isDeferring: fakes.isDeferring },
       pending: { ledgerExecuted: () => {}, usersAnswered: () => {} },
@@ -119,7 +125,8 @@ class Rig {
       log: fakes.log
     } as unknown as ExecutorOptions & PassedOverOptions & StateRepairOptions
     this.passedOver = new PassedOver(parts)
-    this.executor = new Executor({ ...parts, passedOver: this.passedOver, stateRepair: new StateRepair(parts) })
+    this.options = { ...parts, passedOver: this.passedOver, stateRepair: new StateRepair(parts) }
+    this.executor = new Executor(this.options)
     lifecycle.onStop('execution', () => Promise.all([this.executor.stop(), this.passedOver.stop()]))
     this.close(tip, { executed: 0 })
     this.#started = this.executor.start()
@@ -148,6 +155,17 @@ class Rig {
           rig.committed = root
         },
         rollback: async () => rig.committed
+      },
+      verifying: {
+        beginVerifying: () => ({ copy: 'state', isDone: rig.damagedFile === null }),
+        async findDamage(verifier: { isDone: boolean }) {
+          verifier.isDone = true
+          return rig.damagedFile
+        },
+        async repair() {
+          rig.damagedFile = null
+          return true
+        }
       },
       readHeader: async (seq: number) => (seq < 0 ? null : (rig.ledgers.get(seq) ?? ledgerOf(seq)).header),
       readLedger: async (seq: number) => rig.ledgers.get(seq) ?? null,
@@ -208,6 +226,54 @@ describe('a few ledgers that were missed', () => {
     expect(rig.executed).toEqual(Array.from({ length: 12 }, (_, index) => index + 1))
     expect(rig.settled.map(({ ledger }) => ledger.header.seq)).toEqual(rig.executed.slice(0, -1))
     expect(rig.copied).toEqual([])
+    await rig.lifecycle.stop()
+  })
+})
+
+describe('silent damage to the state', () => {
+  it.each([
+    ['another result', { stateRoot: hashOf(77) }],
+    ['no result', { status: 'void', stateRoot: rootAfter(0) }],
+    ['the state alone', { status: 'state-only', outputsRoot: EMPTY_OUTPUTS_ROOT }]
+  ] as const)('is looked for when the network agrees on %s', async (_, agreed) => {
+    const rig = new Rig()
+    rig.damagedFile = 'db'
+    rig.close(2, { agreed })
+    await rig.waitUntilIdle()
+    expect(rig.damagedFile).toBeNull()
+    await rig.lifecycle.stop()
+  })
+
+  it('is not looked for while the results agree', async () => {
+    const rig = new Rig()
+    rig.damagedFile = 'db'
+    rig.closeTo(3)
+    await rig.waitUntilIdle()
+    expect(rig.damagedFile).toBe('db')
+    await rig.lifecycle.stop()
+  })
+
+  it('is scrubbed between executions only, and a resident program starts anew after a repair', async () => {
+    const events: string[] = []
+    let scrubbed: Promise<void> | undefined
+    const rig: Rig = new Rig()
+    await rig.waitUntilIdle()
+    const { runner, stateRepair, state } = rig.options
+    const { execute } = runner
+    runner.execute = async (execution) => {
+      scrubbed ??= rig.executor.betweenLedgers(async () => {
+        await stateRepair.verify(state.beginVerifying('state'), 1)
+        events.push('scrubbed')
+      }, rig.lifecycle.signal)
+      rig.damagedFile = 'db'
+      await new Promise(setImmediate)
+      events.push(`${execution.seq} continues: ${execution.continues}`)
+      return execute(execution)
+    }
+    rig.closeTo(4)
+    await rig.waitUntilIdle()
+    await scrubbed
+    expect(events).toEqual(['2 continues: true', 'scrubbed', '3 continues: false', '4 continues: true'])
     await rig.lifecycle.stop()
   })
 })
