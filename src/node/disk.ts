@@ -14,7 +14,7 @@ import { Chain } from './driver/chain.js'
 import { ConfigDates } from './driver/config-dates.js'
 import { Journal, type JournalRecord, openJournalFile } from './driver/journal.js'
 import { abstentionAfterLoss, noteJournal } from './driver/journal-note.js'
-import { restoreResult } from './driver/journaled-result.js'
+import { restoreResultFromFile } from './driver/journaled-result.js'
 import { readTip } from './driver/read-chain.js'
 import { NodeError } from './errors.js'
 import { createGenesis, findGenesisDifference } from './genesis.js'
@@ -69,6 +69,8 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   const isFirstStart = ledgers.getGenesis() === null
   const genesis = await findGenesis(config, ledgers, state, log)
   const networkId = networkIdOf(genesis)
+  // A damaged journal stops the start, and the operator then moves it away.
+  await restoreResultFromFile(ledgers, paths.journal)
   const file = await openJournalFile(paths.journal)
   const { journal, records } = await Journal.open(file, networkId, config.keys.publicKey, aside)
   lifecycle.onStop('journal', () => journal.close())
@@ -82,7 +84,6 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   const chain = new Chain(ledgers, agreed, dates, config.keys.publicKey, log)
   const recoveries = await Recoveries.open(ledgers, chain, log)
   await migrateLastRun(paths.lastRun, ledgers, aside)
-  await restoreResult(ledgers, records)
   journal.carryResults(() => ledgers.executions.unsynced)
   const { tip, knownFrom } = await readTip(ledgers, log)
   if (knownFrom > tip.seq + 1) abstentionReasons.push({ cause: 'history-incomplete', speaksFrom: knownFrom })

@@ -110,6 +110,31 @@ export function parseJournal(bytes: Uint8Array): ParsedJournal {
   return { records, ownerLength, length: offset, isEndDamaged }
 }
 
+/**
+ * Returns every record that has a valid checksum, whatever lies between them. Votes may be missing, so these records
+ * must never decide how the validator votes.
+ */
+export function readSoundRecords(bytes: Uint8Array): JournalRecord[] {
+  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  // The owner record has a fixed length and ends with the salt, which damage to its other bytes leaves usable.
+  let offset = encodeOwner('00'.repeat(HASH_BYTES), '00'.repeat(KEY_BYTES), new Uint8Array(SALT_BYTES)).length
+  const salt = buffer.subarray(offset - SALT_BYTES, offset)
+  const records: JournalRecord[] = []
+  while (offset < buffer.length) {
+    const found = readRecord(buffer, offset, salt)
+    if (found !== null) records.push(found.record)
+    const next = found?.end ?? findAnyRecord(buffer, offset, salt)
+    if (next === undefined) break
+    offset = next
+  }
+  return records
+}
+
+function findAnyRecord(buffer: Buffer, from: number, salt: Uint8Array): number | undefined {
+  const offsets = Object.values(marksOf(salt)).map((mark) => findRecord(buffer, from, salt, mark))
+  return offsets.filter((offset) => offset >= 0).sort((a, b) => a - b)[0]
+}
+
 function readRecord(buffer: Buffer, offset: number, salt: Uint8Array): { record: JournalRecord; end: number } | null {
   if (offset + FRAME_BYTES > buffer.length) return null
   const mark = buffer.subarray(offset, offset + MARK_BYTES)

@@ -2,21 +2,15 @@
 import { readFile } from 'node:fs/promises'
 import { ifThere } from '../../base/files.js'
 import type { LedgerStore } from '../../ledger/index.js'
-import { JournalError, type JournalRecord, parseJournal } from './journal-format.js'
+import { readSoundRecords } from './journal-format.js'
 
-/** Gives the store back its last result, if a power cut has left it only in the journal. */
-export async function restoreResult(ledgers: LedgerStore, records: readonly JournalRecord[]): Promise<void> {
-  const copy = records.findLast((record) => record.execution !== undefined)?.execution
-  if (copy !== undefined && ledgers.getGenesis() !== null) await ledgers.executions.restore(copy)
-}
-
-/** The same for a stopped node. A damaged journal is left to the caller, who reports it or sets it aside. */
+/**
+ * Gives the store back its last result, if a power cut has left it only in the journal. The result depends on no other
+ * record, so it is also taken from a damaged journal. Call this before the journal is rewritten or set aside.
+ */
 export async function restoreResultFromFile(ledgers: LedgerStore, journalPath: string): Promise<void> {
   const bytes = await ifThere(readFile(journalPath))
   if (bytes === null) return
-  try {
-    await restoreResult(ledgers, parseJournal(bytes).records)
-  } catch (error) {
-    if (!(error instanceof JournalError)) throw error
-  }
+  const copy = readSoundRecords(bytes).findLast((record) => record.execution !== undefined)?.execution
+  if (copy !== undefined && ledgers.getGenesis() !== null) await ledgers.executions.restore(copy)
 }

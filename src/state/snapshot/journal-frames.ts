@@ -32,7 +32,8 @@ interface ResultMark {
   root: Hash
 }
 
-export type Entry = Operation | CommitMark | ResultMark
+export type Mark = CommitMark | ResultMark
+export type Entry = Operation | Mark
 type Block = Extract<Operation, { kind: 'block' }>
 
 /** Block operations share a frame with this head, because a checksum for each would cost more than its bytes. */
@@ -60,8 +61,13 @@ export function readHeader(fd: number): { salt: Buffer; root: Hash } | undefined
   if (readAtSync(fd, header, 0) < HEADER_BYTES || !header.subarray(0, MAGIC.length).equals(MAGIC)) return undefined
   const body = header.subarray(0, -SUM_BYTES)
   if (!blake3(body).subarray(0, SUM_BYTES).equals(header.subarray(-SUM_BYTES))) return undefined
+  return splitHeader(header)
+}
+
+/** Returns the fields of a header without checking them. */
+export function splitHeader(header: Buffer): { salt: Buffer; root: Hash } {
   const rootAt = MAGIC.length + SALT_BYTES
-  return { salt: body.subarray(MAGIC.length, rootAt), root: body.toString('hex', rootAt) }
+  return { salt: header.subarray(MAGIC.length, rootAt), root: header.toString('hex', rootAt, rootAt + 32) }
 }
 
 export function sumOfFrame(salt: Buffer, position: number, payload: Uint8Array): Buffer {
@@ -71,8 +77,8 @@ export function sumOfFrame(salt: Buffer, position: number, payload: Uint8Array):
 }
 
 /** Frames in order until one is incomplete or damaged. */
-export async function* readFrames(fd: number, salt: Buffer, start: number): AsyncGenerator<Frame> {
-  const read = readAhead(fd)
+export async function* readFrames(fd: number, salt: Buffer, start: number, readAt = readAtSync): AsyncGenerator<Frame> {
+  const read = readAhead(fd, readAt)
   const pacer = new Pacer()
   for (let at = start; ; ) {
     const head = read(at, FRAME_HEAD_BYTES)
@@ -89,13 +95,13 @@ export async function* readFrames(fd: number, salt: Buffer, start: number): Asyn
 }
 
 /** Returns a reader for rising positions. It gives undefined where the file has too few bytes. */
-function readAhead(fd: number): (at: number, length: number) => Buffer | undefined {
+function readAhead(fd: number, readAt: typeof readAtSync): (at: number, length: number) => Buffer | undefined {
   const { size } = fs.fstatSync(fd)
   let [chunk, start] = [Buffer.alloc(0), 0]
   return (at, length) => {
     if (at + length > start + chunk.length) {
       const buffer = Buffer.allocUnsafe(Math.max(length, Math.min(READ_BYTES, size - at)))
-      chunk = buffer.subarray(0, readAtSync(fd, buffer, at))
+      chunk = buffer.subarray(0, readAt(fd, buffer, at))
       start = at
     }
     return at + length > start + chunk.length ? undefined : chunk.subarray(at - start, at - start + length)

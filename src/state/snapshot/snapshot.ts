@@ -10,6 +10,7 @@ import { type DirNode, EMPTY_ROOT, rootOf, sameNode } from '../tree/tree.js'
 import { type Content, recordChanges } from './changed-bytes.js'
 import { SnapshotJournal } from './journal.js'
 import { JournalLimit } from './journal-limit.js'
+import { openSalvaged } from './journal-salvage.js'
 import { checkAsScanned } from './large-files.js'
 import { type InstallPlan, type Scanned, withContent } from './next-state.js'
 import { Overlay } from './overlay.js'
@@ -71,8 +72,9 @@ export class Snapshot {
   static async open(options: SnapshotOptions): Promise<Snapshot> {
     const file = path.join(options.metaDir, 'journal')
     const files = new SnapshotFiles(options.metaDir, options.log, options.known ?? NOTHING_TRACKED)
-    const found = await SnapshotJournal.open(file)
     const aside = new SetAside(options.metaDir, options.log)
+    await files.scan(options.known)
+    const found = await openSalvaged(file, files, aside)
     if (found === undefined && fs.lstatSync(file, { throwIfNoEntry: false }) !== undefined) {
       await aside.move('state-journal', file, 'the journal of the state cannot be read')
     }
@@ -82,7 +84,7 @@ export class Snapshot {
       if (journal.hasUnreadableRest) {
         await aside.copy('state-journal', journal.readRest(), 'the end of the journal of the state cannot be read')
       }
-      await snapshot.#settle(options.known, found === undefined)
+      await snapshot.#settle(found === undefined)
     } catch (error) {
       journal.close()
       throw error
@@ -340,9 +342,8 @@ export class Snapshot {
     await this.#files.write(this.#journal.operations(start), true)
   }
 
-  async #settle(known: TrackedDir | undefined, isNew: boolean): Promise<void> {
+  async #settle(isNew: boolean): Promise<void> {
     const journal = this.#journal
-    await this.#files.scan(known)
     if (this.root !== journal.root && journal.hasLost(this.root)) {
       // The groups before the damage would undo those after it.
       this.#options.log.warn({ root: this.root }, 'the journal of the state is damaged, the snapshot is complete')

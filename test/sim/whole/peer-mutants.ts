@@ -21,7 +21,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'result left in the journal after a power cut',
-    replacements: [{ file: 'node/disk.ts', from: 'await restoreResult(ledgers, records)', to: '' }],
+    replacements: [{ file: 'node/disk.ts', from: 'await restoreResultFromFile(ledgers, paths.journal)', to: '' }],
     expected: ['outputs', 'no-progress'],
     override: ALONE_WITH_POWER_CUTS
   },

@@ -1,3 +1,4 @@
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -22,6 +23,7 @@ async function open() {
     rig,
     ledger,
     journal,
+    path,
     batches: () =>
       (batch.mock.calls as unknown as [{ type: string; key: unknown }[], { sync: boolean }?][]).map(
         ([ops, options]) => ({
@@ -54,6 +56,22 @@ describe('a small result of the last ledger', () => {
     expect(await restart()).toEqual({ result: resultOf('mine'), texts: ['mine'] })
     expect(batches().at(-1)?.sync).toBe(true)
   })
+
+  it.each(['hpj1', 'an earlier message', 'signs the result'])(
+    'outlives damage to the record with "%s"',
+    async (text) => {
+      const { journal, path, finish, sign, restart } = await open()
+      journal.add({ attestation: Buffer.from('an earlier message') })
+      await journal.flush()
+      await finish('mine')
+      await sign()
+      journal.add({ attestation: Buffer.from('a later message') })
+      await journal.flush()
+      const bytes = readFileSync(path)
+      writeFileSync(path, bytes.fill(0xff, bytes.indexOf(text), bytes.indexOf(text) + 1))
+      expect((await restart())?.texts).toEqual(['mine'])
+    }
+  )
 
   it('stays in a journal that is compacted', async () => {
     const { journal, finish, sign, restart } = await open()
