@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { openNetwork } from '../../src/cli/devnet/network.js'
 import { loadConfig } from '../../src/config/index.js'
-import { NodeProcess } from '../helpers/node-process.js'
+import { MAIN, NodeProcess } from '../helpers/node-process.js'
 import { findFreeRow, HOST } from '../helpers/ports.js'
 import type { Site } from './site.js'
 import { NODES } from './tour.js'
@@ -45,6 +45,14 @@ export class GalleryNetwork implements Site {
   ): Promise<T> {
     const basePort = await findFreeRow(nodes * PORTS_PER_NODE)
     const { nodeDirs } = await openNetwork({ dir, nodes, contract: project, basePort })
+    return await GalleryNetwork.run({ nodeDirs, basePort }, use)
+  }
+
+  /** Runs a network that `devnet` has laid out during `use`. `main` is the program of the nodes. */
+  static async run<T>(
+    { nodeDirs, basePort, main = MAIN }: { nodeDirs: string[]; basePort: number; main?: string },
+    use: (network: GalleryNetwork) => Promise<T>
+  ): Promise<T> {
     const made = nodeDirs.map(async (path, index) => {
       const { keys } = await loadConfig(path, { checkFiles: false })
       const pubport = basePort + index * PORTS_PER_NODE
@@ -52,6 +60,7 @@ export class GalleryNetwork implements Site {
       return new NodeProcess(path, keys.publicKey, `ws://${HOST}:${pubport}`, ports)
     })
     const network = new GalleryNetwork(await Promise.all(made))
+    for (const node of network.nodes) node.main = main
     try {
       await Promise.all(network.nodes.map((_, index) => network.startNode(index)))
       return await use(network)

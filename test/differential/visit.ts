@@ -1,0 +1,74 @@
+/** The steps of a visit. They depend only on the seed. */
+import type { Random } from '../sim/random.js'
+
+/** What the server does with a request, and the status with which it answers. */
+export const STATUS_OF = {
+  list: 200,
+  put: 200,
+  /** Vacuums and checkpoints a database, or syncs a mapping. */
+  tidy: 200,
+  rollback: 409,
+  /** Commits, and then reports an error. The write stays. */
+  error: 500,
+  /** The adapter must undo these three: an exit after the commit, an exit before it, and too large a response. */
+  crash: 502,
+  abort: 502,
+  flood: 502
+}
+export type Action = keyof typeof STATUS_OF
+
+export interface Call {
+  method: 'GET' | 'POST'
+  action: Action
+  target: string
+  /** Counts from 0, modulo the number of nodes. */
+  node: number
+}
+
+export type Step =
+  /** Several calls are sent at once, so that they often share a ledger. */
+  | { kind: 'calls'; calls: Call[] }
+  | { kind: 'kill server' | 'restart node'; node: number }
+  /** The node is killed while the call is under way, and the caller repeats it with the same key. */
+  | { kind: 'kill node'; node: number; call: Call; afterMs: number }
+
+export const isUndone = ({ action }: Call): boolean => STATUS_OF[action] === 502
+
+const UNDONE: Action[] = ['crash', 'abort', 'flood']
+/** A size of 0 deletes the key. The largest makes SQLite checkpoint by itself. */
+const SIZES = [0, 0, 8, 8, 8, 300, 300, 300, 5000, 5000, 70_000, 400_000]
+const LARGEST = 4_500_000
+
+export function drawVisit(random: Random, length: number): Step[] {
+  const drawNode = () => random.between(0, 59)
+  const draw = (action: Action, method: Call['method'] = 'POST', prefix = ''): Call => {
+    const size = random.chance(0.01) ? LARGEST : random.pick(SIZES)
+    const write = `&via=${random.between(0, 839)}&key=${random.between(1, 15)}&size=${size}&tag=${random.between(0, 1e6)}`
+    const target = `${prefix}/${action}?look=${random.between(0, 839)}${action === 'list' ? '' : write}`
+    return { method, action, target, node: drawNode() }
+  }
+  const calls = (...list: Call[]): Step => ({ kind: 'calls', calls: list })
+  const puts = () => Array.from({ length: random.between(2, 4) }, () => draw('put'))
+  // Faults are rare, because each gives the server new connections, and so hides what old ones get wrong.
+  const mix: [number, () => Step][] = [
+    [13, () => calls(draw('put'))],
+    [1, () => calls(draw('put', 'GET', '/ledger'))],
+    [11, () => calls(draw('list', 'GET'))],
+    [2, () => calls(draw('list'))],
+    [1, () => calls(draw('list', 'GET', '/ledger'))],
+    [1, () => calls(draw('tidy'))],
+    [2, () => calls(draw('rollback'))],
+    [1, () => calls(draw('error'))],
+    [2, () => calls(...puts())],
+    [1, () => calls(draw(random.pick(UNDONE)))],
+    [1, () => calls(...random.shuffle([...puts(), draw(random.pick(UNDONE))]))],
+    [2, () => ({ kind: 'kill server', node: drawNode() })],
+    [1, () => ({ kind: 'restart node', node: drawNode() })],
+    [1, () => ({ kind: 'kill node', node: drawNode(), call: draw('put'), afterMs: random.between(0, 80) })]
+  ]
+  // Steps are dealt from a shuffled deck, so that even a visit of 40 steps has every kind.
+  const deck = mix.flatMap(([count, make]) => Array.from({ length: count }, () => make))
+  const steps: Step[] = []
+  while (steps.length < length) steps.push(...random.shuffle(deck).map((make) => make()))
+  return steps.slice(0, length)
+}
