@@ -27,7 +27,7 @@ function fail(error: unknown): never {
 }
 
 await serve((request, ledger) => adapter.handle(request, ledger).catch(fail), {
-  onLedger: () => adapter.endLedger().then(flushWarnings, fail)
+  onLedger: (ledger) => adapter.endLedger(ledger).then(flushWarnings, fail)
 })
 if (adapter instanceof HttpAdapter) await adapter.close()
 flushWarnings()

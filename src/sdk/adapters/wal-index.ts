@@ -4,7 +4,7 @@
  * Each connection keeps a page cache, and a private copy of the index header that it saw last. When a transaction begins,
  * it compares that copy with the shared header, and drops its cache only if they differ. So whoever changes the database
  * from outside must leave a header that no open connection has seen. `PRAGMA wal_checkpoint(TRUNCATE)` does so with new,
- * random salts. We write the same index as that checkpoint, but put a counter, the generation, into the salts, so that the
+ * random salts. We write the same index as that checkpoint, but put an agreed number, the generation, into the salts, so that the
  * file is equal on all nodes.
  *
  * Invariant for callers: a generation that an open connection may have seen is never written again for other content.
@@ -22,7 +22,7 @@ export const INDEX_BYTES = 32_768
 
 const OFFSET = { isInit: 12, pageSize: 14, pageCount: 20, salts: 32, checksum: 40, readMarks: 100 }
 /** Of the eight bytes of the two salts. */
-const GENERATION_BYTES = 6
+export const GENERATION_BYTES = 6
 const READ_MARKS = 5
 const READ_MARK_NOT_USED = 0xffff_ffff
 

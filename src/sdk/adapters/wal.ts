@@ -20,7 +20,8 @@ const DATABASE_MARK = 'SQLite format 3\0'
 /** This byte of a database is 2 in WAL mode. */
 const WRITE_VERSION_AT = 18
 const PAGE_SIZE_AT = 16
-const SCHEMA_COOKIE_AT = 40
+/** The file change counter, and its copy, which says that the page count in the header is valid. */
+export const CHANGE_COUNTER_AT = [24, 92] as const
 const HEADER_BYTES = 100
 /** Each process that has the index mapped holds a shared lock on this byte of it. Transactions lock the bytes before it. */
 const PRESENCE_LOCK = 'READ 128 128'
@@ -86,9 +87,6 @@ export function journalModeOf(path: string): 'wal' | 'rollback' | null {
   if (header === null) return null
   return header[WRITE_VERSION_AT] === 2 ? 'wal' : 'rollback'
 }
-
-/** SQLite raises this number with each change of the schema. A connection parses the schema again only if it differs. */
-export const schemaCookieOf = (path: string): number | undefined => readHeader(path)?.readUInt32BE(SCHEMA_COOKIE_AT)
 
 function shapeOf(database: string): DatabaseShape {
   const field = readHeader(database)?.readUInt16BE(PAGE_SIZE_AT) ?? 0
@@ -183,8 +181,22 @@ export function resetLog(database: string, generation: number): void {
   }
 }
 
+/**
+ * In WAL mode, SQLite does not use the file change counter to notice changes (sqlite.org/fileformat2.html). But a
+ * connection still writes the value that it read last, plus one, so the bytes would depend on which connection of a pool wrote.
+ */
+function resetChangeCounter(database: string): void {
+  const header = readHeader(database)
+  if (header === null) return
+  const [counter, validFor] = CHANGE_COUNTER_AT.map((offset) => header.readUInt32BE(offset))
+  if (counter === 1 || counter !== validFor) return
+  for (const offset of CHANGE_COUNTER_AT) header.writeUInt32BE(1, offset)
+  fs.writeFileSync(database, header, { flag: 'r+' })
+}
+
 /** Does what `PRAGMA wal_checkpoint(TRUNCATE)` does. A server may have the database open, if it stands still and `canCheckpoint`. */
 export function checkpointInPlace(database: string, generation: number): void {
   if (sizeOf(`${database}-wal`) !== undefined) applyLog(database)
+  resetChangeCounter(database)
   resetLog(database, generation)
 }

@@ -1,5 +1,6 @@
 // Slow: starts web servers.
 import { execFileSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
 import { mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -57,8 +58,7 @@ async function open(journalMode: string) {
       const response = await writer.serve(requestOf('POST', connection, sql), 'ann', new LedgerBudget(9))
       answers.push(String(parseResponse(response).body))
     }
-    await writer.endLedger()
-    ledgers++
+    await writer.endLedger(createHash('sha256').update(String(++ledgers)).digest('hex'))
     return answers
   }
 
@@ -72,14 +72,8 @@ async function open(journalMode: string) {
     writer = new LedgerServer(words, options, state, own)
   }
 
-  /** The trial of a deploy starts the server in a ledger without requests. */
-  async function runTrial(): Promise<void> {
-    await writer.prove()
-    await writer.endLedger()
-  }
-
   const files = () => ['db', 'db-wal', 'db-shm'].map((name) => readFileSync(join(state, name)))
-  return { ledger, read, replaceAdapter, runTrial, files }
+  return { ledger, read, replaceAdapter, files }
 }
 
 beforeEach(() => {
@@ -119,12 +113,12 @@ describe.each(['WAL', 'DELETE'])('a pool of connections in the journal mode %s',
     expect(await read(0, ALL)).toBe('1 1,2')
   })
 
-  it('restarts a server for reads that has changed the schema of its copy', NEEDS, async () => {
+  it('takes back a change of the schema by a read', NEEDS, async () => {
     const { ledger, read } = await open(mode)
     await ledger([0, insert(1)])
     await read(0, 'CREATE TABLE discarded(a)')
     await ledger([0, 'CREATE TABLE agreed AS SELECT 7 AS a'])
-    expect(await read(0, 'SELECT a FROM agreed')).toBe('1 7')
+    expect(await read(0, 'SELECT a FROM agreed')).toBe('2 7')
   })
 })
 
@@ -137,13 +131,20 @@ describe('a database in WAL mode', () => {
     expect(await ledger([1, ALL])).toEqual(['5 1,2'])
   })
 
+  it('has the same files whichever connections of the pool have written', NEEDS, async () => {
+    const [one, two] = [await open('WAL'), await open('WAL')]
+    const grow = 'INSERT INTO t VALUES (zeroblob(9999))'
+    await one.ledger([0, grow], [0, grow], [0, grow], [0, grow])
+    await two.ledger([0, grow], [1, grow], [0, grow], [1, grow])
+    expect(two.files()).toEqual(one.files())
+  })
+
   it('has the same files whether or not the adapter restarts', NEEDS, async () => {
     const [kept, restarted] = [await open('WAL'), await open('WAL')]
     for (const sql of [insert(1), ALL, 'INSERT INTO t VALUES (zeroblob(99999))', 'DELETE FROM t', 'VACUUM']) {
       await kept.ledger([1, sql])
       await restarted.ledger([1, sql])
       await restarted.replaceAdapter()
-      if (sql === ALL) await restarted.runTrial()
       expect(restarted.files()).toEqual(kept.files())
     }
   })

@@ -26,6 +26,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         db.execute("INSERT INTO t VALUES (1)"); self.do_GET()
     def log_message(*_): pass
 http.server.HTTPServer(("", 1), Handler).serve_forever()`
+const hashOf = (number: number) => String(number).padStart(12, '0').padEnd(64, '0')
 const database = (content: string) => `SQLite format 3\0\x10\0\x01\x01${content}`
 
 async function open(words = SERVER) {
@@ -58,7 +59,7 @@ describe('the server of the ledgers', () => {
     const { headers, text } = await ask('POST / one')
     expect(headers.map(([name]) => name)).toEqual(['set-cookie', 'set-cookie', 'content-type'])
     expect(JSON.parse(text)).toMatchObject({ notes: 'one', from: '127.0.0.1' })
-    await writer.endLedger()
+    await writer.endLedger(hashOf(1))
     expect((await ask('GET /served')).text).toBe('2')
     expect(await ask('GET /twice')).toMatchObject({ status: 200, text: 'a' })
   })
@@ -90,7 +91,7 @@ describe('the server of the ledgers', () => {
     const { ask, writer, fileOf } = await open([...SERVER, 'counts-starts'])
     for (const ledger of [['GET /', 'GET /'], [], ['GET /']]) {
       for (const text of ledger) await ask(text)
-      await writer.endLedger()
+      await writer.endLedger(hashOf(1))
     }
     expect(fileOf('starts')).toBe('xx')
   })
@@ -99,7 +100,7 @@ describe('the server of the ledgers', () => {
     const { ask, writer, options } = await open(['sh', '-c', `trap '' TERM; "$@"; sleep 600`, 'sh', ...SERVER])
     await ask('POST / one')
     Object.assign(options, { shutdown: true, timeout: 0.1 })
-    await writer.endLedger()
+    await writer.endLedger(hashOf(1))
     flushWarnings()
     expect(console.error).toHaveBeenCalledWith(expect.stringContaining('Warning: the server was killed 0.1 s after'))
   })
@@ -111,7 +112,7 @@ import time; time.sleep(0.3); open("starts", "a", buffering=1).write("x\\n"); se
     const { ask, writer, fileOf } = await open(['/usr/bin/python3', '-c', script])
     for (let ledger = 0; ledger < 3; ledger++) {
       await ask('GET /')
-      await writer.endLedger()
+      await writer.endLedger(hashOf(1))
     }
     expect(fileOf('starts')).toBe('x\nx\nx\n')
   })
@@ -131,7 +132,7 @@ import time; time.sleep(0.3); open("starts", "a", buffering=1).write("x\\n"); se
     const { ask, read, writer, fileOf, state } = await open(['/usr/bin/python3', '-c', PYTHON_SERVER])
     for (const count of [1, 2]) {
       expect((await ask('POST /')).text).toBe(`${count} 127.0.0.1`)
-      await writer.endLedger()
+      await writer.endLedger(hashOf(count))
       expect([fileOf('db-wal'), readGeneration(join(state, 'db'))]).toEqual(['', count])
     }
     expect((await read('GET /', 'one')).text).toBe('2 127.0.0.1')

@@ -79,12 +79,12 @@ export class HttpAdapter {
     return toAnswer(response)
   }
 
-  async endLedger(): Promise<void> {
+  async endLedger({ hash }: Pick<Ledger, 'hash'>): Promise<void> {
     if (this.#isOnTrial) await this.#writer.prove()
     else if (this.#budget === null) return
     this.#isOnTrial = false
     this.#budget = null
-    await this.#writer.endLedger()
+    await this.#writer.endLedger(hash)
   }
 
   /** Called when the node has no more work. */

@@ -6,7 +6,7 @@ import * as fs from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { isMadeByReading } from '../changes.js'
 import { type Entries, findWritten, listEntries, roomIn } from '../files.js'
-import { canCheckpoint, checkpointInPlace, isLocked, journalModeOf, resetLog, schemaCookieOf } from '../wal.js'
+import { CHANGE_COUNTER_AT, canCheckpoint, checkpointInPlace, isLocked, journalModeOf, resetLog } from '../wal.js'
 import type { OpenFile } from './machine.js'
 
 /** A file takes at least this much room. */
@@ -15,8 +15,8 @@ const CHUNK_BYTES = 256 * 1024
 const PAGE_BYTES_MIN = 512n
 /** A folder with more entries than this is linked as a whole if it has no room, unless it holds a database. */
 const LINKS_MAX = 256
-/** SQLite reads a database anew when this number of its header changes. The second place says that the header's size is valid. */
-const COUNTER_AT = [24, 92]
+/** A connection parses the schema again when this number of the database's header changes. */
+const SCHEMA_COOKIE_AT = 40
 
 type Way = 'folder' | 'copy' | 'link'
 
@@ -53,13 +53,21 @@ function plan(entries: Entries, room: number, isDatabase: (path: string) => bool
   return ways
 }
 
+/** Returns a 32-bit field of a database's header, plus one. */
+function readIncremented(fd: number, offset: number): Buffer {
+  const field = Buffer.alloc(4)
+  fs.readSync(fd, field, 0, field.length, offset)
+  field.writeUInt32BE((field.readUInt32BE() + 1) >>> 0)
+  return field
+}
+
 /** Writes only the chunks that differ. The file stays the one that the server has open. */
 function updateInPlace(from: string, to: string): void {
   const [source, target] = [fs.openSync(from, 'r'), fs.openSync(to, 'r+')]
   const [wanted, present] = [Buffer.alloc(CHUNK_BYTES), Buffer.alloc(CHUNK_BYTES)]
   try {
-    const counter = Buffer.alloc(4)
-    fs.readSync(target, counter, 0, 4, COUNTER_AT[0] as number)
+    const counter = readIncremented(target, CHANGE_COUNTER_AT[0])
+    const cookie = readIncremented(target, SCHEMA_COOKIE_AT)
     let at = 0
     for (let size = 1; size > 0; at += size) {
       size = fs.readSync(source, wanted, 0, CHUNK_BYTES, at)
@@ -67,9 +75,9 @@ function updateInPlace(from: string, to: string): void {
       if (!had.equals(wanted.subarray(0, size))) fs.writeSync(target, wanted, 0, size, at)
     }
     fs.ftruncateSync(target, at)
-    // The server's own writes have raised the counter too, so the agreed one may be a value that it has already seen.
-    counter.writeUInt32BE((counter.readUInt32BE() + 1) >>> 0)
-    for (const place of COUNTER_AT) if (place < at) fs.writeSync(target, counter, 0, 4, place)
+    // The agreed values may be ones that the server has seen with other content, so the copy counts on from its own.
+    for (const offset of CHANGE_COUNTER_AT) if (offset < at) fs.writeSync(target, counter, 0, 4, offset)
+    if (SCHEMA_COOKIE_AT < at) fs.writeSync(target, cookie, 0, 4, SCHEMA_COOKIE_AT)
   } finally {
     for (const fd of [source, target]) fs.closeSync(fd)
   }
@@ -88,8 +96,6 @@ export class StateCopy {
   /** What the server has written to the copy. */
   readonly #written = new Set<string>()
   readonly #linkedInodes = new Map<string, bigint | undefined>()
-  /** The schema cookie of each database, when it was copied. */
-  readonly #cookies = new Map<string, number | undefined>()
   /** Of the copy's WAL-indexes. It rises with each refresh, so that every connection drops its cache: see wal-index.ts. */
   #generation = 0
   #room: number | null = null
@@ -161,10 +167,7 @@ export class StateCopy {
       if (hasLog && !canCheckpoint(open, copy)) return false
       this.#written.add(path)
       if (hasLog) checkpointInPlace(copy, this.#generation)
-      // If the server has changed its copy's schema, the agreed database may reach the same cookie with another schema.
-      if (schemaCookieOf(copy) !== this.#cookies.get(path)) return false
       updateInPlace(agreed, copy)
-      this.#cookies.set(path, schemaCookieOf(copy))
       if (hasLog) resetLog(copy, this.#generation)
     }
     for (const path of this.#changed) this.#written.add(path)
@@ -207,10 +210,7 @@ export class StateCopy {
     if (way === 'folder') fs.mkdirSync(to)
     else if (way === 'link') fs.symlinkSync(from, to)
     else if (this.#agreed.get(path)?.isSymbolicLink()) fs.symlinkSync(fs.readlinkSync(from), to)
-    else {
-      fs.copyFileSync(from, to, fs.constants.COPYFILE_FICLONE)
-      this.#cookies.set(path, schemaCookieOf(to))
-    }
+    else fs.copyFileSync(from, to, fs.constants.COPYFILE_FICLONE)
   }
 
   /** Returns the room for the copy. The node restarts a program that fills three quarters of /tmp. */

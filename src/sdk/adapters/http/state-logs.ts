@@ -2,64 +2,57 @@
  * Keeps the write-ahead logs of the state's SQLite databases equal on all nodes, while a server has the databases open.
  *
  * A log holds random salts, so at the end of a ledger it is checkpointed into its database. What remains is an empty log
- * and an index with a generation (see wal-index.ts). The index is part of the agreed state, so two rules bind the generation:
+ * and an index with a generation (see wal-index.ts). The generation comes from the hash of the last ledger in which the
+ * server ran, whether or not it wrote. That meets two needs:
  *
- * - It must be equal on a node that has kept its server and on one that has just started it. So it is read from the state,
- *   and it advances with each ledger that has requests, whether or not they have written.
- * - No open connection may see it twice. So it stays the same only while no connection has seen it: after the server
- *   has stopped, or when the server has started in this ledger.
+ * - The index is part of the agreed state, so it must be equal on a node that has kept its server and on one that has
+ *   just started it.
+ * - No open connection may see a generation twice. Only a checkpoint without a running server repeats one.
  */
 import { whileStopped } from '../quiet.js'
 import { canCheckpoint, checkpointInPlace, findLogged, journalModeOf, readGeneration } from '../wal.js'
+import { GENERATION_BYTES } from '../wal-index.js'
 import { listOpenFiles } from './machine.js'
 
 export class StateLogs {
   /** SQLite removes a log with the last connection. Whether that has happened differs between nodes, so we put it back. */
   #databases: string[] = []
-  /** Null until it has been read from the state, which happens before any server starts. */
-  #generation: number | null = null
+  #generation = 0
 
   constructor(private readonly stateDir: string) {}
 
-  /** Begins the next generation. Call it once for each ledger that has requests. */
-  advance(): void {
-    this.#generation = (this.#generation ?? this.#findDatabases()) + 1
+  /** Begins the generation of this ledger. It takes 48 bits of the hash, where SQLite itself relies on 32 random ones. */
+  advance(ledgerHash: string): void {
+    this.#generation = Buffer.from(ledgerHash, 'hex').readUIntBE(0, GENERATION_BYTES)
   }
 
   /** Checkpoints all logs. No server may run. */
   checkpoint(): void {
-    this.#checkpointAll(this.#findDatabases())
+    this.#findDatabases()
+    this.#checkpointAll()
   }
 
   /** Checkpoints all logs while these processes stand still. Returns false, and changes nothing, if their locks forbid it. */
   async checkpointUnder(pids: () => number[]): Promise<boolean> {
-    const generation = this.#findDatabases()
+    this.#findDatabases()
     if (this.#databases.length === 0) return true
     const stopped = pids()
     return await whileStopped(stopped, () => {
       const open = listOpenFiles(stopped)
       if (open === null || !this.#databases.every((database) => canCheckpoint(open, database))) return false
-      this.#checkpointAll(generation)
+      this.#checkpointAll()
       return true
     })
   }
 
-  /** Call it after the last checkpoint of a ledger. A state without logs holds no generation, so a new adapter would read 0. */
-  endLedger(): void {
-    if (this.#databases.length === 0) this.#generation = 0
-  }
-
-  #checkpointAll(generation: number): void {
+  #checkpointAll(): void {
     for (const database of this.#databases) {
-      if (readGeneration(database) !== generation) checkpointInPlace(database, generation)
+      if (readGeneration(database) !== this.#generation) checkpointInPlace(database, this.#generation)
     }
   }
 
-  /** Lists the databases again, and returns the present generation. */
-  #findDatabases(): number {
+  #findDatabases(): void {
     const known = this.#databases.filter((database) => journalModeOf(database) === 'wal')
     this.#databases = [...new Set([...known, ...findLogged(this.stateDir)])]
-    this.#generation ??= this.#databases.reduce((highest, each) => Math.max(highest, readGeneration(each) ?? 0), 0)
-    return this.#generation
   }
 }

@@ -42,8 +42,6 @@ export class LedgerServer {
   #restsSinceNs: bigint | null = null
   /** When the last start of the server began. */
   #beganNs = 0n
-  /** True once the present ledger has had a request. */
-  #hasServed = false
 
   constructor(
     private readonly words: readonly string[],
@@ -63,7 +61,6 @@ export class LedgerServer {
   }
 
   async serve(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer> {
-    this.#hasServed = true
     await this.#wake()
     let result: Buffer | Failure | undefined = retries.noted<Failure>()
     if (result === undefined) result = await this.#try(request, user, budget)
@@ -87,7 +84,7 @@ export class LedgerServer {
   }
 
   /** Leaves the state with all that the server has acknowledged, and in a form that is the same on all nodes. */
-  async endLedger(): Promise<void> {
+  async endLedger(ledgerHash: string): Promise<void> {
     const { shutdown, survey } = this.options
     const server = this.#server
     const hadRequests = this.#restsSinceNs === null
@@ -101,8 +98,7 @@ export class LedgerServer {
     this.#mirror.fillCopiedLinks()
     const stray = this.#collect()
     if (stray !== null) this.#late.noteOverdue(stray, 'beside its code')
-    if (this.#hasServed) this.#logs.advance()
-    this.#hasServed = false
+    this.#logs.advance(ledgerHash)
     await this.#checkpointLogs()
     this.#late.endLedger()
     this.#restsSinceNs = fileClock() + 1n
@@ -218,11 +214,9 @@ export class LedgerServer {
 
   /** A server that is in the middle of a transaction, or has locked its database for good, must stop for the checkpoint. */
   async #checkpointLogs(): Promise<void> {
-    if (!(await this.#logs.checkpointUnder(() => this.#server?.pids() ?? []))) {
-      await this.#shutDown()
-      this.#logs.checkpoint()
-    }
-    this.#logs.endLedger()
+    if (await this.#logs.checkpointUnder(() => this.#server?.pids() ?? [])) return
+    await this.#shutDown()
+    this.#logs.checkpoint()
   }
 
   async #endSurvey(late: LateWrite | null): Promise<void> {
