@@ -1,0 +1,20 @@
+/** A short piece of `npm run differential`: one fixed visit to a pool of connections in WAL mode. */
+import { expect, it } from 'vitest'
+import { runTrial } from '../differential/run.js'
+import { drawVisit } from '../differential/visit.js'
+import { makeTempDir } from '../helpers/cluster.js'
+import { NEEDS_LINUX, NEEDS_PYTHON } from '../helpers/needs.js'
+import { Random } from '../sim/random.js'
+
+const NEEDS = NEEDS_PYTHON.skip ? NEEDS_PYTHON : NEEDS_LINUX
+
+it('a pool in WAL mode answers and stores under the adapter as it does alone', NEEDS, async () => {
+  const outcome = await runTrial({
+    program: { store: 'sqlite', connections: 3, workers: 'threads', journal: 'wal', mmap: 0 },
+    steps: drawVisit(new Random(1), 40),
+    nodes: 1,
+    dir: await makeTempDir()
+  })
+  expect(outcome.findings).toEqual([])
+  expect(outcome.undone).toBe(2)
+})
