@@ -7,8 +7,8 @@ import { errorCodeOf } from '../base/thrown.js'
 import { contractPaths, findOriginalRoot, loadConfig, parseConfigText, readConfigText } from '../config/index.js'
 import type { LedgerStore } from '../ledger/index.js'
 import type { Hash } from '../model/index.js'
-import { BLOCK_BYTES, type DirNode, type FileNode, type StateStore } from '../state/index.js'
-import { blockCount, blockHash, blockLength, checkLinkTarget } from '../state/tree/tree.js'
+import { type DirNode, type FileNode, type PinnedState, StateError, type StateStore } from '../state/index.js'
+import { checkLinkTarget } from '../state/tree/tree.js'
 import { type ArchiveWriter, writeArchive } from './archive.js'
 import { BACKUP_FRAMES, findPathProblem, PIECE_BYTES_MAX, PROGRAMS, writeEntry, writeFileEntry } from './entries.js'
 import { ArchiveError, toArchiveError } from './errors.js'
@@ -16,8 +16,8 @@ import { type LedgerProgress, writeLedgerFrames } from './ledger-frames.js'
 
 /** This many ledgers below the tip are searched for the state's root. */
 const ROOTS_TRIED = 10_000
-/** The number of attempts to read a state that changes faster than it is read. */
-const TRIES = 5
+const NO_AGREED_STATE =
+  'there is no agreed state of a kept ledger here: run the node until it is in sync, and try again'
 const DEPLOYED_MEANWHILE = 'a program was deployed during the backup: try again'
 /** The stored values that a backup includes. ledger/keys.ts describes them. */
 export const METAS = ['wishes']
@@ -59,56 +59,40 @@ export async function writeBackup(
 ): Promise<BackupResult> {
   const { ledgers, state } = parts
   const unpin = await ledgers.pin()
+  let pinned: PinnedState | undefined
   try {
-    for (let tries = 1; ; tries++) {
-      const source = await findState(ledgers, state)
-      try {
-        return await writeOnce(parts, path, options, source)
-      } catch (error) {
-        if (!(error instanceof StateGone)) throw error
-        if (tries >= TRIES) {
-          const message = `the state changes faster than it can be read: try again when there is less to do, or stop the node`
-          throw new ArchiveError('io', message)
-        }
-      }
-    }
+    pinned = await state.pin()
+    if (pinned === undefined) throw new ArchiveError('missing', NO_AGREED_STATE)
+    return await writePinned(parts, path, options, pinned)
+  } catch (error) {
+    if (!(error instanceof StateError)) throw error
+    if (error.code !== 'snapshot-damaged') throw new ArchiveError('io', error.message, { cause: error })
+    throw new ArchiveError('missing', `${error.message}, so ${NO_AGREED_STATE}`, { cause: error })
   } finally {
+    pinned?.release()
     unpin()
   }
 }
 
-/** The state has changed too much for the old version to be retained. */
-class StateGone extends Error {}
-
-interface AgreedState {
-  seq: number
-  root: Hash
-  tree: DirNode
-}
-
-/** The last agreed state, and the newest ledger that agreed on it. */
-async function findState(ledgers: LedgerStore, { reader, isIntact }: StateStore): Promise<AgreedState> {
-  // This holds the root. Otherwise a busy node would have replaced it before its first file is read.
-  await reader.readRootChunk()
-  const { root, tree } = reader
+/** Returns the newest ledger that agreed on this state. */
+async function findLedger(ledgers: LedgerStore, root: Hash): Promise<number> {
   const tip = ledgers.tip().seq
-  if (isIntact) {
-    for (let seq = tip; seq > Math.max(-1, tip - ROOTS_TRIED); seq--) {
-      const header = await ledgers.header(seq)
-      if (header === null) break
-      if (header.result.stateRoot === root) return { seq, root, tree }
-    }
+  for (let seq = tip; seq > Math.max(-1, tip - ROOTS_TRIED); seq--) {
+    const header = await ledgers.header(seq)
+    if (header === null) break
+    if (header.result.stateRoot === root) return seq
   }
-  const message = 'there is no agreed state of a kept ledger here: run the node until it is in sync, and try again'
-  throw new ArchiveError('missing', message)
+  throw new ArchiveError('missing', NO_AGREED_STATE)
 }
 
-async function writeOnce(
-  { dir, ledgers, state }: BackupParts,
+async function writePinned(
+  { dir, ledgers }: BackupParts,
   path: string,
   options: BackupOptions,
-  { seq, root, tree }: AgreedState
+  pinned: PinnedState
 ): Promise<BackupResult> {
+  const { root, tree } = pinned
+  const seq = await findLedger(ledgers, root)
   const keys = options.keys ?? true
   const programAfter = async (tip: number) => (await ledgers.configAt(tip + 1))?.program
   const networkId = (await ledgers.header(0))?.networkId as Hash
@@ -121,7 +105,9 @@ async function writeOnce(
       throw toArchiveError(error, 'bin/ cannot be read')
     })
     notes.push(...left)
-    await writeState(archive, { state, root, signal: options.signal }, 'state', tree)
+    await writeState(archive, { pinned, signal: options.signal }, 'state', tree)
+    // The ledgers may take long to write, and commits need not save blocks meanwhile.
+    pinned.release()
     const last = ledgers.tip().seq
     if (program !== (await programAfter(last))) throw new ArchiveError('io', DEPLOYED_MEANWHILE)
     await writeLedgerFrames(archive, ledgers, { first: Math.min(ledgers.first(), last + 1), last }, options)
@@ -213,8 +199,7 @@ async function writeBinary(archive: ArchiveWriter, place: string, path: string):
 }
 
 interface StateSource {
-  state: StateStore
-  root: Hash
+  pinned: PinnedState
   signal: AbortSignal | undefined
 }
 
@@ -225,7 +210,7 @@ async function writeState(archive: ArchiveWriter, source: StateSource, path: str
     if (node.kind === 'link') await writeEntry(archive, { kind: 'link', path: place, target: node.target })
     else if (node.kind === 'file') {
       const { size, executable } = node
-      const pieces = readBlocks(source, place.slice('state/'.length), node)
+      const pieces = readFile(source, place.slice('state/'.length), node)
       await writeFileEntry(archive, { path: place, bytes: size, executable }, pieces)
     } else {
       await writeEntry(archive, { kind: 'dir', path: place })
@@ -234,22 +219,9 @@ async function writeState(archive: ArchiveWriter, source: StateSource, path: str
   }
 }
 
-/** Reads a file of the agreed state. Each block is checked, and blocks are joined into larger pieces. */
-async function* readBlocks(
-  { state, root, signal }: StateSource,
-  path: string,
-  file: FileNode
-): AsyncGenerator<Uint8Array> {
-  let pieces: Uint8Array[] = []
-  const count = blockCount(file.size)
-  for (let index = 0; index < count; index++) {
+async function* readFile({ pinned, signal }: StateSource, path: string, file: FileNode): AsyncGenerator<Uint8Array> {
+  for await (const piece of pinned.read(path, file, PIECE_BYTES_MAX)) {
     signal?.throwIfAborted()
-    const want = { path, level: 0, index, hash: blockHash(file, index), bytes: blockLength(file.size, index) }
-    const block = await state.reader.readChunk(root, want)
-    if (block === undefined) throw new StateGone()
-    pieces.push(block)
-    if (pieces.length * BLOCK_BYTES < PIECE_BYTES_MAX && index + 1 < count) continue
-    yield Buffer.concat(pieces)
-    pieces = []
+    yield piece
   }
 }

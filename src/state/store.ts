@@ -11,6 +11,7 @@ import { hasTrueTimes, UNTRUE_TIMES } from './scan/file-times.js'
 import { IndexCache } from './scan/index-cache.js'
 import { NOTHING_TRACKED, type TrackedDir } from './scan/tracked.js'
 import { Watcher } from './scan/watcher.js'
+import type { PinnedState } from './serve/pinned-state.js'
 import { SnapshotReader } from './serve/reader.js'
 import { findLackOfRoom, hasAmpleRoom } from './snapshot/disk-space.js'
 import type { InstallPlan } from './snapshot/next-state.js'
@@ -324,6 +325,14 @@ export class StateStore {
   /** Runs `work` while no other call does, and the snapshot's files hold the committed state. */
   holdStill(work: () => Promise<void>): Promise<void> {
     return this.#run('reading the state', () => this.#snapshot.writeBack().then(work))
+  }
+
+  /** Keeps the committed state readable until the caller releases it. Returns undefined unless it `isIntact`. */
+  pin(): Promise<PinnedState | undefined> {
+    return this.#run('reading the state', async () => {
+      await this.#snapshot.writeBack()
+      return this.isIntact ? this.reader.pinWritten() : undefined
+    })
   }
 
   /** Waits for running calls, saves the index and closes the files. Idempotent. */

@@ -29,8 +29,8 @@ export const OPERATOR_MUTANTS: UnitMutant[] = [
     test: 'test/unit/network/known-validators.test.ts'
   },
   {
-    name: 'operator: a backup holds its state only from the first file on',
-    replacements: [{ file: 'backup/write-backup.ts', from: 'await reader.readRootChunk()', to: '' }],
+    name: 'operator: a backup holds its state only until the next commit',
+    replacements: [{ file: 'state/serve/reader.ts', from: 'this.#pinned.add(pinned)', to: '' }],
     test: 'test/unit/backup/backup.test.ts'
   },
   ...caughtBy(GUARD_TEST, [

@@ -5,7 +5,7 @@ import { measureDisk } from '../../system/disk-room.js'
 
 /** Slots consist of whole pages, so that freed slots fit other blocks. */
 const PAGE_BYTES = 4096
-/** The file takes at most this fraction of the free space, because the node stops if it cannot write its ledgers. */
+/** By default the file takes at most this fraction of the free space, because the node needs room for its ledgers. */
 const DISK_SHARE = 1 / 4
 /** Free space is checked again after this much growth. */
 const GROWTH_BYTES = 4 * 1024 * 1024
@@ -21,6 +21,7 @@ interface HeldBlock {
 export class HeldBlocks {
   readonly #file: string
   readonly #maxBytes: number
+  readonly #diskShare: number
   readonly #blocks = new Map<Hash, HeldBlock>()
   /** The offsets of free slots, by their size in pages. */
   readonly #free = new Map<number, number[]>()
@@ -29,9 +30,10 @@ export class HeldBlocks {
   /** The file may grow to this size without another check of free space. */
   #roomEnd = 0
 
-  constructor(file: string, maxBytes: number) {
+  constructor(file: string, maxBytes: number, diskShare = DISK_SHARE) {
     this.#file = file
     this.#maxBytes = maxBytes
+    this.#diskShare = diskShare
     fs.rmSync(file, { force: true })
   }
 
@@ -95,7 +97,7 @@ export class HeldBlocks {
     if (end <= this.#roomEnd) return true
     const { freeBytes } = measureDisk(path.dirname(this.#file))
     const wanted = end + GROWTH_BYTES
-    if (wanted > (freeBytes + this.#end) * DISK_SHARE) return false
+    if (wanted > (freeBytes + this.#end) * this.#diskShare) return false
     this.#roomEnd = wanted
     return true
   }

@@ -1,9 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import type { Hash } from '../../model/index.js'
-import { isNotAFile } from '../disk/errors.js'
-import { readAt } from '../disk/file-io.js'
-import { OPEN_READ } from '../disk/files.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
 import { Pacer } from '../disk/pacer.js'
 import type { Snapshot } from '../snapshot/snapshot.js'
@@ -18,22 +15,22 @@ import {
   encodeRootChunk,
   type FileNode,
   findNode,
-  hasBlock,
-  type TreeNode
+  hasBlock
 } from '../tree/tree.js'
 import { HeldBlocks } from './held-blocks.js'
 import { type Copier, HeldRoots } from './held-roots.js'
+import { lostBlocks } from './lost-blocks.js'
+import { PinnedState } from './pinned-state.js'
+import { readPart } from './read-part.js'
 
 /** The most blocks in a single read. */
 const RUN_BLOCKS_MAX = 64
 /** Weight of a chunk for the pacer: it looks at the clock after each. */
 const WANT_STEPS = 32
-/** Reads up to this size are faster without the thread pool. */
-const SMALL_BYTES = 16 * 1024
 
 /** Held roots are evicted when their old blocks exceed this size. */
 const HELD_BYTES_MAX = 256 * 1024 * 1024
-/** This node itself, as for a backup. */
+/** This node itself. */
 const SELF: Copier = { name: '', isMember: true }
 
 /**
@@ -44,6 +41,9 @@ export class SnapshotReader {
   readonly #snapshot: Snapshot
   readonly #held: HeldRoots
   readonly #heldBlocks: HeldBlocks
+  readonly #pinned = new Set<PinnedState>()
+  readonly #pinnedDir: string
+  #pinCount = 0
   readonly #reading = new Set<Promise<unknown>>()
   readonly #writeBack: () => Promise<void>
 
@@ -53,7 +53,16 @@ export class SnapshotReader {
     this.#writeBack = writeBack
     this.#heldBlocks = new HeldBlocks(path.join(metaDir, 'held'), HELD_BYTES_MAX)
     this.#held = new HeldRoots((root) => this.#heldBlocks.drop(root))
-    snapshot.observer = { needs: (root) => this.#held.has(root), beforeWrite: (changes) => this.#preserve(changes) }
+    this.#pinnedDir = path.join(metaDir, 'pinned')
+    fs.rmSync(this.#pinnedDir, { recursive: true, force: true })
+    snapshot.observer = {
+      // While a state is pinned, every commit is written, so that no ledger waits for the old blocks of many commits.
+      needs: (root) => this.#held.has(root) || this.#pinned.size > 0,
+      beforeWrite: async (changes) => {
+        for (const pinned of this.#pinned) await pinned.beforeWrite(changes)
+        await this.#preserve(changes)
+      }
+    }
   }
 
   /** Root of the last agreed state. */
@@ -104,6 +113,14 @@ export class SnapshotReader {
     })
   }
 
+  /** Only for the store's `pin`, which sees to it that the files hold the committed state and are not being written. */
+  pinWritten(): PinnedState {
+    const file = path.join(this.#pinnedDir, String(this.#pinCount++))
+    const pinned: PinnedState = new PinnedState(this.#snapshot, file, () => this.#pinned.delete(pinned))
+    this.#pinned.add(pinned)
+    return pinned
+  }
+
   /** Reports a file of the last agreed state whose content is wrong. */
   suspect(file: string): void {
     this.#snapshot.suspect(file)
@@ -111,6 +128,7 @@ export class SnapshotReader {
 
   async close(): Promise<void> {
     await Promise.allSettled(this.#reading)
+    for (const pinned of this.#pinned) pinned.release()
     this.#release()
   }
 
@@ -172,41 +190,28 @@ export class SnapshotReader {
   /** Before the snapshot changes: puts aside the blocks that held roots still need. */
   async #preserve(changes: readonly Change[]): Promise<void> {
     this.#held.dropOld()
+    if (this.#held.size === 0) return
     const source = new BlockSource(this.#snapshot.dir)
+    const pacer = new Pacer()
     try {
-      for (const change of changes) {
+      for (const { file, node, index, hash } of lostBlocks(this.#snapshot.written.node, changes)) {
         if (this.#held.size === 0) return
-        const old = findNode(this.#snapshot.written.node, change.path)
-        if (old !== undefined) await this.#preserveNode(source, change.path, old, change)
+        if (pacer.due()) await pacer.pause()
+        const needing = this.#rootsWith(file, index, hash)
+        if (needing.length === 0 || this.#heldBlocks.claim(hash, needing)) continue
+        const bytes = await source.read(file, node, index)
+        if (bytes === undefined) continue
+        for (;;) {
+          const roots = this.#rootsWith(file, index, hash)
+          if (roots.length === 0 || this.#heldBlocks.add(hash, bytes, roots)) break
+          this.#held.dropLast()
+        }
       }
     } catch {
       // The disk is full or damaged. Copiers must start again with the next root.
       this.#release()
     } finally {
       source.close()
-    }
-  }
-
-  async #preserveNode(source: BlockSource, file: string, old: TreeNode, change: Change | undefined): Promise<void> {
-    if (old.kind === 'dir') {
-      for (const [name, child] of old.children) await this.#preserveNode(source, `${file}/${name}`, child, undefined)
-    }
-    if (old.kind !== 'file') return
-    const next = change?.kind === 'file' ? change.node : undefined
-    const pacer = new Pacer()
-    for (let index = 0; index < blockCount(old.size); index++) {
-      if (pacer.due()) await pacer.pause()
-      const hash = blockHash(old, index)
-      if (next !== undefined && hasBlock(next, index, hash)) continue
-      const needing = this.#rootsWith(file, index, hash)
-      if (needing.length === 0 || this.#heldBlocks.claim(hash, needing)) continue
-      const bytes = await source.read(file, old, index)
-      if (bytes === undefined) continue
-      for (;;) {
-        const roots = this.#rootsWith(file, index, hash)
-        if (roots.length === 0 || this.#heldBlocks.add(hash, bytes, roots)) break
-        this.#held.dropLast()
-      }
     }
   }
 
@@ -239,19 +244,4 @@ function takeRun(wants: readonly ChunkWant[], first: number, node: FileNode): Ch
     run.push(next)
   }
   return run
-}
-
-/** Returns fewer bytes at the end of the file, and undefined if the file is missing. */
-async function readPart(file: string, start: number, length: number): Promise<Uint8Array | undefined> {
-  let fd = -1
-  try {
-    fd = fs.openSync(file, OPEN_READ)
-    const bytes = Buffer.allocUnsafeSlow(length)
-    return bytes.subarray(0, await readAt(fd, bytes, start, SMALL_BYTES))
-  } catch (error) {
-    if (isNotAFile(error)) return undefined
-    throw error
-  } finally {
-    if (fd >= 0) fs.closeSync(fd)
-  }
 }

@@ -1,4 +1,5 @@
 // Slow: writes and restores many backups.
+import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import {
   chmod,
@@ -18,7 +19,7 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { ArchiveWriter, writeArchive } from '../../../src/backup/archive.js'
-import { BACKUP_FRAMES } from '../../../src/backup/entries.js'
+import { BACKUP_FRAMES, PIECE_BYTES_MAX } from '../../../src/backup/entries.js'
 import {
   ArchiveError,
   type BackupParts,
@@ -136,6 +137,7 @@ beforeEach(async () => {
 })
 
 afterEach(async () => {
+  vi.restoreAllMocks()
   for (const stop of closers.splice(0).reverse()) await stop()
   await rm(root, { recursive: true, force: true })
 })
@@ -144,19 +146,27 @@ async function closeNode(): Promise<void> {
   for (const stop of closers.splice(0).reverse()) await stop()
 }
 
+/** Makes a backup wait for `work` after each full piece of a large file. */
+function afterEachPiece(work: () => Promise<void>): void {
+  const { write } = ArchiveWriter.prototype
+  vi.spyOn(ArchiveWriter.prototype, 'write').mockImplementation(async function (this: ArchiveWriter, type, payload) {
+    await write.call(this, type, payload)
+    if (type === BACKUP_FRAMES.piece && payload.length === PIECE_BYTES_MAX) await work()
+  })
+}
+
 describe('a backup', () => {
   it('ends in the middle of a large file when it is not wanted any more, and leaves nothing', async () => {
     await changeState('a')
     await close(1, await commit(node.state))
     const stop = new AbortController()
-    const { reader } = node.state
-    const readChunk = vi.spyOn(reader, 'readChunk').mockImplementationOnce((...wanted) => {
+    let pieces = 0
+    afterEachPiece(async () => {
+      pieces += 1
       stop.abort(new Error('stopped'))
-      return reader.readChunk(...wanted)
     })
     await expect(writeBackup(node, fileOf('backup'), { signal: stop.signal })).rejects.toThrow('stopped')
-    // The second call is the one that the first one was handed to.
-    expect(readChunk).toHaveBeenCalledTimes(2)
+    expect(pieces).toBe(1)
     expect(await readdir(root)).toEqual(['node'])
   })
 
@@ -218,16 +228,49 @@ describe('a backup', () => {
       }
     }
     let working: Promise<void> | null = null
-    const readChunk = node.state.reader.readChunk.bind(node.state.reader)
-    vi.spyOn(node.state.reader, 'readChunk').mockImplementation(async (wanted, want) => {
-      const chunk = await readChunk(wanted, want)
+    afterEachPiece(async () => {
       working ??= work()
       await working
-      return chunk
     })
     const { stateRoot, seq, tip } = await writeBackup(node, fileOf('backup'))
     expect({ stateRoot, seq, tip, commits }).toEqual({ stateRoot: before, seq: 10, tip: 19, commits: 3 })
     expect(await restoreBackup(fileOf('backup'), fileOf('restored'))).toMatchObject({ stateRoot: before, tip: 19 })
+  })
+
+  it('succeeds at the first attempt, although the whole state is rewritten after each piece that it reads', async () => {
+    const { state, snapshot } = contractPaths(node.dir)
+    const rewrite = async () => {
+      await writeFile(join(state, 'db'), randomBytes(3 * PIECE_BYTES_MAX))
+      const { root: next } = await node.state.scan()
+      await node.state.preserve()
+      await close(1, next)
+      await node.state.commit(next)
+      await node.state.writeBack()
+    }
+    await rewrite()
+    const [stateRoot, files] = [node.state.committedRoot, await listTree(state)]
+    let nowMs = performance.now()
+    vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+    afterEachPiece(async () => {
+      // The disk of the backup is so slow that a peer's hold on the state would end.
+      nowMs += 3_600_000
+      await rewrite()
+    })
+    expect(await writeBackup(node, fileOf('backup'))).toMatchObject({ stateRoot, seq: 1, tip: 4 })
+    expect(await readdir(join(snapshot, 'pinned'))).toEqual([])
+    expect(await restoreBackup(fileOf('backup'), fileOf('restored'))).toMatchObject({ stateRoot, tip: 4 })
+    expect(await listTree(contractPaths(fileOf('restored')).state)).toEqual(files)
+  })
+
+  it('names a damaged file of the state, and leaves nothing', async () => {
+    await close(1)
+    await writeFile(join(node.state.snapshotDir, 'first'), 'AT the beginning')
+    await expect(writeBackup(node, fileOf('backup'))).rejects.toMatchObject({
+      code: 'missing',
+      message: expect.stringMatching(/^first of the agreed state is damaged/)
+    })
+    expect(node.state.isIntact).toBe(false)
+    expect(await readdir(root)).toEqual(['node'])
   })
 
   it('holds its state from the start, so that commits before the first file is read do no harm', async () => {

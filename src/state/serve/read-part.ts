@@ -1,0 +1,22 @@
+import fs from 'node:fs'
+import { isNotAFile } from '../disk/errors.js'
+import { readAt } from '../disk/file-io.js'
+import { OPEN_READ } from '../disk/files.js'
+
+/** Reads up to this size are faster without the thread pool. */
+const SMALL_BYTES = 16 * 1024
+
+/** Returns fewer bytes at the end of the file, and undefined if the file is missing. */
+export async function readPart(file: string, start: number, length: number): Promise<Uint8Array | undefined> {
+  let fd = -1
+  try {
+    fd = fs.openSync(file, OPEN_READ)
+    const bytes = Buffer.allocUnsafeSlow(length)
+    return bytes.subarray(0, await readAt(fd, bytes, start, SMALL_BYTES))
+  } catch (error) {
+    if (isNotAFile(error)) return undefined
+    throw error
+  } finally {
+    if (fd >= 0) fs.closeSync(fd)
+  }
+}
