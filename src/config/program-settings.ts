@@ -2,7 +2,6 @@
  * What contract.json says about a program besides its command. Each setting is a text `key=value`, and the program's hash
  * covers it. A need is a setting that asks for a value of hp.cfg: it has no effect until the operator grants it.
  */
-import { DEFAULT_BUDGET_MS } from '../contract/limits.js'
 import { contractKeys } from './contract-keys.js'
 import { integerKey, type KeySpec, showValue, switchKey, WrongValue, wordKey } from './specs.js'
 import type { ContractConfig } from './types.js'
@@ -44,13 +43,17 @@ export const SETTING_KEYS: ReadonlyMap<string, KeySpec<unknown>> = new Map<strin
   ],
   [
     'budget',
-    integerKey({
-      min: 100,
-      max: 3_600_000,
-      unit: 'milliseconds',
-      fallback: DEFAULT_BUDGET_MS,
-      doc: 'The time that one request may take.'
-    })
+    // It has no default: without it, only the limit of an execution applies.
+    {
+      ...integerKey({
+        min: 100,
+        max: 3_600_000,
+        unit: 'milliseconds',
+        fallback: 100,
+        doc: 'The time that one request may take.'
+      }),
+      fallback: undefined
+    }
   ],
   ['adapter', wordKey({ words: ['none', 'stdio', 'http'], fallback: 'none', doc: 'The adapter around the program.' })]
 ])

@@ -40,9 +40,6 @@ export interface ContractLimits {
 /** The largest message that a SOCK_SEQPACKET socket passes with the kernel's default buffers, and production's limit. */
 export const NPL_MESSAGE_BYTES_MAX = 131_072
 
-/** The time that one marked request may take, unless its project sets another. */
-export const DEFAULT_BUDGET_MS = 2000
-
 const MIB = 1024 * 1024
 
 export const DEFAULT_LIMITS: ContractLimits = {

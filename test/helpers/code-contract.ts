@@ -43,14 +43,19 @@ export interface CodeOptions {
   head?: string
   migrations?: string[]
   isResident?: boolean
+  /** The text of another library than today's. */
+  library?: string
 }
 
-export function startCodeContract({ language, interpreter, head = '', migrations = [], isResident }: CodeOptions) {
+export function startCodeContract(options: CodeOptions) {
+  const { language, interpreter, head = '', migrations = [], isResident, library } = options
   const dir = makeDir()
   const program = language === 'node' ? 'contract.mjs' : 'contract.py'
   fs.mkdirSync(join(dir, 'state'))
   fs.copyFileSync(join(PACKAGE_DIR, 'dist/sdk/contract.js'), join(dir, 'hp-contract.mjs'))
   fs.copyFileSync(join(PACKAGE_DIR, 'dist/sdk/hp_contract.py'), join(dir, 'hp_contract.py'))
+  if (library !== undefined)
+    fs.writeFileSync(join(dir, language === 'node' ? 'hp-contract.mjs' : 'hp_contract.py'), library)
   fs.writeFileSync(join(dir, program), PROGRAMS[language](head, migrations))
   const start = () => new ContractDriver(dir, [...interpreter, program], isResident ?? true)
   const [writer, reader] = [start(), start()]

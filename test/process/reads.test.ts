@@ -137,7 +137,7 @@ async function waitForGroups(user: User): Promise<void> {
 }
 
 it('reads of a resident program forget what one has written, and get their budget when a group hangs', async () => {
-  const user = await startResident()
+  const user = await startResident('budget=2000')
   await expect(read(user, 'globalThis.seen = true; fs.writeFileSync("state/value", "x")')).rejects.toThrow('wrote to')
   expect(await read(user, 'return globalThis.seen')).toBe('1')
 

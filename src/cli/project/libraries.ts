@@ -1,10 +1,11 @@
 /** The files of this package that projects hold as copies. A copy needs no registry, and is the same on every node. */
-
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { makeDurable } from '../../base/durable-file.js'
 import { exists, makeDirs } from '../../base/files.js'
 import { PACKAGE_DIR } from '../../base/package.js'
+import { CliError } from '../errors.js'
+import { EDITIONS, type Edition, editionOf, withEdition } from './editions.js'
 
 /** Each file's text, by its place in the project. */
 export type ProjectFiles = Map<string, string>
@@ -25,6 +26,9 @@ const COPIES = {
   go: { 'hp/hp.go': 'dist/sdk/hp.go' },
   page: { 'public/hp-client.js': 'dist/program/hp-client.js' }
 }
+
+/** The files that have an edition. */
+const CONTRACT_LIBRARIES = ['bin/hp-contract.mjs', 'bin/hp_contract.py', 'hp/hp.go', `${VENDORED}/dist/sdk/contract.js`]
 
 export type LibraryName = keyof typeof COPIES | 'package'
 
@@ -66,9 +70,30 @@ async function findLibraries(project: string): Promise<LibraryName[]> {
   return names
 }
 
-/** Gives a project this release's copies of the libraries that it uses. Returns their paths. */
-export async function updateLibraries(project: string): Promise<string[]> {
+async function readEdition(path: string): Promise<Edition> {
+  const stated = editionOf((await exists(path)) ? await readFile(path, 'utf8') : '')
+  const edition = EDITIONS.find((each) => each === stated)
+  if (edition === undefined)
+    throw new CliError(`${path} has edition ${stated}, which this release does not know: use a newer hp-p2p`)
+  return edition
+}
+
+/**
+ * Gives a project this release's copies of the libraries that it uses. Each keeps its edition, unless one is chosen.
+ * Returns their paths, and the oldest of their editions.
+ */
+export async function updateLibraries(
+  project: string,
+  chosen?: Edition
+): Promise<{ files: string[]; edition: Edition | undefined }> {
   const files = await renderLibraries(await findLibraries(project))
+  const editions: Edition[] = []
+  for (const [path, text] of files) {
+    if (!CONTRACT_LIBRARIES.includes(path)) continue
+    const edition = chosen ?? (await readEdition(join(project, path)))
+    files.set(path, withEdition(text, edition))
+    editions.push(edition)
+  }
   for (const [path, text] of files) {
     await makeDirs(dirname(join(project, path)))
     // Writing would follow a link, and change a file outside of the project.
@@ -76,5 +101,5 @@ export async function updateLibraries(project: string): Promise<string[]> {
     await writeFile(join(project, path), text)
   }
   await makeDurable(...[...files.keys()].map((path) => join(project, path)))
-  return [...files.keys()]
+  return { files: [...files.keys()], edition: EDITIONS.find((each) => editions.includes(each)) }
 }

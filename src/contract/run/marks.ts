@@ -4,7 +4,6 @@ import { RETRY_LIMITS } from '../../codec/limits.js'
 import type { ConsensusConfig, PublicKey } from '../../model/index.js'
 import type { RequestReport, StopCause } from '../../model/retry.js'
 import { WIRE, wireOf } from '../../model/wire.js'
-import { DEFAULT_BUDGET_MS } from '../limits.js'
 import type { Execution } from '../types.js'
 
 /** The requests of one execution may take this many budgets together. */
@@ -29,12 +28,12 @@ export interface Budget {
   isSet: boolean
 }
 
-/** Null where requests have no budget. The default leaves a short limit of an execution room for several budgets. */
+/** Null where requests are not marked. Unless the project sets a budget, a request may take as long as an execution. */
 export function budgetOf(config: ConsensusConfig | undefined, settings: readonly string[] = []): Budget | null {
   if (config === undefined || config.interface === 'hotpocket' || wireOf(config) < WIRE.retries) return null
   const set = Number(settings.find((setting) => setting.startsWith('budget='))?.slice('budget='.length))
   if (set > 0) return { ms: set, isSet: true }
-  return { ms: Math.min(DEFAULT_BUDGET_MS, Math.ceil(config.execTimeoutMs / 4)), isSet: false }
+  return { ms: config.execTimeoutMs, isSet: false }
 }
 
 /**
@@ -121,7 +120,9 @@ export class RequestClock {
    */
   report(failure: 'crash' | 'limit' | null): RequestReport | undefined {
     if (this.#last === null) return undefined
-    const pace = this.#totalMs === 0 ? RETRY_LIMITS.requests : (this.#count * this.#budgetMs) / this.#totalMs
+    // Without a budget, a retry that aimed at the whole limit of an execution would break that limit again.
+    const aimMs = this.#budget.isSet || this.#last.budgetMs > 0 ? this.#budgetMs : this.#budget.ms / 4
+    const pace = this.#totalMs === 0 ? RETRY_LIMITS.requests : (this.#count * aimMs) / this.#totalMs
     const fits = Math.max(1, Math.min(RETRY_LIMITS.requests, Math.floor(pace)))
     // The program may have gone on to the next request before it was killed.
     const { kind, user, index } = this.#verdict?.mark ?? this.#last

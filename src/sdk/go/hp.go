@@ -10,6 +10,12 @@ import (
 	"time"
 )
 
+// The release that the program was written for. It decides where two releases give the same call different meanings.
+// `hp-p2p init --libraries` keeps this line as it is, and its option `--edition` changes it.
+const edition = "0.4"
+
+const isEdition03 = edition == "0.3"
+
 // The library keeps a ledger within these limits, so that only the request that would exceed one fails, and not the whole
 // ledger. They are a network's defaults. If your network has other limits, set the variables before you call Serve.
 var (

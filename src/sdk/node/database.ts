@@ -5,6 +5,7 @@ import { DatabaseFile } from './database-file.js'
 import { Handle } from './db/handle.js'
 import { Link } from './db/link.js'
 import { checkForeignKeys, DbSession } from './db/session.js'
+import { IS_EDITION_0_3 } from './edition.js'
 import { connect } from './sqlite-driver.js'
 
 /** One transaction, with a savepoint for each request. It begins when the contract first asks for the database. */
@@ -90,7 +91,8 @@ export class Transaction {
   endRequest(isKept: boolean): void {
     if (!isKept) this.#session?.undo()
     this.#session = undefined
-    this.#handle = undefined
+    // In edition 0.3, a function that a request has added lasts for the whole ledger.
+    if (!IS_EDITION_0_3) this.#handle = undefined
   }
 
   /** @param leaveToNode takes the bytes of a frame `write`, if the node accepts one */

@@ -6,6 +6,7 @@ import math
 from collections.abc import Callable, Iterable
 from functools import lru_cache
 
+from .edition import _IS_EDITION_0_3
 from .session import _Session
 from .sql_plan import _Plan, _sqlite_error, _statements_of
 
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
 def _check_values(values: Any) -> Any:
     """Returns the parameters, unless SQLite would store NULL in place of one. `sqlite3` refuses all else that it cannot store."""
     for value in values.values() if isinstance(values, dict) else values if hasattr(values, "__len__") else ():
-        if isinstance(value, float) and math.isnan(value):
+        if isinstance(value, float) and math.isnan(value) and not _IS_EDITION_0_3:
             raise _sqlite_error("DataError", "SQLite cannot hold NaN")
     return values
 

@@ -68,6 +68,30 @@ describe('init', () => {
     expect(await readFile(join(dir, 'shared'), 'utf8')).toBe(OLD_LIBRARY)
   })
 
+  it.each(['bin/hp-contract.mjs', 'bin/hp_contract.py', 'hp/hp.go', 'vendor/hp-p2p/dist/sdk/contract.js'])(
+    '--libraries keeps the edition of %s until the author chooses another',
+    async (path) => {
+      const manifest = path.startsWith('vendor') && { 'package.json': '"file:vendor/hp-p2p"' }
+      const dir = await makeProject({ [path]: 'the message is not JSON', ...manifest })
+      const renew = async (...options: string[]) => {
+        const { stdout } = await callCli(['init', dir, '--libraries', '--json', ...options])
+        const [, stated] = /edition = "(.*)"/i.exec(await readFile(join(dir, path), 'utf8')) ?? []
+        expect(JSON.parse(stdout).edition).toBe(stated)
+        return stated
+      }
+      expect([await renew(), await renew(), await renew('--edition', '0.4'), await renew()]).toEqual([
+        '0.3',
+        '0.3',
+        '0.4',
+        '0.4'
+      ])
+      await writeFile(join(dir, path), 'the message is not JSON, the message is not UTF-8')
+      expect(await renew()).toBe('0.4')
+      await writeFile(join(dir, path), 'const edition = "9.0"')
+      expect((await callCli(['init', dir, '--libraries'])).stderr).toContain('has edition 9.0')
+    }
+  )
+
   it('--example copies only an example, and overwrites nothing', async () => {
     const dir = await makeTempDir()
     const copy = async (example: string) => (await callCli(['init', dir, '--example', example])).stderr

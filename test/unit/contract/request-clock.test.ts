@@ -82,6 +82,16 @@ describe('the clock of requests', () => {
     expect(pass(4000)).toMatch(words)
   })
 
+  it('lets a retry fill only a quarter of an execution where the project has set no budget', () => {
+    const [withBudget, without] = [true, false].map((isSet) => {
+      const { clock, mark, pass } = start(isSet)
+      mark(REQUEST, 0)
+      pass(100)
+      return clock.report('limit')?.fits ?? 0
+    })
+    expect(without).toBe(Math.floor((withBudget as number) / 4))
+  })
+
   it('reports nothing without marks, and no suspect for a mark that makes no sense', () => {
     const { clock, mark, pass } = start()
     expect(clock.report('crash')).toBeUndefined()
@@ -93,8 +103,8 @@ describe('the clock of requests', () => {
   })
 })
 
-it('a short limit of an execution shortens only the default budget', () => {
+it('a request may take as long as an execution, unless the project sets a budget', () => {
   const config = { ...makeConfig(1), execTimeoutMs: 2000, wireVersion: WIRE.retries }
-  expect([budgetOf(config)?.ms, budgetOf(config, ['budget=1500'])?.ms]).toEqual([500, 1500])
+  expect([budgetOf(config)?.ms, budgetOf(config, ['budget=1500'])?.ms]).toEqual([2000, 1500])
   expect(budgetOf({ ...config, interface: 'hotpocket' })).toBeNull()
 })

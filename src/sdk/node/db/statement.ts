@@ -1,5 +1,7 @@
 /** What `ledger.db.prepare` returns: the driver's statement, compiled once for each connection on which it runs. */
+
 import type { Statement } from '../api.js'
+import { IS_EDITION_0_3 } from '../edition.js'
 import type { DriverStatement } from '../sqlite-driver.js'
 import type { Link } from './link.js'
 import { isOrdinary, type Ordinary, type Plan, planOf } from './plan.js'
@@ -96,7 +98,8 @@ export class HandleStatement<Row> implements Statement<Row> {
   }
 
   #exact(result: unknown): unknown {
-    return this.#keepsBigInts ? result : narrow(result)
+    // In edition 0.3, better-sqlite3 rounds a large integer. `node:sqlite` threw for one, so no program relies on that.
+    return this.#keepsBigInts ? result : narrow(result, IS_EDITION_0_3 && 'safeIntegers' in this.#current)
   }
 
   run(...values: unknown[]): Result {

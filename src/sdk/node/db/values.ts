@@ -1,4 +1,5 @@
 /** A value comes back from SQLite as it was stored, or is refused. The drivers alone would not see to that. */
+import { IS_EDITION_0_3 } from '../edition.js'
 import { tokensOf } from './sql-text.js'
 
 const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER)
@@ -15,10 +16,12 @@ export type Callback = (...values: unknown[]) => unknown
 const NO_BYTES = Buffer.alloc(1).subarray(1)
 
 export function checkSurrogates(text: string): void {
-  if (LONE_SURROGATE.test(text)) throw new RangeError('SQLite cannot hold text with half of a surrogate pair')
+  if (!IS_EDITION_0_3 && LONE_SURROGATE.test(text))
+    throw new RangeError('SQLite cannot hold text with half of a surrogate pair')
 }
 
 function toValue(value: unknown, link: Link): unknown {
+  if (IS_EDITION_0_3) return value
   if (Number.isNaN(value)) throw new RangeError('SQLite cannot hold NaN')
   if (typeof value !== 'string') return ArrayBuffer.isView(value) && value.byteLength === 0 ? NO_BYTES : value
   checkSurrogates(value)
@@ -43,6 +46,7 @@ export function toParameters(sql: string, values: unknown[], link: Link): unknow
   if (values.every(isPlain)) return values.map((value) => toValue(value, link))
   // Libraries for better-sqlite3 hand over one array, which `node:sqlite` does not take.
   const given: unknown[] = values.length === 1 && Array.isArray(values[0]) ? values[0] : values
+  if (IS_EDITION_0_3) return given
   const checked = given.map((value) => {
     if (isPlain(value)) return toValue(value, link)
     if (given === values && Array.isArray(value)) return value.map((part) => toValue(part, link))
@@ -58,25 +62,27 @@ export function toParameters(sql: string, values: unknown[], link: Link): unknow
   return checked
 }
 
-/** Takes a value, a row or a list of rows. Turns the bigints that a number holds exactly into numbers, in place. */
-export function narrow(value: unknown): unknown {
-  if (typeof value === 'bigint') return value > SAFE_MAX || value < -SAFE_MAX ? value : Number(value)
+/** Takes a value, a row or a list of rows. Turns the bigints that a number holds exactly into numbers, in place, or all if it `rounds`. */
+export function narrow(value: unknown, rounds = false): unknown {
+  if (typeof value === 'bigint') return !rounds && (value > SAFE_MAX || value < -SAFE_MAX) ? value : Number(value)
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value
   const row = value as Record<string, unknown>
-  if (Array.isArray(row)) for (let at = 0; at < row.length; at++) row[at] = narrow(row[at])
-  else for (const key in row) row[key] = narrow(row[key])
+  if (Array.isArray(row)) for (let at = 0; at < row.length; at++) row[at] = narrow(row[at], rounds)
+  else for (const key in row) row[key] = narrow(row[key], rounds)
   return row
 }
 
 /** Gives a function of the contract its arguments as rows have them. */
 export function exactFunction(compute: Callback, keepsBigInts: boolean, link: () => Link): Callback {
-  const wrapped: Callback = (...values) => toValue(compute(...(keepsBigInts ? values : values.map(narrow))), link())
+  const wrapped: Callback = (...values) =>
+    toValue(compute(...(keepsBigInts ? values : values.map((value) => narrow(value)))), link())
   // The drivers tell SQLite this number of arguments.
   return Object.defineProperty(wrapped, 'length', { value: compute.length })
 }
 
 /** The same for a step of an aggregate, whose first argument is the contract's own. */
 export function exactStep(step: Callback, keepsBigInts: boolean): Callback {
-  const wrapped: Callback = (total, ...values) => step(total, ...(keepsBigInts ? values : values.map(narrow)))
+  const wrapped: Callback = (total, ...values) =>
+    step(total, ...(keepsBigInts ? values : values.map((value) => narrow(value))))
   return Object.defineProperty(wrapped, 'length', { value: step.length })
 }
