@@ -89,7 +89,7 @@ for (const system of readdirSync(SODIUM).filter((name) => /^(linux|darwin)-/.tes
 
 // The adapters become one file of each program that uses one. It stays readable, since operators approve it.
 await build({
-  entryPoints: ['src/sdk/adapters/main.ts'],
+  entryPoints: ['src/adapters/main.ts'],
   outfile: `${OUT}/hp-adapter.mjs`,
   bundle: true,
   platform: 'node',

@@ -7,8 +7,9 @@ const FORMATS = ['crypto', 'codec']
 const NODE_PARTS = [
   ...FORMATS,
   ...['consensus', 'system', 'ledger', 'state', 'compare', 'network', 'users', 'contract', 'config', 'admin', 'logs'],
-  ...['console', 'backup', 'sdk', 'client']
+  ...['console', 'backup', 'sdk', 'adapters', 'client']
 ]
+const RUNNING_PARTS = ['replication', 'program', 'governance', 'services', 'operator']
 
 /**
  * A part may import `model`, `base`, and the folders or files in `imports`. One that `isPure` may import only the
@@ -64,8 +65,15 @@ const parts = [
   { name: 'backup', job: 'Backup and export files', imports: [...FORMATS, 'ledger', 'state', 'config', 'admin'] },
   {
     name: 'sdk',
-    job: 'The Python client, and the contract libraries and test harnesses, which `init` copies into projects. Each is one file, which the build makes of a folder. `adapters/` becomes one file too, which the commands add to a program',
+    job: 'The Python client, and the contract libraries and test harnesses, which `init` copies into projects. Each is one file, which the build makes of a folder',
     imports: [],
+    isPure: true,
+    usesNodeJs: true
+  },
+  {
+    name: 'adapters',
+    job: 'Run an unmodified program as a contract. The build makes one file of them, which the commands add to the program',
+    imports: ['sdk'],
     isPure: true,
     usesNodeJs: true
   },
@@ -78,12 +86,45 @@ const parts = [
       ...['consensus/quorum', 'consensus/unanimity', 'sdk/node/exact-json']
     ]
   },
-  { name: 'node', job: '[The node](#the-node), which wires the parts together', imports: NODE_PARTS },
-  { name: 'audit', job: '`check/` and `replay/`', imports: [...NODE_PARTS, 'node'] },
+  {
+    name: 'replication',
+    job: '[Keeps the chain and the state in step with the peers](#replication): inputs, consensus, execution and catch-up',
+    imports: NODE_PARTS
+  },
+  {
+    name: 'program',
+    job: "A program's manifest, the rule for what belongs to it, and reading and writing its files",
+    imports: [...NODE_PARTS, 'replication']
+  },
+  {
+    name: 'governance',
+    job: "This validator's approvals, invitations, guests and wire upgrades; `join/` has both sides of joining, and `deploy/` stores, fetches and installs programs",
+    imports: [...NODE_PARTS, 'replication', 'program']
+  },
+  {
+    name: 'services',
+    job: '[What a node offers its users](#services) on top of the replicated state',
+    imports: [...NODE_PARTS, 'replication', 'program', 'governance']
+  },
+  {
+    name: 'operator',
+    job: 'Status, doctor and warnings; `monitoring/` feeds metrics and console, and `offline/` works on a stopped node',
+    imports: [...NODE_PARTS, 'replication', 'program', 'governance', 'services']
+  },
+  {
+    name: 'node',
+    job: 'The composition root. `node.ts` builds the parts from the disk upwards, and they stop in reverse order. No data passes through it',
+    imports: [...NODE_PARTS, ...RUNNING_PARTS]
+  },
+  {
+    name: 'debug',
+    job: 'The commands `check` and `replay`, which run a program without a network to find out why results differ',
+    imports: [...NODE_PARTS, ...RUNNING_PARTS, 'node']
+  },
   {
     name: 'cli',
     job: '`commands/`, and the work behind them: `project/`, `devnet/`, `deploy/`, `operator/`, `receipts/`, `user/`, `terminal/` and `start/`',
-    imports: [...NODE_PARTS, 'node', 'audit']
+    imports: [...NODE_PARTS, ...RUNNING_PARTS, 'node', 'debug']
   }
 ]
 
@@ -92,42 +133,39 @@ const parts = [
  * other, and names in an array do not. A file beside the folders counts by its name. Every folder needs a job.
  */
 const layers = {
-  node: {
+  replication: {
     order: [
-      'errors default-log directory-watch lifecycle pause read-request stored-json genesis close-times',
+      'errors directory-watch lifecycle pause read-request stored-json genesis close-times',
       'driver',
-      ['program', 'recovery'],
+      'recovery',
       'disk migrate-last-run',
       ['forwarding', 'fetch'],
-      ['inputs', 'execution', 'join'],
-      'deploy',
-      ['history', 'differences', 'reads', 'signed-requests'],
-      ['events', 'hotpocket', 'governance', 'http'],
-      'operator',
-      'node network-options index'
+      ['inputs', 'execution'],
+      ['history', 'differences']
     ],
     jobs: {
       driver: 'Drives the core; holds the journal, proposal pool and chain',
-      program: "A program's manifest, the rule for what belongs to it, and reading and writing its files",
       recovery: 'Knows the accepted recoveries, and keeps peers of another branch out',
       forwarding: "Carries observers' inputs to validators",
       fetch:
         'Both sides of the requests between peers; `Fetch`, which chooses the source of everything that is fetched',
       inputs: "Takes users' inputs and fills proposals",
       execution: 'Runs ledgers, commits or repairs the state, and answers users',
-      join: 'Both sides of joining',
-      deploy: 'Stores, fetches and installs deployed programs',
-      reads: 'Runs the contract for reads, on replicas of the agreed state',
-      events: 'Gives subscribers the events of settled and stored ledgers, and their reads',
       history: 'Fetches missed ledgers and the ids of taken batches; scrubs and repairs stored ones; keeps checkpoints',
-      'signed-requests':
-        'Gives each signed request its outcome, however late it is resent, and makes receipts and verdicts',
-      differences: 'Compares a result that was not agreed with those of peers',
+      differences: 'Compares a result that was not agreed with those of peers'
+    }
+  },
+  services: {
+    order: [
+      ['reads', 'signed-requests'],
+      ['events', 'hotpocket', 'http']
+    ],
+    jobs: {
+      reads: 'Runs the contract for reads, on replicas of the agreed state',
+      'signed-requests': 'Gives each signed request its outcome, however late it is resent, and makes receipts',
+      events: 'Gives subscribers the events of settled and stored ledgers, and their reads',
       hotpocket: 'Signs and collects output proofs; status, events and queries for HotPocket 0.6 clients',
-      http: "Gives HTTP the node's facts, and the page and kind of the program in force; routes other paths to the http adapter",
-      governance: "Follows the ledgers with this validator's approvals, invitations, guests and wire upgrades",
-      operator:
-        'Status, doctor and warnings; `monitoring/` feeds metrics and console, and `offline/` works on a stopped node'
+      http: "Gives HTTP the node's facts, and the page and kind of the program in force; routes other paths to the http adapter"
     }
   },
   state: {

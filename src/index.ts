@@ -31,4 +31,4 @@ export {
 } from './config/index.js'
 export type { LedgerSummary, LedgerView, VerifyReport } from './ledger/index.js'
 export { NodeError, openOfflineLedgers, type RunningNode, type StartOptions, startNode } from './node/index.js'
-export { rekeyContractDir } from './node/operator/offline/rekey.js'
+export { rekeyContractDir } from './operator/offline/rekey.js'

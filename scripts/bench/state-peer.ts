@@ -4,7 +4,7 @@ import fs from 'node:fs'
 import { pino } from 'pino'
 import type { KeyPair } from '../../dist/crypto/index.js'
 import { createNetwork, type Network } from '../../dist/network/index.js'
-import { copyState, serveState } from '../../dist/node/fetch/state-copy.js'
+import { copyState, serveState } from '../../dist/replication/fetch/state-copy.js'
 import { StateStore } from '../../dist/state/index.js'
 
 export interface PeerSetup {

@@ -14,17 +14,17 @@ import {
   verifyChain
 } from '../ledger/index.js'
 import type { ConsensusConfig, Hash } from '../model/index.js'
+import { listLedgers, showLedger } from '../operator/ledger-reads.js'
+import { findStateRoot } from '../operator/state-diff.js'
+import { ConfigDates } from '../replication/driver/config-dates.js'
 import type { SyncProgress } from '../state/index.js'
 import { createDefaultLog } from './default-log.js'
-import { ConfigDates } from './driver/config-dates.js'
 import { openNode } from './node.js'
-import { listLedgers, showLedger } from './operator/ledger-reads.js'
-import { findStateRoot } from './operator/state-diff.js'
 
-export { NodeError } from './errors.js'
-export { type Joined, type JoinOptions, prepareJoin } from './join/prepare.js'
-export { forgetVotes } from './operator/offline/forget-votes.js'
-export { acceptRecoveries, type RecoveryReport, recover } from './operator/offline/recover.js'
+export { type Joined, type JoinOptions, prepareJoin } from '../governance/join/prepare.js'
+export { forgetVotes } from '../operator/offline/forget-votes.js'
+export { acceptRecoveries, type RecoveryReport, recover } from '../operator/offline/recover.js'
+export { NodeError } from '../replication/errors.js'
 
 export interface StartOptions {
   dir: string

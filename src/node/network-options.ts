@@ -1,15 +1,15 @@
 import type { Logger } from 'pino'
 import { VERSION } from '../base/package.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
+import type { Guests } from '../governance/guests.js'
+import { invitationOf } from '../governance/join/join-services.js'
+import type { WireUpgrade } from '../governance/wire-upgrade.js'
 import type { NetworkOptions } from '../network/index.js'
-import type { Disk } from './disk.js'
-import { describeNetwork } from './genesis.js'
-import type { Guests } from './governance/guests.js'
-import type { WireUpgrade } from './governance/wire-upgrade.js'
-import { keepsFullHistory } from './history/full-history.js'
-import type { UserInputs } from './inputs/user-inputs.js'
-import { invitationOf } from './join/join-services.js'
-import type { OwnHandicaps } from './operator/own-handicaps.js'
+import type { OwnHandicaps } from '../operator/own-handicaps.js'
+import type { Disk } from '../replication/disk.js'
+import { describeNetwork } from '../replication/genesis.js'
+import { keepsFullHistory } from '../replication/history/full-history.js'
+import type { UserInputs } from '../replication/inputs/user-inputs.js'
 
 /** Where the node listens, and what it tells peers about itself. */
 export function networkOptions(

@@ -9,10 +9,6 @@ export { checkUserLimits, DEFAULT_USER_LIMITS, type PendingLimits, type UserLimi
 export { PendingInputs } from './pending-inputs.js'
 export { ListenError, type TlsFiles } from './port.js'
 export { challengeOf, inputIdOf, NONCE_BYTES, verifyUserProof } from './proof.js'
-export type { Call, CallService } from './prototype/calls.js'
-export { createPrototypeProtocol, prototypeProtocol } from './prototype/protocol.js'
-export { RequestCalls, type RequestTerms } from './prototype/request-calls.js'
-export { TimeCalls } from './prototype/time-calls.js'
 export {
   type OrderedReads,
   READS_PER_USER,
@@ -24,3 +20,7 @@ export {
 export type * from './types.js'
 export type { ProtocolLink, ProtocolSession, UserNotice, UserProtocol } from './user-protocol.js'
 export { UserServer } from './user-server.js'
+export type { Call, CallService } from './websocket/calls.js'
+export { createPrototypeProtocol, prototypeProtocol } from './websocket/protocol.js'
+export { RequestCalls, type RequestTerms } from './websocket/request-calls.js'
+export { TimeCalls } from './websocket/time-calls.js'

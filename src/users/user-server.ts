@@ -14,12 +14,12 @@ import { checkUserLimits, fitToOpenFiles, lacksConnections, type UserLimits } fr
 import { Listener } from './listener.js'
 import { Port, type TlsFiles } from './port.js'
 import { challengeOf, NONCE_BYTES, verifyUserProof } from './proof.js'
-import { prototypeProtocol } from './prototype/protocol.js'
 import { ReadBatching } from './read-batching.js'
 import { UserTable } from './session-table.js'
 import type { InputVerdict, UserServerOptions, UserServerStatus } from './types.js'
 import type { InputHandler, ProtocolSession, UserNotice, UserProtocol } from './user-protocol.js'
 import type { UserWebSocket } from './web-socket.js'
+import { prototypeProtocol } from './websocket/protocol.js'
 
 interface Session {
   connection: Connection

@@ -16,7 +16,7 @@ import { toPrivateKey, toPublicKey } from '../../src/network/addresses/peer-id.j
 import { askForInvitation } from '../../src/network/index.js'
 import { repairedWebSockets } from '../../src/network/patches/websockets.js'
 import { HELLO_PROTOCOL } from '../../src/network/peers/hello.js'
-import { describeNetwork } from '../../src/node/genesis.js'
+import { describeNetwork } from '../../src/replication/genesis.js'
 import { sayHello } from './say-hello.js'
 import { varint } from './varint.js'
 

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { surveyProgram } from '../../src/audit/check/survey.js'
+import { surveyProgram } from '../../src/debug/check/survey.js'
 import { WIRE } from '../../src/model/wire.js'
 import { brief, openAdapted, prepareAdapted } from '../helpers/adapted.js'
 import { runCli } from '../helpers/cli.js'

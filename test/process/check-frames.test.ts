@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { callCli } from '../helpers/call-cli.js'
 import { makeTempDir } from '../helpers/cluster.js'
-import { writeFiles } from '../unit/audit/helpers.js'
+import { writeFiles } from '../unit/debug/helpers.js'
 
 it('check sends frames to a contract that answers them, so an input of two lines stays one request', async () => {
   const project = join(await makeTempDir(), 'project')

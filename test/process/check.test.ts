@@ -1,14 +1,14 @@
 import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { CheckReport } from '../../src/audit/check/check.js'
+import type { CheckReport } from '../../src/debug/check/check.js'
 import { callCli } from '../helpers/call-cli.js'
 import { runCli } from '../helpers/cli.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { installScriptContract } from '../helpers/hotpocket-script.js'
 import { ONLY_LONG } from '../helpers/long.js'
 import { skipFor } from '../helpers/needs.js'
-import { writeFiles } from '../unit/audit/helpers.js'
+import { writeFiles } from '../unit/debug/helpers.js'
 
 const LEAKY = 'test/fixtures/contracts/leaky.py'
 const PLANTED = 'clock random map-order pid path host-name directory-order descriptors locale node-key'.split(' ')

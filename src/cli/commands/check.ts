@@ -2,13 +2,13 @@ import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import type { Command } from 'commander'
-import type { CheckReport } from '../../audit/check/check.js'
-import type { Need } from '../../audit/check/survey.js'
 import { formatCount } from '../../base/format.js'
 import { messageOf } from '../../base/thrown.js'
 import { CAUSES, USUAL_CAUSES } from '../../compare/causes.js'
 import { describeComparison } from '../../compare/compare.js'
 import { describeStaleRead } from '../../compare/stale-read.js'
+import type { CheckReport } from '../../debug/check/check.js'
+import type { Need } from '../../debug/check/survey.js'
 import { prepareContract } from '../devnet/contract.js'
 import { isDevkitFolder, readDevkitFolder, type Seed } from '../devnet/devkit.js'
 import { CliError } from '../errors.js'
@@ -96,9 +96,9 @@ function formatRuns({ ok, ledgers, leaks, staleRead }: CheckReport, settings: un
 async function runCheck(named: string, options: CheckOptions): Promise<void> {
   const given = [...(options.input ?? []), ...(options.inputs === undefined ? [] : await readInputFile(options.inputs))]
   const isHotPocket = options.interface === undefined ? isDevkitFolder(named) : options.interface === 'hotpocket'
-  const { checkContract } = await import('../../audit/check/check.js')
-  const { surveyProgram } = await import('../../audit/check/survey.js')
-  const { adaptedCommandOf, settingsOf } = await import('../../audit/check/lab.js')
+  const { checkContract } = await import('../../debug/check/check.js')
+  const { surveyProgram } = await import('../../debug/check/survey.js')
+  const { adaptedCommandOf, settingsOf } = await import('../../debug/check/lab.js')
   let settings: unknown
   const report = await untilSignal((signal) =>
     inWorkFolder('check', async (workDir) => {

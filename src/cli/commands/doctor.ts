@@ -28,7 +28,7 @@ function formatReport({ checks }: DoctorReport): string {
 async function runDoctor(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const report = await orOffline(adminRequest(dir, '/v1/doctor', { timeoutMs: TIMEOUT_MS }), async () => {
-    const { examineDirectory } = await import('../../node/operator/doctor/stopped.js')
+    const { examineDirectory } = await import('../../operator/doctor/stopped.js')
     return await examineDirectory(dir)
   })
   if (options.json) printValue(report)

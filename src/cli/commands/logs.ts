@@ -74,7 +74,7 @@ async function chooseLogs(dir: string, { node, contract, reads }: LogsOptions): 
   if (reads) {
     // Each runner of reads creates its numbered folder only when it is first needed.
     const { concurrency } = (await loadConfig(dir, { checkFiles: false })).reads ?? DEFAULT_READS
-    const { RUNNERS_PER_READ } = await import('../../node/reads/contract-reads.js')
+    const { RUNNERS_PER_READ } = await import('../../services/reads/contract-reads.js')
     for (let slot = 1; slot <= RUNNERS_PER_READ * concurrency; slot++) folders.push(join(readLogs, String(slot)))
   }
   const outputs = folders.flatMap((folder) => [open(folder, 'stdout'), open(folder, 'stderr')])

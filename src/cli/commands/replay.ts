@@ -2,13 +2,13 @@ import { mkdir, realpath } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { adminPost, adminRequest, MAX_SEQ } from '../../admin/index.js'
-import type { LedgerSource } from '../../audit/replay/ledgers.js'
-import type { ReplayReport, VERDICTS, Verdict } from '../../audit/replay/replay.js'
 import { makeDirs } from '../../base/files.js'
 import { formatCount } from '../../base/format.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { loadConfig } from '../../config/index.js'
 import { isWithin } from '../../contract/sandbox/programs.js'
+import type { LedgerSource } from '../../debug/replay/ledgers.js'
+import type { ReplayReport, VERDICTS, Verdict } from '../../debug/replay/replay.js'
 import { CliError, usageError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
 import { loadBackup, orOffline, readLedger, readLedgers } from '../operator/node-api.js'
@@ -85,8 +85,8 @@ async function runReplay(dir: string, options: ReplayCommandOptions): Promise<vo
   if (from !== undefined && to !== undefined && from > to) throw usageError(`--from ${from} lies after --to ${to}`)
   if (shell && seq === undefined) throw usageError('--shell needs one ledger: name it with --seq')
   await requireContractDir(dir)
-  const { replayLedgers, VERDICTS } = await import('../../audit/replay/replay.js')
-  const { startDebugger } = await import('../../audit/replay/debugger.js')
+  const { replayLedgers, VERDICTS } = await import('../../debug/replay/replay.js')
+  const { startDebugger } = await import('../../debug/replay/debugger.js')
   const onStart = (folder: string): void => {
     if (shell)
       printNote(`This shell has the state from before ledger ${seq}, in ${folder}, without a sandbox.\n${SHELL_HELP}`)

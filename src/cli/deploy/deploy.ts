@@ -11,21 +11,21 @@ import {
 import { errorCodeOf } from '../../base/thrown.js'
 import { formatNeeds } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
+import { findStoredFaults } from '../../governance/deploy/fault-watch.js'
+import { findLastDeploy, isUndone, withoutUndone } from '../../governance/deploy/history.js'
+import { ProgramStore } from '../../governance/deploy/store.js'
 import type { Hash } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
-import { findStoredFaults } from '../../node/deploy/fault-watch.js'
-import { findLastDeploy, isUndone, withoutUndone } from '../../node/deploy/history.js'
-import { ProgramStore } from '../../node/deploy/store.js'
-import { CLOSING_ADVICE } from '../../node/program/exposure.js'
-import { copyFiles } from '../../node/program/files.js'
-import { type FaultyFile, findFaults } from '../../node/program/known-faults.js'
+import { CLOSING_ADVICE } from '../../program/exposure.js'
+import { copyFiles } from '../../program/files.js'
+import { type FaultyFile, findFaults } from '../../program/known-faults.js'
 import {
   type ContractManifest,
   describeTooNew,
   manifestHash,
   withFilesForLinks,
   withoutFramesSetting
-} from '../../node/program/manifest.js'
+} from '../../program/manifest.js'
 import { CliError, usageError } from '../errors.js'
 import { type ApprovalOptions, describePending, nameProgram, submitApproval, waitMsOf } from '../operator/approvals.js'
 import { LONG_TASK_TIMEOUT_MS, untilSignal } from '../operator/long-task.js'

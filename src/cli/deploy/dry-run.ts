@@ -1,10 +1,10 @@
 import { join } from 'node:path'
 import { adminPost, adminRequest } from '../../admin/index.js'
-import type { TrialReport } from '../../audit/try-program.js'
 import { loadConfig } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
+import type { TrialReport } from '../../debug/try-program.js'
+import { findProgram } from '../../governance/deploy/store.js'
 import type { Hash } from '../../model/index.js'
-import { findProgram } from '../../node/deploy/store.js'
 import { CliError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS } from '../operator/long-task.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
@@ -45,7 +45,7 @@ export async function tryOnCopy(
     backUp: (path: string) =>
       adminPost(dir, '/v1/backup', { path, keys: false }, { timeoutMs: LONG_TASK_TIMEOUT_MS, signal })
   }
-  const { tryProgram } = await import('../../audit/try-program.js')
+  const { tryProgram } = await import('../../debug/try-program.js')
   return await tryProgram(program, node, join(workDir, 'trial'), signal)
 }
 

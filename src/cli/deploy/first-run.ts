@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { adminRequest, type Deployment, type LedgerView } from '../../admin/index.js'
 import { shellWord } from '../../base/shell-word.js'
-import { withoutUndone } from '../../node/deploy/history.js'
+import { withoutUndone } from '../../governance/deploy/history.js'
 import { CliError } from '../errors.js'
 import { nameProgram } from '../operator/approvals.js'
 import { refuseUndone } from './undone.js'

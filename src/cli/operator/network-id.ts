@@ -2,8 +2,8 @@ import { exists } from '../../base/files.js'
 import { networkIdOf } from '../../codec/index.js'
 import { contractPaths, type NodeConfig } from '../../config/index.js'
 import type { Hash } from '../../model/index.js'
-import { ConfigDates } from '../../node/driver/config-dates.js'
-import { createGenesis } from '../../node/genesis.js'
+import { ConfigDates } from '../../replication/driver/config-dates.js'
+import { createGenesis } from '../../replication/genesis.js'
 import { withLedgersIfAny } from './node-api.js'
 
 async function scanState(stateDir: string): Promise<Hash> {

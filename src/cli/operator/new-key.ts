@@ -3,7 +3,7 @@ import { quorumOf } from '../../consensus/quorum.js'
 import type { ConsensusConfig } from '../../model/index.js'
 import { withLedgersIfAny } from './node-api.js'
 
-export const loadRekey = () => import('../../node/operator/offline/rekey.js')
+export const loadRekey = () => import('../../operator/offline/rekey.js')
 
 /** Reads the agreed config from a stopped node's ledgers. Returns null if the node has no ledgers. */
 export async function readAgreed(dir: string): Promise<ConsensusConfig | null> {

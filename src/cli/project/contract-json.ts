@@ -1,6 +1,7 @@
 /** contract.json, which says how to build and run a project. Its keys are read as those of hp.cfg are. */
 import { readFile, stat } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
+import { type AdapterOptions, OPTION_NAMES } from '../../adapters/options.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import {
   CONFIG_KEYS,
@@ -13,7 +14,6 @@ import {
 } from '../../config/index.js'
 import { findJsonProblem } from '../../config/json.js'
 import { showValue, WrongValue } from '../../config/specs.js'
-import { type AdapterOptions, OPTION_NAMES } from '../../sdk/adapters/options.js'
 import { type AdapterChoice, readAdapterOptions } from './adapters/choice.js'
 import { readDataPaths } from './adapters/data.js'
 

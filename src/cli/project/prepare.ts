@@ -1,20 +1,15 @@
 /** The one way from a project, a folder or a file to a program. Every command that takes a program goes through here. */
 import { readdir, realpath, stat } from 'node:fs/promises'
 import { basename, join, relative, resolve } from 'node:path'
+import { describeIdleOptions } from '../../adapters/options.js'
 import { exists, ifThere, isFile, makeDirs, statOrNull } from '../../base/files.js'
 import { messageOf } from '../../base/thrown.js'
 import { toSettings } from '../../config/index.js'
-import { copyFiles, holds } from '../../node/program/files.js'
-import { emptyFolder } from '../../node/program/folders.js'
-import { hasSecretName } from '../../node/program/left-out.js'
-import { type Listing, listProgram } from '../../node/program/listing.js'
-import {
-  type ContractManifest,
-  decodeManifest,
-  encodeManifest,
-  type ProgramCommand
-} from '../../node/program/manifest.js'
-import { describeIdleOptions } from '../../sdk/adapters/options.js'
+import { copyFiles, holds } from '../../program/files.js'
+import { emptyFolder } from '../../program/folders.js'
+import { hasSecretName } from '../../program/left-out.js'
+import { type Listing, listProgram } from '../../program/listing.js'
+import { type ContractManifest, decodeManifest, encodeManifest, type ProgramCommand } from '../../program/manifest.js'
 import { CliError } from '../errors.js'
 import { printNote } from '../terminal/output.js'
 import { isAdapter } from './adapters/choice.js'

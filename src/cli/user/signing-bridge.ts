@@ -7,9 +7,9 @@ import { bsonCodec } from '../../users/hotpocket/bson-codec.js'
 import { jsonCodec } from '../../users/hotpocket/json-codec.js'
 import { asBuffer, type Message } from '../../users/hotpocket/values.js'
 import { inputIdOf } from '../../users/proof.js'
-import { encodeChallenge, encodeNotice } from '../../users/prototype/protocol.js'
-import { encodeReadAnswer, encodeReadRefusal, HEAD_BYTES } from '../../users/prototype/reads.js'
 import type { UserNotice } from '../../users/user-protocol.js'
+import { encodeChallenge, encodeNotice } from '../../users/websocket/protocol.js'
+import { encodeReadAnswer, encodeReadRefusal, HEAD_BYTES } from '../../users/websocket/reads.js'
 
 const BATCH_INPUTS = 64
 const CONCURRENT_READS = 64

@@ -2,7 +2,7 @@
 import { type BoundLibc, hasCalls } from '../../system/libc.js'
 import { readNativeProgram } from '../../system/native-programs.js'
 
-/** A machine that `check` simulates. src/audit/check/world.ts explains most fields. */
+/** A machine that `check` simulates. src/debug/check/world.ts explains most fields. */
 export interface SimulatedMachine {
   clockMs: number
   frozenMs: number

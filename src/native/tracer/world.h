@@ -13,7 +13,7 @@ struct settings {
   long files_since_s, file_variant;
 };
 
-/* A request, or the start of a server. src/sdk/adapters/world.ts sends it. */
+/* A request, or the start of a server. src/adapters/world.ts sends it. */
 struct moment {
   long time_ns;
   /* A thread that keeps waiting for the clock sees it step after this long. With 0, it never does. */

@@ -1,6 +1,6 @@
 /** Subscriptions as calls on a user's WebSocket. See protocols/events.md. */
 import { tryParseJson } from '../../base/json.js'
-import type { Call, CallService } from '../prototype/calls.js'
+import type { Call, CallService } from '../websocket/calls.js'
 import { checkRequest, type SubscriptionRequest } from './request.js'
 import type { EventService, Refusal, StreamFormat } from './types.js'
 

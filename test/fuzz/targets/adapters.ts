@@ -1,8 +1,6 @@
 import { validateHeaderName, validateHeaderValue } from 'node:http'
 import { isDeepStrictEqual } from 'node:util'
-import { CliError } from '../../../src/cli/errors.js'
-import { splitWords } from '../../../src/cli/project/adapters/choice.js'
-import { agreeableHeaders, headersForServer } from '../../../src/sdk/adapters/http/headers.js'
+import { agreeableHeaders, headersForServer } from '../../../src/adapters/http/headers.js'
 import {
   encodeRequest,
   encodeResponse,
@@ -11,9 +9,11 @@ import {
   HttpMessageError,
   parseRequest,
   parseResponse
-} from '../../../src/sdk/adapters/http/message.js'
-import { parseArguments, toArguments } from '../../../src/sdk/adapters/options.js'
-import { readCommitted, UnreadableLog } from '../../../src/sdk/adapters/wal.js'
+} from '../../../src/adapters/http/message.js'
+import { parseArguments, toArguments } from '../../../src/adapters/options.js'
+import { readCommitted, UnreadableLog } from '../../../src/adapters/wal.js'
+import { CliError } from '../../../src/cli/errors.js'
+import { splitWords } from '../../../src/cli/project/adapters/choice.js'
 import { claim, target } from '../engine/target.js'
 import { mustWork, textOf, utf8 } from './shared.js'
 

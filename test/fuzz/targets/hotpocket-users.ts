@@ -6,7 +6,7 @@ import {
   decodeSignaturesRequest,
   encodeOutputSignature,
   encodeSignaturesRequest
-} from '../../../src/node/hotpocket/wire.js'
+} from '../../../src/services/hotpocket/wire.js'
 import { Audience } from '../../../src/users/hotpocket/audience.js'
 import { bsonCodec } from '../../../src/users/hotpocket/bson-codec.js'
 import { jsonCodec } from '../../../src/users/hotpocket/json-codec.js'

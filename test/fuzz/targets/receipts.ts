@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { decode, findReceipts } from '../../../src/cli/receipts/saved-receipts.js'
 import { ReceiptError, verifyReceipt } from '../../../src/client/receipts/verify.js'
-import { RequestFrames } from '../../../src/node/execution/request-frames.js'
+import { RequestFrames } from '../../../src/replication/execution/request-frames.js'
 import { SIGNERS } from '../../unit/ledger/chain.js'
 import { configOf, PaperNetwork } from '../../unit/receipts/rig.js'
 import { claim, target } from '../engine/target.js'

@@ -7,18 +7,12 @@ import { Proposal } from '../../../src/codec/pb/consensus.js'
 import * as pb from '../../../src/codec/pb/join.js'
 import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
 import { blake3 } from '../../../src/crypto/index.js'
+import { ProgramStore } from '../../../src/governance/deploy/store.js'
+import { servePrograms } from '../../../src/governance/deploy/transfer.js'
+import { decodeGuestList, encodeGuestList } from '../../../src/governance/guests.js'
+import { createClaim, encodeClaim, openClaim } from '../../../src/governance/join/claims.js'
 import { type Network, RequestError } from '../../../src/network/index.js'
-import { ProgramStore } from '../../../src/node/deploy/store.js'
-import { servePrograms } from '../../../src/node/deploy/transfer.js'
-import { decodeGuestList, encodeGuestList } from '../../../src/node/governance/guests.js'
-import { createClaim, encodeClaim, openClaim } from '../../../src/node/join/claims.js'
-import {
-  decodeManifest,
-  encodeManifest,
-  linkEntry,
-  manifestHash,
-  targetOf
-} from '../../../src/node/program/manifest.js'
+import { decodeManifest, encodeManifest, linkEntry, manifestHash, targetOf } from '../../../src/program/manifest.js'
 import { claim, type Target, target } from '../engine/target.js'
 import { NETWORK_ID } from './codec.js'
 import { canonical, hashBytes, hashHex, makeTempDir, textOf, UNL } from './shared.js'

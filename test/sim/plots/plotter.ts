@@ -1,6 +1,6 @@
 import type { Signed } from '../../../src/codec/index.js'
 import type { ConfigApproval, Hash, Proposal, PublicKey } from '../../../src/model/index.js'
-import type { OwnProposal } from '../../../src/node/driver/proposal-pool.js'
+import type { OwnProposal } from '../../../src/replication/driver/proposal-pool.js'
 import { Liar } from '../scenes/liar.js'
 import type { Described, Member, VirtualNet } from '../scenes/virtual-net.js'
 import type { Cue, Draft, Phase, Plot, Rule } from './plot.js'

@@ -2,11 +2,11 @@ import type { Replacement } from '../replacements.js'
 import type { UnitMutant } from '../unit-mutants.js'
 
 const APPROVALS = 'consensus/approvals.ts'
-const BOOK = 'node/driver/approval-book.ts'
-const EFFECTS = 'node/driver/effects.ts'
-const INTAKE = 'node/driver/gossip-intake.ts'
+const BOOK = 'replication/driver/approval-book.ts'
+const EFFECTS = 'replication/driver/effects.ts'
+const INTAKE = 'replication/driver/gossip-intake.ts'
 const SCENES = 'test/sim/scenes/removal.test.ts'
-const RULES = 'test/unit/node/approval-lists.test.ts'
+const RULES = 'test/unit/replication/approval-lists.test.ts'
 
 /** In release 0.3, every hearing of four validators met the same coordinator. */
 export const HEARINGS_OF_RELEASE_3: Replacement = {
@@ -43,6 +43,12 @@ export const APPROVAL_MUTANTS: UnitMutant[] = [
     'true'
   ),
   mutant('an older one replaces the newer', RULES, BOOK, 'list.untilSeq <= newest.list.untilSeq', 'false'),
-  mutant('carried ones are not checked', RULES, 'node/driver/proposal-pool.ts', 'this.approvalBook.check(list)', ';'),
+  mutant(
+    'carried ones are not checked',
+    RULES,
+    'replication/driver/proposal-pool.ts',
+    'this.approvalBook.check(list)',
+    ';'
+  ),
   mutant('a known signature vouches for any', RULES, BOOK, ' && Buffer.compare(a.payload, b.payload) === 0', '')
 ]

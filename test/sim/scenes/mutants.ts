@@ -23,21 +23,21 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
   mutant(
     'proposals of a torn write stay in the pool',
     'test/sim/scenes/torn-writes.test.ts',
-    'node/driver/consensus-driver.ts',
+    'replication/driver/consensus-driver.ts',
     'of this.#options.pool.held())',
     'of this.#options.pool.held().filter(({ validator }) => validator === this.#options.signer.publicKey))'
   ),
   mutant(
     'nominations are dropped at the intake',
     'test/sim/scenes/hidden-lock.test.ts',
-    'node/driver/gossip-intake.ts',
+    'replication/driver/gossip-intake.ts',
     'signed.key !== coordinator && payload.validRound === null',
     'signed.key !== coordinator'
   ),
   mutant(
     'the coordinator takes nominations unchecked',
-    'test/unit/node/gossip-intake.test.ts',
-    'node/driver/gossip-intake.ts',
+    'test/unit/replication/gossip-intake.test.ts',
+    'replication/driver/gossip-intake.ts',
     "if (prevotes === 'wrong') return 'reject'",
     "if (prevotes === 'wrong') return 'ignore'"
   ),
@@ -79,15 +79,15 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
   mutant('a laggard waits a second for the resend', RULES, CORE, 'this.#punctuality.hasLaggard', 'false'),
   mutant(
     'a false claim delays a true one',
-    'test/unit/node/catch-up.test.ts',
-    'node/history/catch-up.ts',
+    'test/unit/replication/catch-up.test.ts',
+    'replication/history/catch-up.ts',
     'if (!this.#claims.has(peer)) this.#askedSeq = 0',
     ''
   ),
   mutant(
     'a message is relayed that older releases cannot read',
-    'test/unit/node/gossip-intake.test.ts',
-    'node/driver/gossip-intake.ts',
+    'test/unit/replication/gossip-intake.test.ts',
+    'replication/driver/gossip-intake.ts',
     'wireNeededBy(payload) > this.#options.core.wire',
     'false'
   ),
@@ -121,8 +121,8 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
   ),
   mutant(
     'a dropped batch of a validator waits for idle ledgers',
-    'test/unit/node/proposal-source.test.ts',
-    'node/inputs/proposal-source.ts',
+    'test/unit/replication/proposal-source.test.ts',
+    'replication/inputs/proposal-source.ts',
     'driver.speaks && isForwarding',
     'false'
   ),
@@ -228,8 +228,8 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
   ),
   mutant(
     'a ledger is awaited whose votes are overdue',
-    'test/unit/node/catch-up.test.ts',
-    'node/history/catch-up.ts',
+    'test/unit/replication/catch-up.test.ts',
+    'replication/history/catch-up.ts',
     'votes.awaitsVotes(seq)',
     'false'
   )

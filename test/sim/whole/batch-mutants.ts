@@ -15,7 +15,7 @@ const SKIPPING: Partial<WholeProfile> = { ...AWAY, isHotPocket: false, batchEver
 
 const RULES = 'consensus/request-batches.ts'
 const LOG = 'consensus/taken-log.ts'
-const INTAKE = 'node/inputs/batch-intake.ts'
+const INTAKE = 'replication/inputs/batch-intake.ts'
 
 function mutant(
   name: string,
@@ -30,7 +30,7 @@ function mutant(
 export const BATCH_MUTANTS: WholeMutant[] = [
   mutant(
     'a failed ledger passes for a void one',
-    ['node/signed-requests/ledger-results.ts', "'failed', reason: settlement", "'void', reason: settlement"],
+    ['services/signed-requests/ledger-results.ts', "'failed', reason: settlement", "'void', reason: settlement"],
     ['batch'],
     SENDING
   ),
@@ -70,7 +70,7 @@ export const BATCH_MUTANTS: WholeMutant[] = [
   ),
   mutant(
     'a node that has skipped ledgers fetches no records',
-    ['node/history/taken-keeper.ts', 'if (knowsLiveBatches(driver.tip)) return\n', 'return\n'],
+    ['replication/history/taken-keeper.ts', 'if (knowsLiveBatches(driver.tip)) return\n', 'return\n'],
     ['batch'],
     SKIPPING
   ),

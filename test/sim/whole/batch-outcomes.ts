@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { BatchInput } from '../../../src/consensus/request-batches.js'
 import type { Hash, RequestAnswer } from '../../../src/model/index.js'
-import { RecordedAnswers } from '../../../src/node/execution/ledger-requests.js'
+import { RecordedAnswers } from '../../../src/replication/execution/ledger-requests.js'
 import type { Outcome } from '../../../src/users/requests/types.js'
 import type { Stage } from './stage.js'
 import type { WholeNode } from './whole-node.js'

@@ -13,7 +13,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'what nobody can come to again lost with the power',
-    replacements: [{ file: 'node/execution/ledger-runs.ts', from: 'await state.preserve()', to: 'void 0' }],
+    replacements: [{ file: 'replication/execution/ledger-runs.ts', from: 'await state.preserve()', to: 'void 0' }],
     expected: ['no-progress'],
     override: {
       ...QUIET,
@@ -29,7 +29,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   {
     name: 'what nobody can come to again noted before it is on disk',
     replacements: [
-      { file: 'node/execution/ledger-runs.ts', from: 'await state.preserve()', to: 'void state.preserve()' }
+      { file: 'replication/execution/ledger-runs.ts', from: 'await state.preserve()', to: 'void state.preserve()' }
     ],
     firstSeed: 7,
     expected: ['no-progress'],
@@ -47,7 +47,9 @@ export const DISK_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'a commit that a power cut has undone is not made again',
-    replacements: [{ file: 'node/execution/executor.ts', from: 'await commitIfAgreed(ledgers, state)', to: 'void 0' }],
+    replacements: [
+      { file: 'replication/execution/executor.ts', from: 'await commitIfAgreed(ledgers, state)', to: 'void 0' }
+    ],
     firstSeed: 8,
     expected: ['no-progress'],
     override: {
@@ -66,7 +68,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'driver goes on before a closed ledger is on disk',
     replacements: [
       {
-        file: 'node/driver/effects.ts',
+        file: 'replication/driver/effects.ts',
         from: 'await this.#options.chain.append(',
         to: 'void this.#options.chain.append('
       }
@@ -77,7 +79,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'closed ledger written without a sync',
-    replacements: [{ file: 'node/driver/chain.ts', from: '{ sync: true }', to: '{ sync: false }' }],
+    replacements: [{ file: 'replication/driver/chain.ts', from: '{ sync: true }', to: '{ sync: false }' }],
     expected: ['not-durable']
   },
   {
@@ -89,7 +91,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'execution begins before its ledger is on disk',
     replacements: [
       {
-        file: 'node/driver/chain.ts',
+        file: 'replication/driver/chain.ts',
         from: 'await this.#ledgers.append(',
         to: 'for (const early of this.#followers) early.ledgerClosed(ledger, beganMs)\n    await this.#ledgers.append('
       }
@@ -100,7 +102,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'driver sends while its journal is still being written',
     replacements: [
       {
-        file: 'node/driver/effects.ts',
+        file: 'replication/driver/effects.ts',
         from: 'await this.#options.journal.flush()',
         to: 'void this.#options.journal.flush()'
       }
@@ -111,7 +113,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'journal that was read back not synced',
     replacements: [
       {
-        file: 'node/driver/journal.ts',
+        file: 'replication/driver/journal.ts',
         from: 'await file.replace(Buffer.concat([',
         to: 'if (length < bytes.length) await file.replace(Buffer.concat(['
       }
@@ -130,7 +132,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'own votes not read back',
-    replacements: [{ file: 'node/driver/journaled.ts', from: 'votes.push(own)', to: '' }],
+    replacements: [{ file: 'replication/driver/journaled.ts', from: 'votes.push(own)', to: '' }],
     firstSeed: 15,
     expected: ['said-twice'],
     needs: mayCrash
@@ -139,7 +141,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'lock without its precommit binds',
     replacements: [
       {
-        file: 'node/driver/journaled.ts',
+        file: 'replication/driver/journaled.ts',
         from: 'isLockHidden ||= newLock === null',
         to: 'isLockHidden ||= newLock === null\n      lock = newLock'
       }
@@ -159,7 +161,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   {
     name: 'own proposal not read back',
     replacements: [
-      { file: 'node/driver/journaled.ts', from: 'if (record.proposal !== undefined) own = proposal', to: '' }
+      { file: 'replication/driver/journaled.ts', from: 'if (record.proposal !== undefined) own = proposal', to: '' }
     ],
     expected: ['said-twice'],
     needs: mayCrash
@@ -168,7 +170,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'proposals that a lock needs not written into the journal',
     replacements: [
       {
-        file: 'node/driver/journaled.ts',
+        file: 'replication/driver/journaled.ts',
         from: 'if (inJournal.has(hash) || message === undefined) continue',
         to: 'if (message !== null) continue'
       }
@@ -180,7 +182,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'journal of another salt taken for the own one',
     replacements: [
       {
-        file: 'node/driver/journal-note.ts',
+        file: 'replication/driver/journal-note.ts',
         from: 'isKnown = salt === journal.salt',
         to: 'isKnown = salt !== undefined'
       }
@@ -192,18 +194,20 @@ export const DISK_MUTANTS: WholeMutant[] = [
   {
     name: 'inputs in a ledger wait on',
     firstSeed: 2,
-    replacements: [{ file: 'node/inputs/user-inputs.ts', from: 'this.pending.ledgerClosed(inputs, beganMs)', to: '0' }],
+    replacements: [
+      { file: 'replication/inputs/user-inputs.ts', from: 'this.pending.ledgerClosed(inputs, beganMs)', to: '0' }
+    ],
     expected: ['input-twice']
   },
   {
     name: 'agreed state not committed',
-    replacements: [{ file: 'node/execution/executor.ts', from: 'await state.commit(result.stateRoot)', to: '' }],
+    replacements: [{ file: 'replication/execution/executor.ts', from: 'await state.commit(result.stateRoot)', to: '' }],
     expected: ['state', 'no-progress', 'fatal']
   },
   {
     name: 'void execution not undone',
     replacements: [
-      { file: 'node/execution/executor.ts', from: 'return await stateRepair.rollBack()', to: 'return true' }
+      { file: 'replication/execution/executor.ts', from: 'return await stateRepair.rollBack()', to: 'return true' }
     ],
     expected: ['state', 'false-result', 'no-progress'],
     override: DIFFERING
@@ -211,7 +215,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   {
     name: 'failed execution not undone',
     replacements: [
-      { file: 'node/execution/ledger-runs.ts', from: 'await this.#options.stateRepair.rollBack()', to: '' }
+      { file: 'replication/execution/ledger-runs.ts', from: 'await this.#options.stateRepair.rollBack()', to: '' }
     ],
     expected: ['state', 'false-result', 'no-progress', 'fatal'],
     override: { failShare: 0.2 }
@@ -220,7 +224,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'own result committed although another is agreed',
     replacements: [
       {
-        file: 'node/execution/executor.ts',
+        file: 'replication/execution/executor.ts',
         from: 'if (!mayCommit(result, agreed, this.#runs.firstConfig))',
         to: 'if (false)'
       }
@@ -233,7 +237,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'execution goes on behind the ledger that was cut',
     replacements: [
       {
-        file: 'node/execution/resume.ts',
+        file: 'replication/execution/resume.ts',
         from: 'return Math.max(ledgers.first(), await findUnrecorded(ledgers, seq, root))',
         to: 'return seq + 1'
       }
@@ -243,7 +247,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'state not looked at after a restart',
-    replacements: [{ file: 'node/execution/resume.ts', from: ' || !(await recover(state, root))', to: '' }],
+    replacements: [{ file: 'replication/execution/resume.ts', from: ' || !(await recover(state, root))', to: '' }],
     expected: ['state', 'false-result', 'no-progress', 'fatal'],
     needs: mayCrash
   },
@@ -251,7 +255,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'outputs handed out before they are agreed',
     replacements: [
       {
-        file: 'node/execution/executor.ts',
+        file: 'replication/execution/executor.ts',
         from: 'this.#unsettled = run',
         to: "this.#unsettled = run\n    void this.#options.answers.give({ status: 'ok', ...run })"
       }
@@ -270,12 +274,12 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'ledgers fetched are not waited for',
     replacements: [
       {
-        file: 'node/history/ledger-stages.ts',
+        file: 'replication/history/ledger-stages.ts',
         from: 'await chain.adopt(ledger, certificate)',
         to: 'void chain.adopt(ledger, certificate)'
       },
       {
-        file: 'node/history/ledger-stages.ts',
+        file: 'replication/history/ledger-stages.ts',
         from: 'if (chain.tip() < ledger.header.seq) throw',
         to: 'if (false) throw'
       }
@@ -287,7 +291,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'nobody is asked for missed ledgers',
     replacements: [
       {
-        file: 'node/history/catch-up.ts',
+        file: 'replication/history/catch-up.ts',
         from: 'while (!this.#stopping.signal.aborted && this.#isBehindAny())',
         to: 'while (false)'
       }
@@ -297,7 +301,9 @@ export const DISK_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'outputs of a ledger handed out again',
-    replacements: [{ file: 'node/execution/delivered.ts', from: 'if (timeMs <= this.#timeMs) return false\n', to: '' }],
+    replacements: [
+      { file: 'replication/execution/delivered.ts', from: 'if (timeMs <= this.#timeMs) return false\n', to: '' }
+    ],
     expected: ['output-twice'],
     override: { ...QUIET, crashEveryMs: 300, powerShare: 0, allShare: 0, downMs: 10, damageRate: 0.7 }
   },
@@ -305,7 +311,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
     name: 'genesis stored before the journal is noted',
     replacements: [
       {
-        file: 'node/disk.ts',
+        file: 'replication/disk.ts',
         from: 'const abstentionReasons =',
         to: 'if (isFirstStart) await ledgers.putGenesis(genesis)\n  const abstentionReasons ='
       }

@@ -14,7 +14,7 @@ import {
 import * as pb from '../../../src/codec/pb/sync.js'
 import type { Proposal, PublicKey } from '../../../src/model/index.js'
 import type { RequestHandler, Topic } from '../../../src/network/index.js'
-import { encodeForwardAnswer } from '../../../src/node/forwarding/wire.js'
+import { encodeForwardAnswer } from '../../../src/replication/forwarding/wire.js'
 import { forgeLedgers } from '../byzantine-node.js'
 import type { ClosedLedger, Peer } from '../messages.js'
 import type { Manners } from './hub.js'

@@ -64,7 +64,7 @@ export class Losses {
     else marks.add(what === 'ledgers' ? 'ledgers lost' : 'state lost')
   }
 
-  /** As src/node/operator/offline/forget-votes.ts does. */
+  /** As src/operator/offline/forget-votes.ts does. */
   forgetVotes(node: WholeNode): void {
     const level = node.machine.level(LEDGERS_PATH)
     level.replace(level.copy().set(KEYS.meta('journal').toString(), Buffer.from('forgotten')))

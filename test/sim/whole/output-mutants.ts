@@ -2,7 +2,7 @@ import { QUIET, type WholeMutant } from './mutant-profiles.js'
 import type { WholeProfile } from './profile.js'
 
 const OWN_OUTPUTS: Partial<WholeProfile> = { ...QUIET, isHotPocket: true, ownOutputsRate: 1, inputEveryMs: 100 }
-const EXECUTOR = 'node/execution/executor.ts'
+const EXECUTOR = 'replication/execution/executor.ts'
 
 /** Faults of a node whose state is agreed while its outputs are not. */
 export const OUTPUT_MUTANTS: WholeMutant[] = [
@@ -29,7 +29,11 @@ export const OUTPUT_MUTANTS: WholeMutant[] = [
   {
     name: 'separate outputs: users are told that their inputs had no effect',
     replacements: [
-      { file: 'node/execution/answers.ts', from: "? 'ok' : settlement.status", to: "? 'void' : settlement.status" }
+      {
+        file: 'replication/execution/answers.ts',
+        from: "? 'ok' : settlement.status",
+        to: "? 'void' : settlement.status"
+      }
     ],
     expected: ['false-notice'],
     override: OWN_OUTPUTS

@@ -15,20 +15,28 @@ const ALONE_WITH_POWER_CUTS = {
 export const PEER_MUTANTS: WholeMutant[] = [
   {
     name: 'result proposed before its record is on disk',
-    replacements: [{ file: 'node/disk.ts', from: 'journal.carryResults(() => ledgers.executions.unsynced)', to: '' }],
+    replacements: [
+      { file: 'replication/disk.ts', from: 'journal.carryResults(() => ledgers.executions.unsynced)', to: '' }
+    ],
     expected: ['outputs', 'no-progress'],
     override: ALONE_WITH_POWER_CUTS
   },
   {
     name: 'result left in the journal after a power cut',
-    replacements: [{ file: 'node/disk.ts', from: 'await restoreResultFromFile(ledgers, paths.journal)', to: '' }],
+    replacements: [
+      { file: 'replication/disk.ts', from: 'await restoreResultFromFile(ledgers, paths.journal)', to: '' }
+    ],
     expected: ['outputs', 'no-progress'],
     override: ALONE_WITH_POWER_CUTS
   },
   {
     name: 'ledgers of peers taken unseen',
     replacements: [
-      { file: 'node/history/ledger-stages.ts', from: 'if (problem !== null) throw new BadLedger(problem)', to: '' }
+      {
+        file: 'replication/history/ledger-stages.ts',
+        from: 'if (problem !== null) throw new BadLedger(problem)',
+        to: ''
+      }
     ],
     expected: ['fork', 'chain', 'certificate', 'fatal'],
     override: { ...QUIET, byzantine: 1, crashEveryMs: 500, downMs: 1000 },
@@ -36,7 +44,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'config that a ledger changes not taken over',
-    replacements: [{ file: 'node/driver/chain.ts', from: 'this.#agreed = config', to: '' }],
+    replacements: [{ file: 'replication/driver/chain.ts', from: 'this.#agreed = config', to: '' }],
     expected: ['no-progress', 'fatal', 'limit'],
     override: CHANGING
   },
@@ -44,7 +52,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
     name: 'contract sees the UNL before the ledger',
     replacements: [
       {
-        file: 'node/execution/ledger-runs.ts',
+        file: 'replication/execution/ledger-runs.ts',
         from: 'executionOf(ledger, agreed)',
         to: 'executionOf(ledger, { ...agreed, unl: (this.unlBefore ??= agreed.unl) })'
       }
@@ -56,7 +64,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
     name: 'loss of the journal forgotten at the next start',
     replacements: [
       {
-        file: 'node/driver/journal-note.ts',
+        file: 'replication/driver/journal-note.ts',
         from: 'return Number(sinceMs) || null',
         to: 'return sinceMs === undefined ? 0 : null'
       }
@@ -68,12 +76,12 @@ export const PEER_MUTANTS: WholeMutant[] = [
     name: 'votes while the ledgers are older than the journal',
     replacements: [
       {
-        file: 'node/driver/journaled.ts',
+        file: 'replication/driver/journaled.ts',
         from: 'abstentionReasons,\n    newest',
         to: 'abstentionReasons: [], newest'
       },
       {
-        file: 'node/driver/journal-note.ts',
+        file: 'replication/driver/journal-note.ts',
         from: 'const lostAtMs = isFresh && !isKnown ? 0 : nowMs',
         to: 'const lostAtMs = 0'
       }
@@ -96,13 +104,15 @@ export const PEER_MUTANTS: WholeMutant[] = [
   {
     name: 'proposals of closed ledgers kept',
     replacements: [
-      { file: 'node/driver/effects.ts', from: 'this.#options.pool.forgetBefore(ledger.header.seq)', to: '' }
+      { file: 'replication/driver/effects.ts', from: 'this.#options.pool.forgetBefore(ledger.header.seq)', to: '' }
     ],
     expected: ['limit']
   },
   {
     name: 'names of messages kept for ever',
-    replacements: [{ file: 'node/driver/effects.ts', from: 'this.#intake.forgetUntil(ledger.header.seq)', to: '' }],
+    replacements: [
+      { file: 'replication/driver/effects.ts', from: 'this.#intake.forgetUntil(ledger.header.seq)', to: '' }
+    ],
     expected: ['limit'],
     override: QUIET
   },
@@ -110,7 +120,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
     name: 'claims of peers kept for ever',
     replacements: [
       {
-        file: 'node/history/catch-up.ts',
+        file: 'replication/history/catch-up.ts',
         from: 'this.#claims.set(peer, Math.max',
         to: 'this.#claims.set(peer + seq, Math.max'
       }
@@ -121,7 +131,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
   {
     name: 'inputs of an own proposal are handed on before its ledger is on disk',
     replacements: [
-      { file: 'node/forwarding/forwarder.ts', from: ' || this.#proposedSeq > this.#seq) return', to: ') return' }
+      { file: 'replication/forwarding/forwarder.ts', from: ' || this.#proposedSeq > this.#seq) return', to: ') return' }
     ],
     expected: ['input-twice'],
     override: HUSHED
@@ -130,7 +140,7 @@ export const PEER_MUTANTS: WholeMutant[] = [
     name: 'who goes on from a later ledger knows too little to vote',
     replacements: [
       {
-        file: 'node/join/join-services.ts',
+        file: 'governance/join/join-services.ts',
         from: 'const latest = tip - LIMITS.forwardLedgers',
         to: 'const latest = tip - 1'
       }

@@ -7,10 +7,10 @@ import { build, type Plugin } from 'esbuild'
 import type { budgetOf, RequestClock } from '../../../src/contract/run/marks.js'
 import type { findLedgerProblem } from '../../../src/ledger/check.js'
 import { WIRE } from '../../../src/model/wire.js'
-import type { ProposalPool } from '../../../src/node/driver/proposal-pool.js'
-import type { Executor } from '../../../src/node/execution/executor.js'
 import type { openNode } from '../../../src/node/node.js'
-import type { approve } from '../../../src/node/operator/membership.js'
+import type { approve } from '../../../src/operator/membership.js'
+import type { ProposalPool } from '../../../src/replication/driver/proposal-pool.js'
+import type { Executor } from '../../../src/replication/execution/executor.js'
 import { ROOT } from '../bundle.js'
 import { applyReplacements, type Replacement } from '../replacements.js'
 import { makeDebuggable } from './debuggable.js'
@@ -41,10 +41,10 @@ const SOURCE = join(ROOT, 'src')
 const ENTRY = `
   export { openNode } from './node/node.js'
   export { findLedgerProblem } from './ledger/check.js'
-  export { approve } from './node/operator/membership.js'
+  export { approve } from './operator/membership.js'
   export { budgetOf, RequestClock } from './contract/run/marks.js'
-  export { Executor } from './node/execution/executor.js'
-  export { ProposalPool } from './node/driver/proposal-pool.js'`
+  export { Executor } from './replication/execution/executor.js'
+  export { ProposalPool } from './replication/driver/proposal-pool.js'`
 
 /** Turns a constant into a variable that `useSmallLimits` sets. */
 function lowerable(file: string, name: string, usual: string, small: number): Replacement {
@@ -53,7 +53,7 @@ function lowerable(file: string, name: string, usual: string, small: number): Re
 }
 
 const SMALL_LIMITS = [
-  lowerable('node/driver/journal.ts', 'RESET_BYTES', '4 * 1024 * 1024', 300),
+  lowerable('replication/driver/journal.ts', 'RESET_BYTES', '4 * 1024 * 1024', 300),
   lowerable('state/snapshot/journal-limit.ts', 'JOURNAL_BYTES_MAX', '64 * 1024 * 1024', 1500),
   lowerable('state/tree/changes.ts', 'INLINE_BYTES_MAX', '8 * 1024 * 1024', 100)
 ]

@@ -1,7 +1,7 @@
 import { loggedIdOf } from '../../../src/consensus/taken-log.js'
 import type { Hash, Ledger, LedgerInput, PublicKey } from '../../../src/model/index.js'
 import { carriedIn, runningGroupOf, workOf } from '../../../src/model/retry.js'
-import { usersOf } from '../../../src/node/execution/ledger-requests.js'
+import { usersOf } from '../../../src/replication/execution/ledger-requests.js'
 import { messagesIn } from './marked-contract.js'
 import type { MarkedEnd } from './marked-run.js'
 import type { WholeMark } from './marks.js'

@@ -34,13 +34,13 @@ function mutant(
 export const RETRY_MUTANTS: WholeMutant[] = [
   mutant(
     'users hear of an execution that is repeated',
-    ['node/execution/executor.ts', 'if (next.header.retry?.repeats) {', 'if (false) {'],
+    ['replication/execution/executor.ts', 'if (next.header.retry?.repeats) {', 'if (false) {'],
     ['false-notice'],
     BAD
   ),
   mutant(
     'a stored ledger that was repeated passes for the outcome',
-    ['node/execution/passed-over.ts', 'if (retry?.repeats) return', 'if (false) return'],
+    ['replication/execution/passed-over.ts', 'if (retry?.repeats) return', 'if (false) return'],
     ['false-notice'],
     { ...BAD_BATCHES, crashEveryMs: 500, downMs: 10 }
   ),

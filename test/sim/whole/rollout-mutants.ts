@@ -10,8 +10,8 @@ const CRASHING: Override = { ...DEPLOYING, crashEveryMs: 300, crashOnIoRate: 0.0
 const FROM_LAST: Override = { ...SHORT, firstWire: WIRE.newest - 1, updateEveryMs: 300 }
 const FROM_OLDEST: Override = { ...FROM_LAST, firstWire: WIRE.oldest }
 
-const STORE = 'node/deploy/store.ts'
-const UPGRADE = 'node/governance/wire-upgrade.ts'
+const STORE = 'governance/deploy/store.ts'
+const UPGRADE = 'governance/wire-upgrade.ts'
 const TRIAL = 'consensus/trial.ts'
 
 const trial = (name: string, file: string, from: string, to: string): WholeMutant => ({
@@ -25,7 +25,9 @@ const trial = (name: string, file: string, from: string, to: string): WholeMutan
 export const ROLLOUT_MUTANTS: WholeMutant[] = [
   {
     name: 'deploy: the first program stays in bin/',
-    replacements: [{ file: 'node/deploy/programs.ts', from: ' || this.#installed.program?.hash !== hash', to: '' }],
+    replacements: [
+      { file: 'governance/deploy/programs.ts', from: ' || this.#installed.program?.hash !== hash', to: '' }
+    ],
     expected: ['program'],
     override: DEPLOYING
   },
@@ -56,8 +58,8 @@ export const ROLLOUT_MUTANTS: WholeMutant[] = [
   {
     name: 'deploy: files from a liar are believed',
     replacements: [
-      { file: 'node/join/fetch-files.ts', from: 'blake3Hex(content) !== hash', to: 'false' },
-      { file: 'node/join/fetch-files.ts', from: "hasher.digest().toString('hex') !== file.hash", to: 'false' },
+      { file: 'governance/join/fetch-files.ts', from: 'blake3Hex(content) !== hash', to: 'false' },
+      { file: 'governance/join/fetch-files.ts', from: "hasher.digest().toString('hex') !== file.hash", to: 'false' },
       { file: STORE, from: '!(await holds(draft, manifest))', to: 'false' }
     ],
     expected: ['program'],
@@ -66,7 +68,7 @@ export const ROLLOUT_MUTANTS: WholeMutant[] = [
   trial('a failed program stays', TRIAL, 'hasFailed ? inForce.fallback : inForce.program', 'inForce.program'),
   trial('the original returns, whatever ran before', TRIAL, 'inForce.program ?? ORIGINAL_PROGRAM', 'ORIGINAL_PROGRAM'),
   trial('it takes inputs', 'consensus/close-ledger.ts', 'proposer } = isOnTrial(changed)', 'proposer } = false'),
-  trial('it is skipped after a ledger with inputs', 'node/execution/run.ts', ' || isOnTrial(config)', ''),
+  trial('it is skipped after a ledger with inputs', 'replication/execution/run.ts', ' || isOnTrial(config)', ''),
   {
     name: 'update: the version rises without an old validator',
     replacements: [

@@ -8,8 +8,8 @@ import { groupOf } from '../../../src/network/addresses/eviction.js'
 import { NetworkError, RequestError } from '../../../src/network/errors.js'
 import type { NetworkOptions } from '../../../src/network/index.js'
 import { DEFAULT_LIMITS as NETWORK_LIMITS } from '../../../src/network/limits.js'
-import type { ProposalPool } from '../../../src/node/driver/proposal-pool.js'
-import type { Executor } from '../../../src/node/execution/executor.js'
+import type { ProposalPool } from '../../../src/replication/driver/proposal-pool.js'
+import type { Executor } from '../../../src/replication/execution/executor.js'
 import type { UserServerOptions } from '../../../src/users/index.js'
 import { QUICK_HASH } from './quick-hash.js'
 import { SIM_KEYS } from './quick-keys.js'
@@ -65,10 +65,10 @@ export const STAND_INS: ReadonlyMap<string, object> = new Map(
       DEFAULT_LIMITS: NETWORK_LIMITS,
       PeerTimes: SimPeerTimes
     },
-    'node/hotpocket/port': {},
-    'node/operator/doctor/running': { examineNode: async () => ({}) },
-    'node/operator/monitoring/index': {},
-    'node/operator/operations': { createOperations: () => ({}) },
+    'services/hotpocket/port': {},
+    'operator/doctor/running': { examineNode: async () => ({}) },
+    'operator/monitoring/index': {},
+    'operator/operations': { createOperations: () => ({}) },
     'base/package': { VERSION: 'simulated' },
     'users/listener': {},
     'users/user-server': { UserServer }

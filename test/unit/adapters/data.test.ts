@@ -1,9 +1,9 @@
 import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { judgeSurvey } from '../../../src/audit/check/survey.js'
 import { parseContractJson } from '../../../src/cli/project/contract-json.js'
 import { prepareProgram } from '../../../src/cli/project/prepare.js'
+import { judgeSurvey } from '../../../src/debug/check/survey.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { type Tree, writeTree } from '../../helpers/trees.js'
 

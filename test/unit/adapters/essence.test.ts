@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { essenceOf } from '../../../src/node/http/essence.js'
-import type { Header } from '../../../src/sdk/adapters/http/message.js'
+import type { Header } from '../../../src/adapters/http/message.js'
+import { essenceOf } from '../../../src/services/http/essence.js'
 
 function form(boundary: string, parts: string[], { target = '/orders', headers = [] as Header[] } = {}): string {
   const line = `--${boundary.replaceAll('"', '')}`

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { listHeldPaths, listOpenFiles } from '../../../src/sdk/adapters/http/machine.js'
+import { listHeldPaths, listOpenFiles } from '../../../src/adapters/http/machine.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { NEEDS_LINUX, NEEDS_PYTHON } from '../../helpers/needs.js'
 

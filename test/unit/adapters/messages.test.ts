@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { agreeableHeaders, headersForServer } from '../../../src/sdk/adapters/http/headers.js'
-import { encodeRequest, type Header, parseRequest, parseResponse } from '../../../src/sdk/adapters/http/message.js'
-import { toMessage } from '../../../src/sdk/adapters/http/responses.js'
+import { agreeableHeaders, headersForServer } from '../../../src/adapters/http/headers.js'
+import { encodeRequest, type Header, parseRequest, parseResponse } from '../../../src/adapters/http/message.js'
+import { toMessage } from '../../../src/adapters/http/responses.js'
 
 const bytes = (text: string) => Buffer.from(text, 'latin1')
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { encodeRequestBatch } from '../../../src/codec/request-batch.js'
 import { createKeyPair, Signer, toHex } from '../../../src/crypto/index.js'
-import { createAdapterFallback } from '../../../src/node/http/web-adapter.js'
+import { createAdapterFallback } from '../../../src/services/http/web-adapter.js'
 import { HttpCalls } from '../../../src/users/http/api/calls.js'
 import { encodeSignedRead } from '../../../src/users/http/api/credentials.js'
 import type { ApiNode } from '../../../src/users/http/api/types.js'

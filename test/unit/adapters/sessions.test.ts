@@ -1,13 +1,13 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { Browser } from '../../../src/audit/check/browser.js'
-import { describeLostWrite, findServerError } from '../../../src/audit/check/web-notes.js'
+import { isWritingPath } from '../../../src/adapters/http/writing-paths.js'
+import { describeIdleOptions, findOptionFault, parseArguments, toArguments } from '../../../src/adapters/options.js'
 import { describeHiddenSettings } from '../../../src/cli/project/adapters/advice.js'
 import { describeEmptyFolders } from '../../../src/cli/project/adapters/empty-folders.js'
 import { encodeFrame } from '../../../src/client/frames.js'
-import { isWritingPath } from '../../../src/sdk/adapters/http/writing-paths.js'
-import { describeIdleOptions, findOptionFault, parseArguments, toArguments } from '../../../src/sdk/adapters/options.js'
+import { Browser } from '../../../src/debug/check/browser.js'
+import { describeLostWrite, findServerError } from '../../../src/debug/check/web-notes.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 
 const frameOf = (kind: 'request' | 'text', text: string) =>

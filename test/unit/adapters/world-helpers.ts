@@ -17,7 +17,7 @@ export const secretOf = (seq: number): string => keyOf(0x5ec000 + seq)
 
 /** Returns a function that makes a node's runner with the real adapter around `words`. `files` are put into bin/. */
 export function useAdapter() {
-  const adapter = useBundledScript(new URL('../../../src/sdk/adapters/main.ts', import.meta.url))
+  const adapter = useBundledScript(new URL('../../../src/adapters/main.ts', import.meta.url))
   return (name: 'stdio' | 'http', words: string[], files: string[], more: TestOptions = {}) => {
     const dir = makeDir()
     for (const folder of ['bin', 'state', 'cfg', 'hist', 'log']) mkdirSync(join(dir, folder))

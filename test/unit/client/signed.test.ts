@@ -12,8 +12,8 @@ import {
   wsOpener
 } from '../../../src/client/node.js'
 import { decodeRequestBatch } from '../../../src/codec/request-batch.js'
-import { encodeChallenge } from '../../../src/users/prototype/protocol.js'
 import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.js'
+import { encodeChallenge } from '../../../src/users/websocket/protocol.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { startServer } from '../users/helpers.js'
 import { BUSY, type Carry, connect, PaperNodes, silence, textsOf } from './paper-nodes.js'

@@ -20,7 +20,7 @@ import { decodeExecutionRecord, encodeExecutionRecord } from '../../../src/ledge
 import type { ConfigApproval, ConsensusConfig } from '../../../src/model/index.js'
 import { signInput } from '../../helpers/signed-input.js'
 import { hashOf, makeConfig, RESULT } from '../consensus/helpers.js'
-import { makeSigner } from '../node/forwarding/helpers.js'
+import { makeSigner } from '../replication/forwarding/helpers.js'
 
 const FIELDS = { input: Buffer.of(0, 255), nonce: 7, max_ledger_seq_no: 9 }
 

@@ -15,8 +15,8 @@ import type { ConsensusConfig, ExecutionResult, Ledger, LedgerInput } from '../.
 import { carriedIn, type RequestReport, STOP_CAUSES, workOf } from '../../../src/model/retry.js'
 import { WIRE } from '../../../src/model/wire.js'
 import { wireNeededBy } from '../../../src/model/wire-needs.js'
-import { spentIn } from '../../../src/node/execution/costs.js'
-import { stoppedIn } from '../../../src/node/execution/ledger-requests.js'
+import { spentIn } from '../../../src/replication/execution/costs.js'
+import { stoppedIn } from '../../../src/replication/execution/ledger-requests.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.js'
 
 const BUDGET_MS = 1000

@@ -3,7 +3,7 @@ import { configHashOf, LIMITS } from '../../../src/codec/index.js'
 import { closeLedger, nextTip, tipOf } from '../../../src/consensus/close-ledger.js'
 import type { ConsensusConfig, Ledger, Proposal } from '../../../src/model/index.js'
 import { signInput } from '../../helpers/signed-input.js'
-import { makeSigner } from '../node/forwarding/helpers.js'
+import { makeSigner } from '../replication/forwarding/helpers.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.js'
 
 const WINDOW = LIMITS.forwardLedgers

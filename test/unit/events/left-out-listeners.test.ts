@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import type { Ledger, ProposalUser } from '../../../src/model/index.js'
-import { LeftOutListeners } from '../../../src/node/inputs/left-out-listeners.js'
+import { LeftOutListeners } from '../../../src/replication/inputs/left-out-listeners.js'
 import { createPrototypeProtocol } from '../../../src/users/index.js'
 import type { ProtocolLink } from '../../../src/users/user-protocol.js'
 import { makeConfig } from '../consensus/helpers.js'

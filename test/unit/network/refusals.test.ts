@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/crypto/index.js'
-import { findAbsentees } from '../../../src/node/operator/absentees.js'
-import { createRig, key, synced, unlOf } from '../node/operator-rig.js'
+import { findAbsentees } from '../../../src/operator/absentees.js'
+import { createRig, key, synced, unlOf } from '../operator/operator-rig.js'
 import { startNode, type TestNode, until } from './helpers.js'
 
 it('both sides of a refusal know who refused, and over what', { timeout: 60_000 }, async () => {

@@ -18,9 +18,9 @@ import type {
   Receipt,
   UserOutput
 } from '../../../src/model/index.js'
-import { RecordedAnswers, recordAnswers, usersOf } from '../../../src/node/execution/ledger-requests.js'
-import { LedgerProofs, type ProofLedgers } from '../../../src/node/signed-requests/ledger-proofs.js'
-import { pathsOf } from '../../../src/node/signed-requests/request-service.js'
+import { RecordedAnswers, recordAnswers, usersOf } from '../../../src/replication/execution/ledger-requests.js'
+import { LedgerProofs, type ProofLedgers } from '../../../src/services/signed-requests/ledger-proofs.js'
+import { pathsOf } from '../../../src/services/signed-requests/request-service.js'
 import { type Content, certify, GENESIS, makeConfig, makeLedger, SIGNERS } from '../ledger/chain.js'
 
 export const utf8 = (text: string | Uint8Array): Uint8Array => new Uint8Array(Buffer.from(text as string))

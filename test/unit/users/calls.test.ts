@@ -2,8 +2,8 @@ import { setImmediate as settle } from 'node:timers/promises'
 import { expect, it, vi } from 'vitest'
 import { encodeRequestBatch } from '../../../src/codec/request-batch.js'
 import { type ProtocolLink, RequestCalls } from '../../../src/users/index.js'
-import { CALLS_PER_CONNECTION, OpenCalls } from '../../../src/users/prototype/calls.js'
 import type { Outcome, Submission } from '../../../src/users/requests/types.js'
+import { CALLS_PER_CONNECTION, OpenCalls } from '../../../src/users/websocket/calls.js'
 
 const TAG = 'c4'.repeat(16)
 const NETWORK = '0f'.repeat(32)

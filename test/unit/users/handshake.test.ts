@@ -6,7 +6,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { WebSocket } from 'ws'
 import { createKeyPair } from '../../../src/crypto/index.js'
 import { CloseCode, verifyUserProof } from '../../../src/users/index.js'
-import { encodeChallenge, parseHelo } from '../../../src/users/prototype/protocol.js'
+import { encodeChallenge, parseHelo } from '../../../src/users/websocket/protocol.js'
 import { NETWORK_ID, RawUser, startServer, type TestServer, until } from './helpers.js'
 
 const fixture = JSON.parse(readFileSync(new URL('../../fixtures/prototype/handshake.json', import.meta.url), 'utf8'))

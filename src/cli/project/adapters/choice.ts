@@ -1,7 +1,7 @@
 /** How a user asks for an adapter: by `--adapter`, or in contract.json. */
 import { Option } from 'commander'
+import { ADAPTER_NAMES, type AdapterName, type AdapterOptions, findOptionFault } from '../../../adapters/options.js'
 import { isJsonObject, showValue, WrongValue } from '../../../config/specs.js'
-import { ADAPTER_NAMES, type AdapterName, type AdapterOptions, findOptionFault } from '../../../sdk/adapters/options.js'
 import { usageError } from '../../errors.js'
 
 export type AdapterChoice = AdapterName | 'none'

@@ -1,13 +1,13 @@
 /** The key `data` of contract.json: the paths beside its code that an adapted program writes. */
 import { lstat, writeFile } from 'node:fs/promises'
 import { join, posix } from 'node:path'
+import { DATA_PATHS_MAX, FIRST_DATA, FOLDER_MARK, isDataPath } from '../../../adapters/data.js'
 import { ifThere, makeDirs, statOrNull } from '../../../base/files.js'
 import { showValue, WrongValue } from '../../../config/specs.js'
-import { describeFile, listBelow } from '../../../node/program/files.js'
-import { isLeftOut } from '../../../node/program/left-out.js'
-import type { Listing } from '../../../node/program/listing.js'
-import { byPath, hasBelow, linkEntry } from '../../../node/program/manifest.js'
-import { DATA_PATHS_MAX, FIRST_DATA, FOLDER_MARK, isDataPath } from '../../../sdk/adapters/data.js'
+import { describeFile, listBelow } from '../../../program/files.js'
+import { isLeftOut } from '../../../program/left-out.js'
+import type { Listing } from '../../../program/listing.js'
+import { byPath, hasBelow, linkEntry } from '../../../program/manifest.js'
 import { CliError } from '../../errors.js'
 
 const withoutSlash = (path: string): string => path.replace(/\/$/, '')

@@ -1,7 +1,7 @@
 /** An existing application lies in a folder of its own, with its packages and templates, and has no contract.json. */
 import { readdir } from 'node:fs/promises'
 import { basename, dirname, extname, join } from 'node:path'
-import type { AdapterName } from '../../../sdk/adapters/options.js'
+import type { AdapterName } from '../../../adapters/options.js'
 import { CONTRACT_JSON } from '../contract-json.js'
 import { RUNNERS } from './lone-program.js'
 

@@ -1,6 +1,6 @@
 import { Validator } from '@seriousme/openapi-schema-validator'
 import { expect, it } from 'vitest'
-import { createHttpService, type HttpParts } from '../../../../src/node/http/index.js'
+import { createHttpService, type HttpParts } from '../../../../src/services/http/index.js'
 import { startHttp } from './helpers.js'
 
 interface Operation {

@@ -1,0 +1,95 @@
+/** The http adapter: a resident web server gets each message as a request. */
+import { rmSync } from 'node:fs'
+import { type Ledger, Refusal, type Request } from '../../sdk/contract.js'
+import { running } from '../../sdk/node/ledger-secrets.js'
+import { LedgerBudget, toAnswer } from '../budget.js'
+import { isWritable } from '../files.js'
+import type { AdapterOptions } from '../options.js'
+import { CookieJar } from './cookie-jar.js'
+import { headersForServer } from './headers.js'
+import { makePrivateFolder } from './machine.js'
+import {
+  type Header,
+  HttpMessageError,
+  type HttpRequest,
+  isSafe,
+  parseRequest,
+  parseResponse,
+  SAFE_METHODS,
+  WRITES
+} from './message.js'
+import { ReadServer } from './reader.js'
+import { ownResponse } from './responses.js'
+import { LedgerServer } from './writer.js'
+import { isWritingPath } from './writing-paths.js'
+
+function readRequest(bytes: Buffer): HttpRequest {
+  try {
+    return parseRequest(bytes)
+  } catch (error) {
+    throw error instanceof HttpMessageError ? new Refusal(`the message is no HTTP request: ${error.message}`) : error
+  }
+}
+
+/** Without a sandbox, a reader works in its replica's folder, which the node removes with all that is in it. */
+const placeCopy = (folder: string): string => (isWritable('.') ? 'adapter-copy' : `${folder}/copy`)
+
+export class HttpAdapter {
+  readonly #requestsMax: number
+  readonly #writes: string[] | undefined
+  /** The survey of `check` sends all its inputs in one ledger, so it cannot pass the cookies on by itself. */
+  readonly #jar: CookieJar | null
+  readonly #folder = makePrivateFolder()
+  readonly #writer: LedgerServer
+  readonly #reader: ReadServer
+  #budget: LedgerBudget | null = null
+  /** The node starts the adapter of a newly deployed program with this variable. */
+  #isOnTrial = process.env.HP_TRIAL === '1'
+
+  constructor(words: readonly string[], options: AdapterOptions) {
+    this.#requestsMax = options.requests
+    this.#writes = options.writes
+    this.#jar = options.survey ? new CookieJar() : null
+    this.#writer = new LedgerServer(words, options, 'state', this.#folder)
+    this.#reader = new ReadServer(words, options, 'state', this.#folder, placeCopy(this.#folder))
+  }
+
+  async handle(message: Pick<Request, 'user' | 'bytes' | 'readOnly'>, ledger: Pick<Ledger, 'time' | 'hash'>) {
+    const { user, readOnly } = message
+    const given = readRequest(message.bytes)
+    const requestWith = (last: Header): HttpRequest => {
+      const agreed: Header[] = [['hp-user', user], ['hp-time', String(ledger.time)], ['hp-ledger', ledger.hash], last]
+      return { ...given, headers: headersForServer(given.headers, agreed) }
+    }
+    if (readOnly && !isSafe(given.method))
+      return toAnswer(
+        ownResponse(405, 'a read cannot change the state: send a request', ['allow', SAFE_METHODS.join(', ')])
+      )
+    if (readOnly && isWritingPath(this.#writes, given.target))
+      return toAnswer(ownResponse(405, 'this path changes the state, which a read cannot: send a request', WRITES))
+    // A ledger's hash alone is no version: reads get it with the state before its execution, and then with the one after.
+    const version = `${ledger.hash} ${running.facts?.state}`
+    if (readOnly) return toAnswer(await this.#reader.serve(requestWith(['hp-readonly', '1']), version))
+    this.#budget ??= new LedgerBudget(this.#requestsMax)
+    const refusal = this.#budget.admit(user)
+    if (refusal !== null) return toAnswer(ownResponse(503, refusal, ['retry-after', '1']))
+    const request = requestWith(['hp-request', String(this.#budget.requests)])
+    const response = await this.#writer.serve(this.#jar?.addTo(request) ?? request, user, this.#budget)
+    this.#jar?.take(parseResponse(response))
+    return toAnswer(response)
+  }
+
+  async endLedger({ hash }: Pick<Ledger, 'hash'>): Promise<void> {
+    if (this.#isOnTrial) await this.#writer.prove()
+    else if (this.#budget === null) return
+    this.#isOnTrial = false
+    this.#budget = null
+    await this.#writer.endLedger(hash)
+  }
+
+  /** Called when the node has no more work. */
+  async close(): Promise<void> {
+    await Promise.all([this.#writer.stop(), this.#reader.stop()])
+    rmSync(this.#folder, { recursive: true, force: true })
+  }
+}

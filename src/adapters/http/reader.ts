@@ -1,0 +1,115 @@
+import { marks } from '../../sdk/node/marks.js'
+import { nextFileTime } from '../changes.js'
+import { Mirror } from '../mirror.js'
+import type { AdapterOptions } from '../options.js'
+import { whileStopped } from '../quiet.js'
+import { exchange } from './exchange.js'
+import { listOpenFiles } from './machine.js'
+import { type HttpRequest, STARTING } from './message.js'
+import { describeMiss, ownResponse, toMessage } from './responses.js'
+import { StartFailure, WebServer } from './server.js'
+import { StateCopy } from './state-copy.js'
+
+/** The node ends a slow read with all its processes. A slow server would never get through its start in one read. */
+const START_WAIT_MS = 3000
+/** The copy of a large state is made over several reads, for the same reason. */
+const COPY_WAIT_MS = 1500
+const SETTLE_MS = 500
+const KEEP = 'To keep such writes, add the path of its URL to "writes" in "adapteroptions" of contract.json.'
+
+/** Serves reads, from a server that works on a private copy of the state. */
+export class ReadServer {
+  readonly #copy: StateCopy
+  readonly #mirror: Mirror
+  #server: WebServer | null = null
+  /** The version of the state that the copy knows of. */
+  #version: string | null = null
+
+  /** @param copyDir is replaced by the copy. @param copyBytesMax bounds the copy, beside the room on its disk */
+  constructor(
+    private readonly words: readonly string[],
+    private readonly options: AdapterOptions,
+    stateDir: string,
+    private readonly folder: string,
+    copyDir: string,
+    copyBytesMax?: number
+  ) {
+    this.#copy = new StateCopy(stateDir, copyDir, copyBytesMax)
+    this.#mirror = new Mirror(options, stateDir, 'adapter-read-program')
+  }
+
+  /** @param version changes whenever the state does */
+  async serve(request: HttpRequest, version: string, endMs = performance.now() + START_WAIT_MS): Promise<Buffer> {
+    const { timeout } = this.options
+    await this.#follow(version)
+    const wasListening = Boolean(this.#server?.address)
+    const server = this.#server ?? (await marks.uncounted(this.#start()))
+    try {
+      if (server === null || !(await server.waitUntilListening(endMs - performance.now())))
+        return ownResponse(503, 'the server is starting: ask again', STARTING, ['retry-after', '1'])
+    } catch (error) {
+      if (!(error instanceof StartFailure)) throw error
+      await this.stop()
+      return ownResponse(503, error.message)
+    }
+    // What the start has written stays in the copy, as it does in the state of the ledgers' server.
+    if (!wasListening) await this.#acceptStart(server)
+    if (this.#copy.isBehind) return await this.serve(request, version, endMs)
+    const result = server.address
+      ? toMessage(await exchange(server.address, request, timeout * 1000), request)
+      : 'broken'
+    if (typeof result === 'string') await this.stop()
+    if (result === 'broken' && wasListening) return await this.serve(request, version)
+    return typeof result === 'string' ? ownResponse(...describeMiss(result, timeout)) : result
+  }
+
+  /** Nothing that a reader's server would save is kept, so it gets no time for that. */
+  async stop(): Promise<void> {
+    await this.#server?.kill()
+    this.#server = null
+  }
+
+  /**
+   * Takes back what the last read has written, and follows the state. A server may remember any file, so it starts anew
+   * when one changes. Only SQLite itself notices a changed database.
+   */
+  async #follow(version: string): Promise<void> {
+    if (this.#version !== version) this.#copy.look()
+    this.#version = version
+    const server = this.#server
+    if (server === null) return
+    // A slow server would never get through its start if each write to a database began that anew.
+    if (server.address === null) return this.#copy.findDatabases([]) === null ? await this.stop() : undefined
+    await server.settle(SETTLE_MS)
+    const writes = [...this.#copy.findWrites(), ...(this.#mirror.isChanged() ? ['its data'] : [])]
+    if (writes.length > 0) console.error(`[adapter] A read has written to ${writes[0]}, which is thrown away. ${KEEP}`)
+    if (writes.length === 0 && !this.#copy.isBehind) return
+    const databases = this.options.restart ? null : this.#copy.findDatabases(writes)
+    if (databases === null || !(await this.#refresh(server.pids(), databases))) await this.stop()
+    // A further write must have another time than those that the copy has seen.
+    await nextFileTime()
+  }
+
+  #refresh(pids: number[], databases: string[]): Promise<boolean> {
+    return whileStopped(pids, () => {
+      const open = listOpenFiles(pids)
+      return open !== null && this.#copy.refresh(databases, open)
+    })
+  }
+
+  /** Returns null if the copy is not complete yet. */
+  async #start(): Promise<WebServer | null> {
+    const { dir } = this.#copy
+    if (!this.#copy.rebuild(COPY_WAIT_MS)) return null
+    this.#mirror.attach(dir)
+    await nextFileTime()
+    this.#server = new WebServer(this.words, dir, this.folder, this.#mirror.bin)
+    return this.#server
+  }
+
+  async #acceptStart(server: WebServer): Promise<void> {
+    await server.settle(SETTLE_MS)
+    this.#mirror.collect(() => server.pids())
+    if (this.#copy.findWrites().length > 0) await nextFileTime()
+  }
+}

@@ -1,0 +1,144 @@
+import type { ChildProcess } from 'node:child_process'
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { connect, type NetConnectOpts, type Socket } from 'node:net'
+import { setTimeout as delay } from 'node:timers/promises'
+import { marks } from '../../sdk/node/marks.js'
+import { NOT_FOUND, startProgram, warnOperator } from '../program.js'
+import { endProcesses, Quiet } from '../quiet.js'
+import {
+  birthOf,
+  findTcpListeners,
+  hasOwnNetwork,
+  IS_SANDBOXED,
+  isAlive,
+  listSandboxed,
+  withDescendants
+} from './machine.js'
+import { HEAD_BYTES_MAX } from './message.js'
+import { PRELOADS } from './preloads.js'
+
+const POLL_MS = 10
+/** A look at all processes costs more than a try of the socket. */
+const POLLS_PER_SEARCH = 4
+/** A request that has used up its time still gets this long to go quiet. */
+const SETTLE_MS_MIN = 500
+/** The server may read this port, so it is the same on all nodes. */
+const PORT = '8000'
+
+const SHARED_NETWORK =
+  'the server listens on a TCP port, where others on this machine could reach it: run the node in a sandbox without network, or listen on the unix socket that HP_SOCKET names'
+
+/** The server will not serve. The message is the same on all nodes, and meant for users. */
+export class StartFailure extends Error {}
+
+/** One start of the web server. It stays in the contract's process group, so the node stops and ends it with the adapter. */
+export class WebServer {
+  /** Null until it takes connections. */
+  address: NetConnectOpts | null = null
+  readonly #child: ChildProcess
+  readonly #socketPath: string
+  /** Workers are remembered with their births, because a crash of their parent hides them. */
+  readonly #family = new Map<number, string>()
+  readonly #quiet = new Quiet(() => this.pids())
+  #exit: string | null = null
+  #probe: Socket | null = null
+
+  /** @param folder a private folder, whose `server` is replaced. @param bin the mirror of bin/, if there is one */
+  constructor(words: readonly string[], stateDir: string, folder: string, bin?: string) {
+    const own = `${folder}/server`
+    rmSync(own, { recursive: true, force: true })
+    mkdirSync(own)
+    for (const [name, text] of Object.entries(PRELOADS)) writeFileSync(`${own}/${name}`, text)
+    this.#socketPath = `${own}/socket`
+    const env = {
+      HP_SOCKET: this.#socketPath,
+      HOST: '127.0.0.1',
+      PORT,
+      // The adapter's own headers would take a large head beyond the default of Node.js.
+      NODE_OPTIONS: `--require ${own}/preload.cjs --max-http-header-size=${2 * HEAD_BYTES_MAX}`,
+      PYTHONPATH: own,
+      PYTHONUNBUFFERED: '1',
+      // Express would put stack traces, with this node's paths, into its error pages.
+      NODE_ENV: 'production'
+    }
+    this.#child = startProgram(words, { stateDir, bin, env, stdio: ['ignore', 'inherit', 'inherit'] })
+      .on('error', () => (this.#exit ??= 'could not be started'))
+      .on('exit', (code, signal) => {
+        this.#exit ??= code === NOT_FOUND ? 'was not found' : `ended with ${code ?? signal}`
+      })
+    this.#child.unref()
+  }
+
+  get hasEnded(): boolean {
+    return this.#exit !== null || !isAlive(this.#child.pid ?? 0)
+  }
+
+  /** Returns false if the server takes no connection within this time. @throws StartFailure */
+  async waitUntilListening(ms: number): Promise<boolean> {
+    const endMs = performance.now() + ms
+    for (let poll = 0; this.address === null; poll++) {
+      if (this.#exit !== null)
+        throw new StartFailure(`the server ${this.#exit} before it listened: see the contract's log`)
+      if (performance.now() >= endMs) return false
+      if (this.#probe === null) this.#search(poll % POLLS_PER_SEARCH === 1)
+      // A start has a limit of its own, and is not the doing of the request that happens to come first.
+      await marks.uncounted(delay(POLL_MS))
+    }
+    return true
+  }
+
+  #search(isDue: boolean): void {
+    const isOnSocket = existsSync(this.#socketPath)
+    const listeners = isOnSocket || isDue ? findTcpListeners(this.pids()) : []
+    if (listeners.length > 0 && !hasOwnNetwork()) throw new StartFailure(SHARED_NETWORK)
+    const listener = listeners.find(({ port }) => port === Number(PORT)) ?? listeners[0]
+    const address = isOnSocket ? { path: this.#socketPath } : listener
+    if (address !== undefined) this.#try(address)
+  }
+
+  /**
+   * Servers such as gunicorn listen before they have loaded the application, whose time and writes belong to the start.
+   * A server is ready when it closes a connection that has ended without a request, which no application sees.
+   */
+  #try(address: NetConnectOpts): void {
+    const probe = connect(address, () => probe.end())
+    this.#probe = probe.resume().unref()
+    probe.on('error', () => {})
+    probe.on('close', (hadError) => {
+      this.#probe = null
+      if (hadError) return
+      this.pids()
+      this.address = address
+    })
+  }
+
+  /** Waits until the server has gone quiet. */
+  async settle(limitMs: number, holdMs = 0): Promise<void> {
+    if (await this.#quiet.wait(Math.max(limitMs, SETTLE_MS_MIN), holdMs)) return
+    warnOperator(
+      'the server stays busy after it has responded. What it writes then can be lost, or make the nodes differ'
+    )
+  }
+
+  /** Lets the server save and end by itself, and kills what is left after this time. Returns false if anything was. */
+  stop(graceMs: number): Promise<boolean> {
+    return endProcesses(() => this.pids(), graceMs)
+  }
+
+  /** Kills all its processes, and waits until they can write no more. */
+  async kill(): Promise<void> {
+    await this.stop(0)
+  }
+
+  pids(): number[] {
+    if (IS_SANDBOXED) return listSandboxed()
+    const { pid } = this.#child
+    const known = [...this.#family].flatMap(([member, birth]) =>
+      birth !== '' && birth === birthOf(member) ? member : []
+    )
+    const pids = withDescendants(pid === undefined || this.#exit !== null ? known : [pid, ...known])
+    this.#family.clear()
+    for (const member of pids) this.#family.set(member, birthOf(member))
+    return pids
+  }
+}

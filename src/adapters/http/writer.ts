@@ -1,0 +1,235 @@
+import { marks } from '../../sdk/node/marks.js'
+import { type LedgerBudget, NO_ROOM } from '../budget.js'
+import { FileChanges, fileClock, nextFileTime } from '../changes.js'
+import { describeStray, Mirror } from '../mirror.js'
+import type { AdapterOptions } from '../options.js'
+import { failLedger, warnOperator } from '../program.js'
+import { whileStopped } from '../quiet.js'
+import { saveSurvey } from '../survey.js'
+import { CANNOT_UNDO, retries } from '../undo-request.js'
+import { world } from '../world.js'
+import { exchange } from './exchange.js'
+import { type LateWrite, LateWrites } from './late-writes.js'
+import { type HttpRequest, parseResponse } from './message.js'
+import { describeMiss, ownResponse, toMessage } from './responses.js'
+import { StartFailure, WebServer } from './server.js'
+import { StateLogs } from './state-logs.js'
+
+/** A start may take this many times as long as a request. */
+const START_FACTOR = 3
+/** At a ledger's end, the server must sleep for this long. That covers work which is only put off, as by `setTimeout(save)`. */
+const HOLD_MS = 5
+
+/** How a request has failed. `again` gives it a second try on a new server, and `start` holds for the rest of the ledger. */
+interface Failure {
+  kind: 'again' | 'start' | 'time' | 'other'
+  status: number
+  text: string
+}
+
+/** Serves the requests of ledgers. The server starts with the first of them, so an idle ledger never changes the state. */
+export class LedgerServer {
+  readonly #mirror: Mirror
+  readonly #changes: FileChanges
+  readonly #late: LateWrites
+  readonly #logs: StateLogs
+  #server: WebServer | null = null
+  /** The server's start has written, in a network whose nodes cannot restart their servers together. So none keeps it. */
+  #isForOneLedger = false
+  /** Why the server did not start in this ledger. */
+  #startFailure: string | null = null
+  /** Between ledgers, the time from which a write is overdue. */
+  #restsSinceNs: bigint | null = null
+  /** When the last start of the server began. */
+  #beganNs = 0n
+
+  constructor(
+    private readonly words: readonly string[],
+    private readonly options: AdapterOptions,
+    private readonly stateDir: string,
+    private readonly folder: string
+  ) {
+    this.#mirror = new Mirror(options, stateDir, 'adapter-program')
+    this.#changes = new FileChanges(stateDir)
+    this.#logs = new StateLogs(stateDir)
+    this.#late = new LateWrites(options, {
+      findSince: (timeNs) => this.#changes.findSince(timeNs),
+      // The server may be in the middle of a save, and must not replace a file between its copy and its link.
+      collect: async () =>
+        this.#mirror.isChanged() && (await whileStopped(this.#server?.pids() ?? [], () => this.#collect()))
+    })
+  }
+
+  async serve(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer> {
+    await this.#wake()
+    let result: Buffer | Failure | undefined = retries.noted<Failure>()
+    if (result === undefined) result = await this.#try(request, user, budget)
+    else if (result.kind === 'again') await marks.uncounted(this.#retire())
+    // The next request must not get the time and the bytes of the one that was undone.
+    else if (result.kind !== 'start') world.beginRequest()
+    if (!Buffer.isBuffer(result) && result.kind === 'again') result = await this.#try(request, user, budget)
+    if (Buffer.isBuffer(result)) return result
+    const { kind, status, text } = result
+    if (kind !== 'start' || this.#startFailure === null) console.error(`[adapter] ${text}`)
+    if (kind === 'time') budget.noteTimeout(user)
+    if (kind !== 'start') return ownResponse(status, `${text}; the request had no effect`)
+    this.#startFailure = text
+    return ownResponse(status, text)
+  }
+
+  /** Starts the server without a request. Many servers migrate their data then, and one that cannot must fail its trial. */
+  async prove(): Promise<void> {
+    const server = this.#server ?? (await this.#start())
+    if (typeof server === 'string') failLedger(server)
+  }
+
+  /** Leaves the state with all that the server has acknowledged, and in a form that is the same on all nodes. */
+  async endLedger(ledgerHash: string): Promise<void> {
+    const { shutdown, survey } = this.options
+    const server = this.#server
+    const hadRequests = this.#restsSinceNs === null
+    this.#startFailure = null
+    await this.#wake()
+    if (server !== null && hadRequests) {
+      const late = await this.#awaitSaves(server)
+      if (survey) return await this.#endSurvey(late)
+      if (shutdown || this.#isForOneLedger) await this.#shutDown()
+    } else if (survey && hadRequests) return await this.#endSurvey(null)
+    this.#mirror.fillCopiedLinks()
+    const stray = this.#collect()
+    if (stray !== null) this.#late.noteOverdue(stray, 'beside its code')
+    this.#logs.advance(ledgerHash)
+    await this.#checkpointLogs()
+    this.#late.endLedger()
+    this.#restsSinceNs = fileClock() + 1n
+  }
+
+  /** Stops the server in order. The node asks for that before an execution, whose result then has what the server saves. */
+  async stop(): Promise<void> {
+    if (this.#server === null) return
+    await this.#wake()
+    const beganNs = await nextFileTime()
+    await this.#shutDown()
+    const path = this.#changes.findSince(beganNs)
+    if (path?.endsWith('/') === false) this.#late.noteOverdue(path, 'when it was stopped')
+    await this.#checkpointLogs()
+  }
+
+  async #try(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer | Failure> {
+    if (this.#startFailure !== null) return { kind: 'start', status: 503, text: this.#startFailure }
+    const { timeout } = this.options
+    if (this.#server?.hasEnded) await this.#shutDown()
+    const isKept = this.#server !== null
+    const server = this.#server ?? (await this.#start())
+    if (typeof server === 'string') return await this.#fail({ kind: 'start', status: 503, text: server }, this.#beganNs)
+    const beganNs = retries.areOffered ? fileClock() : await nextFileTime()
+    const endMs = performance.now() + timeout * 1000
+    world.beginRequest()
+    const result = server.address
+      ? toMessage(await exchange(server.address, request, timeout * 1000), request)
+      : 'broken'
+    if (typeof result === 'string') {
+      // The server may have been dying of an earlier request, which a node that has just started it would not see.
+      const kind = result === 'broken' && isKept ? 'again' : result === 'time' ? 'time' : 'other'
+      const [status, text] = describeMiss(result, timeout)
+      return await this.#fail({ kind, status, text }, beganNs)
+    }
+    await server.settle(endMs - performance.now())
+    const stray = this.#collect()
+    if (stray !== null) return await this.#fail({ kind: 'other', status: 502, text: describeStray(stray) }, beganNs)
+    if (!budget.book(user, result)) return await this.#fail({ kind: 'other', status: 503, text: NO_ROOM }, beganNs)
+    this.#late.noteResponse(request, parseResponse(result).status, beganNs)
+    return result
+  }
+
+  /** What a server has in memory cannot be taken back, so all nodes run the ledger again even if no file has changed. */
+  async #fail(failure: Failure, beganNs: bigint): Promise<Failure> {
+    await this.#server?.kill()
+    this.#server = null
+    if (retries.areOffered && !this.options.survey) await retries.undo(failure)
+    if (!this.options.survey && this.#changes.findSince(beganNs) !== null) failLedger(`${failure.text}, ${CANNOT_UNDO}`)
+    return failure
+  }
+
+  /** Returns the reason if the server does not start. */
+  async #start(): Promise<WebServer | string> {
+    this.#mirror.attach(this.stateDir)
+    this.#logs.checkpoint()
+    const seconds = START_FACTOR * this.options.timeout
+    this.#beganNs = await nextFileTime()
+    const server = new WebServer(this.words, this.stateDir, this.folder, this.#mirror.bin)
+    this.#server = server
+    try {
+      if (!(await server.waitUntilListening(seconds * 1000)))
+        return `the server did not listen within ${seconds} s: if it is only slow, raise "timeout" in "adapteroptions" of contract.json`
+    } catch (error) {
+      if (error instanceof StartFailure) return error.message
+      throw error
+    }
+    await marks.uncounted(server.settle(this.options.timeout * 1000))
+    const stray = this.#collect()
+    if (stray !== null) return describeStray(stray)
+    this.#isForOneLedger = !retries.areOffered && this.#changes.findSince(this.#beganNs) !== null
+    return server
+  }
+
+  #collect(): string | null {
+    return this.#mirror.collect(() => this.#server?.pids() ?? [])
+  }
+
+  /** The server has stood still since the last ledger, and its timers that are due run now. */
+  async #wake(): Promise<void> {
+    const sinceNs = this.#restsSinceNs
+    this.#restsSinceNs = null
+    if (sinceNs === null || this.#server === null) return
+    await this.#server.settle(this.options.timeout * 1000)
+    this.#collect()
+    const path = this.#changes.findSince(sinceNs)
+    if (path !== null) this.#late.noteOverdue(path, 'after the ledger of its last request had ended')
+  }
+
+  async #awaitSaves(server: WebServer): Promise<LateWrite | null> {
+    await server.settle(this.options.timeout * 1000, HOLD_MS)
+    const late = await this.#late.linger()
+    await server.settle(this.options.timeout * 1000)
+    return late
+  }
+
+  /** Stops the server within a ledger. It may have yet to save what it has acknowledged there. */
+  async #retire(): Promise<void> {
+    if (this.#server !== null) await this.#awaitSaves(this.#server)
+    this.#late.endLedger()
+    await this.#shutDown()
+  }
+
+  async #shutDown(): Promise<void> {
+    const { timeout, shutdown } = this.options
+    if ((await this.#server?.stop(timeout * 1000)) === false && shutdown)
+      warnOperator(
+        `the server was killed ${timeout} s after SIGTERM. What it had yet to save is lost: raise \`timeout\``
+      )
+    this.#server = null
+    this.#collect()
+  }
+
+  /** A server that is in the middle of a transaction, or has locked its database for good, must stop for the checkpoint. */
+  async #checkpointLogs(): Promise<void> {
+    if (await this.#logs.checkpointUnder(() => this.#server?.pids() ?? [])) return
+    await this.#shutDown()
+    this.#logs.checkpoint()
+  }
+
+  async #endSurvey(late: LateWrite | null): Promise<void> {
+    const { hasTraceless } = this.#late
+    const beganNs = await nextFileTime()
+    const beside = this.#mirror.survey()
+    await this.#shutDown()
+    const atShutdown = this.#changes.findSince(beganNs)
+    saveSurvey(this.stateDir, {
+      beside: [...new Set([...beside, ...this.#mirror.survey()])],
+      late,
+      hasTraceless,
+      atShutdown
+    })
+  }
+}

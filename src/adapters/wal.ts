@@ -1,0 +1,202 @@
+/**
+ * Moves SQLite's write-ahead logs into their databases. A log holds random salts, so it differs on each node, and the pages
+ * in it do not. The format is that of sqlite.org/fileformat2.html, section 4.
+ */
+import * as fs from 'node:fs'
+import {
+  type Committed,
+  collectPages,
+  countIndexedFrames,
+  FRAME_HEAD_BYTES,
+  LOG_HEAD_BYTES,
+  pageBytesOf
+} from '../sdk/node/committed-pages.js'
+import type { OpenFile } from './http/machine.js'
+import { type DatabaseShape, decodeGeneration, encodeEmptyIndex, INDEX_BYTES, updateChecksum } from './wal-index.js'
+
+/** The lowest bit says that the checksums take words as big-endian. */
+const MAGIC = 0x377f0682
+const DATABASE_MARK = 'SQLite format 3\0'
+/** This byte of a database is 2 in WAL mode. */
+const WRITE_VERSION_AT = 18
+const PAGE_SIZE_AT = 16
+/** The file change counter, and its copy, which says that the page count in the header is valid. */
+export const CHANGE_COUNTER_AT = [24, 92] as const
+const HEADER_BYTES = 100
+/** Each process that has the index mapped holds a shared lock on this byte of it. Transactions lock the bytes before it. */
+const PRESENCE_LOCK = 'READ 128 128'
+
+/** A log may hold committed writes that cannot be told from rolled-back ones. */
+export class UnreadableLog extends Error {}
+
+/** Counts the frames that SQLite would recover after a crash. `isAll` is false if a commit follows that it would drop. */
+function countValidFrames(log: Buffer): { frames: number; isAll: boolean } {
+  if (log.length <= LOG_HEAD_BYTES) return { frames: 0, isAll: true }
+  const [magic, pageBytes] = [log.readUInt32BE(0), pageBytesOf(log)]
+  const isBigEndian = magic % 2 === 1
+  let sum = updateChecksum([0, 0], log.subarray(0, 24), isBigEndian)
+  const isSumAt = (at: number) => sum[0] === log.readUInt32BE(at) && sum[1] === log.readUInt32BE(at + 4)
+  if (magic >>> 1 !== MAGIC >>> 1 || pageBytes === null || !isSumAt(24)) return { frames: 0, isAll: false }
+  const step = FRAME_HEAD_BYTES + pageBytes
+  let [frames, isSound] = [0, true]
+  for (let at = LOG_HEAD_BYTES, count = 1; at + step <= log.length; at += step, count++) {
+    const salt = log.readBigUInt64BE(at + 8)
+    // Frames with other salts are left from an earlier use of the file.
+    const isCurrent = salt === log.readBigUInt64BE(16)
+    const page = log.subarray(at + FRAME_HEAD_BYTES, at + step)
+    if (isSound) sum = updateChecksum(updateChecksum(sum, log.subarray(at, at + 8), isBigEndian), page, isBigEndian)
+    isSound &&= isCurrent && log.readUInt32BE(at) !== 0 && isSumAt(at + 16)
+    if (log.readUInt32BE(at + 4) === 0) continue
+    if (isSound) frames = count
+    else if (isCurrent || salt === 0n) return { frames, isAll: false }
+  }
+  return { frames, isAll: true }
+}
+
+/**
+ * Reads the committed transactions of a log. Returns null if there are none.
+ *
+ * @param index the file `-shm`. A program in exclusive locking mode has none, and one that came with a first state may be outdated.
+ * @throws UnreadableLog
+ */
+export function readCommitted(log: Buffer, index: Buffer = Buffer.alloc(0)): Committed | null {
+  const [summed, indexed] = [countValidFrames(log), countIndexedFrames(log, index) ?? 0]
+  if (indexed > 0 && indexed >= summed.frames) return collectPages(log, indexed)
+  if (summed.isAll) return collectPages(log, summed.frames)
+  throw new UnreadableLog(
+    'a write-ahead log of SQLite has commits with wrong checksums: use SQLite 3.50.2 or later, or no exclusive locking mode'
+  )
+}
+
+/** The header of an SQLite database, or null for another file. */
+function readHeader(path: string): Buffer | null {
+  if (fs.lstatSync(path, { throwIfNoEntry: false })?.isFile() !== true) return null
+  const header = Buffer.alloc(HEADER_BYTES)
+  const fd = fs.openSync(path, 'r')
+  try {
+    fs.readSync(fd, header, 0, header.length, 0)
+  } finally {
+    fs.closeSync(fd)
+  }
+  return header.toString('latin1', 0, DATABASE_MARK.length) === DATABASE_MARK ? header : null
+}
+
+/** The journal mode of an SQLite database, or null for another file. */
+export function journalModeOf(path: string): 'wal' | 'rollback' | null {
+  const header = readHeader(path)
+  if (header === null) return null
+  return header[WRITE_VERSION_AT] === 2 ? 'wal' : 'rollback'
+}
+
+function shapeOf(database: string): DatabaseShape {
+  const field = readHeader(database)?.readUInt16BE(PAGE_SIZE_AT) ?? 0
+  const pageBytes = field === 1 ? 65_536 : field
+  return { pageBytes, pageCount: pageBytes === 0 ? 0 : Math.ceil(fs.statSync(database).size / pageBytes) }
+}
+
+/** Lists the databases below `root` that have a log beside them. It reads only names, since it may run for each request. */
+export function findLogged(root: string): string[] {
+  const [folders, logged] = [[root], [] as string[]]
+  for (const folder of folders) {
+    for (const entry of fs.readdirSync(folder, { withFileTypes: true })) {
+      const path = `${folder}/${entry.name}`
+      if (entry.isDirectory()) folders.push(path)
+      else if (entry.isFile() && path.endsWith('-wal')) logged.push(path.slice(0, -'-wal'.length))
+    }
+  }
+  return logged.filter((database) => journalModeOf(database) === 'wal')
+}
+
+/**
+ * Does what SQLite does when its last connection closes. No process may have the database open.
+ *
+ * It must also precede each new process within a ledger. SQLite would recover the log by its checksums, and so drop
+ * answered commits that lack them.
+ */
+export function checkpoint(database: string): void {
+  applyLog(database)
+  for (const suffix of ['-wal', '-shm']) fs.rmSync(database + suffix, { force: true })
+}
+
+function applyLog(database: string): void {
+  const hasIndex = fs.statSync(`${database}-shm`, { throwIfNoEntry: false }) !== undefined
+  const index = hasIndex ? fs.readFileSync(`${database}-shm`) : undefined
+  const committed = readCommitted(fs.readFileSync(`${database}-wal`), index)
+  if (committed !== null) {
+    const { pageBytes, pageCount, pages } = committed
+    const fd = fs.openSync(database, 'r+')
+    try {
+      for (const [number, page] of pages) fs.writeSync(fd, page, 0, pageBytes, (number - 1) * pageBytes)
+      fs.ftruncateSync(fd, pageCount * pageBytes)
+    } finally {
+      fs.closeSync(fd)
+    }
+  }
+}
+
+const sizeOf = (path: string): number | undefined => fs.lstatSync(path, { throwIfNoEntry: false })?.size
+
+/** The generation that `checkpointInPlace` has left, or null if the log or its index has changed since. */
+export function readGeneration(database: string): number | null {
+  if (sizeOf(`${database}-wal`) !== 0 || sizeOf(`${database}-shm`) !== INDEX_BYTES) return null
+  return decodeGeneration(fs.readFileSync(`${database}-shm`), shapeOf(database))
+}
+
+function locksOn(open: OpenFile[], realPath: string): string[] {
+  return open.flatMap(({ path, locks }) => (path === realPath ? locks() : []))
+}
+
+/**
+ * True if the locks show an open transaction, or the exclusive locking mode. A connection in either state does not
+ * expect the database to change. sqlite.org/lockingv3.html and sqlite.org/walformat.html, section 2.3, list the locks.
+ */
+export function isLocked(open: OpenFile[], database: string): boolean {
+  const real = fs.realpathSync(database)
+  if (journalModeOf(real) !== 'wal') return locksOn(open, real).length > 0
+  // In WAL mode, even an idle connection holds a shared lock on the database.
+  if (locksOn(open, real).some((lock) => lock.startsWith('WRITE'))) return true
+  return locksOn(open, `${real}-shm`).some((lock) => lock !== PRESENCE_LOCK)
+}
+
+/**
+ * True if another SQLite process could checkpoint and truncate the log now. The processes that have the log open must
+ * also keep their index in the shared file, which must not shrink under their mapping.
+ */
+export function canCheckpoint(open: OpenFile[], database: string): boolean {
+  if (isLocked(open, database)) return false
+  const real = fs.realpathSync(database)
+  if (!open.some(({ path }) => path === `${real}-wal`)) return true
+  return locksOn(open, `${real}-shm`).length > 0 && sizeOf(`${real}-shm`) === INDEX_BYTES
+}
+
+/** Drops the log's content, and begins a generation of its index. Both files stay the ones that a server has open. */
+export function resetLog(database: string, generation: number): void {
+  fs.writeFileSync(`${database}-wal`, '')
+  const fd = fs.openSync(`${database}-shm`, fs.constants.O_RDWR | fs.constants.O_CREAT)
+  try {
+    fs.writeFileSync(fd, encodeEmptyIndex(shapeOf(database), generation))
+    fs.ftruncateSync(fd, INDEX_BYTES)
+  } finally {
+    fs.closeSync(fd)
+  }
+}
+
+/**
+ * In WAL mode, SQLite does not use the file change counter to notice changes (sqlite.org/fileformat2.html). But a
+ * connection still writes the value that it read last, plus one, so the bytes would depend on which connection of a pool wrote.
+ */
+function resetChangeCounter(database: string): void {
+  const header = readHeader(database)
+  if (header === null) return
+  const [counter, validFor] = CHANGE_COUNTER_AT.map((offset) => header.readUInt32BE(offset))
+  if (counter === 1 || counter !== validFor) return
+  for (const offset of CHANGE_COUNTER_AT) header.writeUInt32BE(1, offset)
+  fs.writeFileSync(database, header, { flag: 'r+' })
+}
+
+/** Does what `PRAGMA wal_checkpoint(TRUNCATE)` does. A server may have the database open, if it stands still and `canCheckpoint`. */
+export function checkpointInPlace(database: string, generation: number): void {
+  if (sizeOf(`${database}-wal`) !== undefined) applyLog(database)
+  resetChangeCounter(database)
+  resetLog(database, generation)
+}

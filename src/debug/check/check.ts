@@ -1,0 +1,162 @@
+import { encodeFrame, encodeLine, isFrame, splitFrames } from '../../client/frames.js'
+import { configHashOf } from '../../codec/index.js'
+import type { Comparison, Difference } from '../../compare/compare.js'
+import { compareResults } from '../../compare/compare.js'
+import { describeExit } from '../../contract/process/start.js'
+import { explainProgram } from '../../contract/run/hints.js'
+import { blake3Hex } from '../../crypto/index.js'
+import type { UserOutput } from '../../model/index.js'
+import { readsCanRemember } from '../../services/reads/checked-reader.js'
+import type { ScratchRun } from '../scratch-node.js'
+import { findLeaks, type Leak } from './attribute.js'
+import { adaptedCommandOf, isWebServer, Lab, type Subject, settingsOf } from './lab.js'
+import { planScenario, type Step } from './scenario.js'
+import { findServerMemory } from './server-memory.js'
+import { findStaleRead } from './stale-reads.js'
+import { describeLostWrite, describeUnchecked, findServerError, isRead } from './web-notes.js'
+import { FIRST_WORLD, SECOND_WORLD } from './world.js'
+
+const ADAPTER_COMPLAINT = /^\[adapter\] (?!Warning: )(.*)$/m
+/** A warning's advice to run a check is left out. */
+const ADAPTER_WARNING = /^\[adapter\] Warning: (.*?)(?:: run `hp-p2p check`.*)?$/m
+
+export interface CheckReport {
+  ok: boolean
+  /** The ledgers that were executed in both worlds. A ledger that leaks ends the list. */
+  ledgers: CheckedLedger[]
+  leaks: Leak[]
+  /** An answer to a read that came from memory which a write had outdated. */
+  staleRead?: Difference
+  /** False if the contract wrote no output and no file. */
+  hasEffect: boolean
+  /** What this check could not show, and hints at what the contract has printed. */
+  notes: string[]
+}
+
+export interface CheckedLedger {
+  seq: number
+  about: string
+  /** How the contract failed in the first world, and the end of what it printed. */
+  failure: { reason: string; printed: string } | null
+}
+
+/**
+ * Executes the same ledgers in two worlds that differ in everything that may differ, and says what leaks.
+ *
+ * @param inputs whole messages, without a line end or a frame
+ */
+export async function checkContract(
+  subject: Subject,
+  inputs: readonly Uint8Array[],
+  {
+    rounds,
+    isHotPocket,
+    workDir,
+    signal
+  }: { rounds: number; isHotPocket: boolean; workDir: string; signal: AbortSignal }
+): Promise<CheckReport> {
+  const isFramed = !isHotPocket && (await answersFrames(new Lab(subject, workDir, 0, signal), inputs))
+  // HotPocket's inputs have their own lengths.
+  const encoded = isHotPocket ? inputs : inputs.map(isFramed ? toRequest : encodeLine)
+  const steps = planScenario(encoded)
+  for (let round = 0; ; round++) {
+    const lab = new Lab(subject, workDir, round, signal)
+    const report = await checkOnce(lab, steps, isWebServer(subject) ? inputs : null)
+    if (!report.ok) return report
+    if (round + 1 < rounds) continue
+    const memory = isWebServer(subject) ? await findServerMemory(lab, steps) : null
+    if (memory !== null)
+      return { ...report, ok: false, ledgers: report.ledgers.slice(0, memory.index + 1), leaks: [memory.leak] }
+    const staleRead = readsCanRemember(settingsOf(subject)) ? await findStaleRead(lab, inputs, encoded) : null
+    return staleRead === null ? report : { ...report, ok: false, staleRead }
+  }
+}
+
+const idOf = (index: number): string => `check-${index}`
+const toRequest = (payload: Uint8Array, index: number) => encodeFrame({ id: idOf(index), kind: 'request', payload })
+
+/** Clients frame their requests. Only a contract that does not answer a frame has users who send it plain lines. */
+async function answersFrames(lab: Lab, inputs: readonly Uint8Array[]): Promise<boolean> {
+  const first = planScenario(inputs.map(toRequest)).slice(0, 1)
+  // In one world alone, a contract would wait in vain on the party line.
+  for await (const { runs } of lab.run([FIRST_WORLD, SECOND_WORLD], first)) {
+    const parts = runs.flatMap(({ outcome }) => outcome.outputs).flatMap(({ content }) => splitFrames(content))
+    if (parts.filter(isFrame).some(({ id, kind }) => id === idOf(0) && kind !== 'request')) return true
+  }
+  return false
+}
+
+async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Array[] | null): Promise<CheckReport> {
+  const hints = new Set<string>()
+  const answers: (UserOutput | undefined)[] = []
+  const lostWrites: string[] = []
+  const { writes } = adaptedCommandOf(lab.subject)?.options ?? {}
+  const reads = (webRequests ?? []).flatMap((input, index) => (isRead(input, writes) ? idOf(index) : []))
+  const ledgers: CheckedLedger[] = []
+  let found: Comparison | null = null
+  let warning: string | undefined
+  let usesPartyLine = false
+  let hasEffect = false
+  // No node starts a server alone for long, so `findServerMemory` judges its restarts.
+  const otherWorld = { ...SECOND_WORLD, isCold: !isWebServer(lab.subject) }
+  for await (const { step, runs, printed } of lab.run([FIRST_WORLD, otherWorld], steps)) {
+    const [first, second] = runs as [ScratchRun, ScratchRun]
+    const [index, { outputs }] = [ledgers.length, first.outcome]
+    const webRequest = webRequests?.[index]
+    const changed = [...(await first.result.summary()).changes.keys()]
+    if (webRequest) lostWrites.push(...describeLostWrite({ index, input: webRequest, outputs, changed }, writes))
+    // An adapter outlives its program, but a program that never ran has not been checked.
+    const reason =
+      failureOf(first) ?? ADAPTER_COMPLAINT.exec(printed)?.[1] ?? (webRequest ? findServerError(outputs) : null)
+    ledgers.push({ seq: step.seq, about: step.about, failure: reason === null ? null : { reason, printed } })
+    if (webRequests !== null) answers.push(first.result.parts.outputs[0])
+    const hint = explainProgram(printed)
+    if (hint !== null) hints.add(hint)
+    warning ??= ADAPTER_WARNING.exec(printed)?.[1]
+    usesPartyLine ||= runs.some(({ outcome }) => outcome.nplMessages > 0)
+    hasEffect ||= changed.length > 0
+    if (fingerprintOf(first, reads) === fingerprintOf(second, reads)) continue
+    found = await compareResults(first.result, second.result)
+    break
+  }
+  const leaks = found === null ? [] : await findLeaks(lab, steps.slice(0, ledgers.length), found, usesPartyLine)
+  const ok = leaks.length === 0 && ledgers.every(({ failure }) => failure === null)
+  const notes = describeLimits(lab)
+  if (ok && !hasEffect) notes.push('the contract wrote no output and no file: give it inputs that it understands')
+  // A failure shows what the contract has printed, and the hints with it.
+  if (ok) notes.push(...hints)
+  if (warning !== undefined) notes.push(warning)
+  if (ok && webRequests !== null) notes.push(...describeUnchecked(webRequests, answers))
+  notes.push(...lostWrites)
+  return { ok, ledgers, leaks, hasEffect, notes }
+}
+
+/** @param reads the ids of the requests whose answers may differ */
+function fingerprintOf({ status, stateRoot, outputsRoot, outcome, result }: ScratchRun, reads: string[]): string {
+  const agreedIn = ({ content }: UserOutput) =>
+    splitFrames(content)
+      .filter(isFrame)
+      .flatMap(({ id, payload }) => (reads.includes(id) ? [] : blake3Hex(payload)))
+  const answers = reads.length === 0 ? outputsRoot : outcome.outputs.flatMap(agreedIn).join()
+  return [status, stateRoot, answers, result.parts.config && configHashOf(result.parts.config)].join()
+}
+
+/** A `hotpocket` contract that crashes still has a result. Its library ends a healthy contract with SIGINT. */
+function failureOf({ result, outcome }: ScratchRun): string | null {
+  const isHealthy = outcome.exitCode === 0 || outcome.signal === 'SIGINT'
+  return result.parts.failure ?? (isHealthy ? null : describeExit(outcome))
+}
+
+function describeLimits({ hasTracer, sandbox }: Lab): string[] {
+  const notes: string[] = []
+  if (!hasTracer) {
+    notes.push(
+      'the clock, process ids, host name and directory order were not varied: that needs ptrace, Linux 5.3, ' +
+        'and x86-64 or ARM64'
+    )
+  }
+  if (sandbox?.active === false) {
+    notes.push(`the contract ran without a sandbox, so fewer causes can be named: ${sandbox.reason ?? 'it is off'}`)
+  }
+  return notes
+}

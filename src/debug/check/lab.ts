@@ -1,0 +1,133 @@
+import { join } from 'node:path'
+import { ADAPTER_FILE, type AdaptedCommand, parseArguments } from '../../adapters/options.js'
+import { type CreateOptions, createContractDir, loadConfig } from '../../config/index.js'
+import type { Execution, SandboxFact } from '../../contract/index.js'
+import { listOwnFiles } from '../../contract/run/own-files.js'
+import type { ConsensusConfig } from '../../model/index.js'
+import { WIRE } from '../../model/wire.js'
+import { removeTree } from '../../state/disk/files.js'
+import { ScratchNode, type ScratchRun } from '../scratch-node.js'
+import { Browser } from './browser.js'
+import { keysOf, type Step } from './scenario.js'
+import { startInWorld } from './start-in-world.js'
+import { SEEDS, type World } from './world.js'
+
+/** The contract under test. */
+export interface Subject extends Pick<CreateOptions, 'binary' | 'binargs' | 'extra'> {
+  /** Puts the program and the first state into a new contract directory. */
+  install(dir: string, node: number): Promise<void>
+}
+
+export const settingsOf = ({ extra }: Subject): string[] => [extra?.binsettings ?? []].flat().map(String)
+export const isWebServer = (subject: Subject): boolean => settingsOf(subject).includes('adapter=http')
+
+export function adaptedCommandOf({ binargs }: Subject): AdaptedCommand | null {
+  const [file, ...args] = [binargs ?? []].flat()
+  return file === ADAPTER_FILE ? parseArguments(args) : null
+}
+
+/** The results of one ledger in each world of an experiment. */
+export interface StepResults {
+  step: Step
+  execution: Execution
+  /** The node of the first world, whose state is the one after this ledger. */
+  node: ScratchNode
+  runs: ScratchRun[]
+  /** What the contract printed in the first world. */
+  printed: string
+}
+
+interface Participant {
+  world: World
+  node: ScratchNode
+  installed: string[]
+  /** Each world gives out its own session ids. */
+  browser: Browser | null
+}
+
+/** Runs a contract from its first state in one world, or in two that share a party line. */
+export class Lab {
+  readonly validators = [keysOf('node 0'), keysOf('node 1')] as const
+  /** This is known after the first experiment. */
+  sandbox: SandboxFact | null = null
+  /** So is this. Without the tracer, the worlds differ in less. */
+  hasTracer = false
+  /** Files from this second on belong to the check. The kernel's clock for files lags a little. */
+  readonly #sinceS = Math.floor(Date.now() / 1000) - 1
+  #step!: Step
+
+  constructor(
+    readonly subject: Subject,
+    readonly dir: string,
+    /** Each round of a check has other random bytes. */
+    readonly round: number,
+    readonly signal: AbortSignal
+  ) {}
+
+  /** Yields each ledger's results. Their changed content stays readable after the experiment. */
+  async *run(worlds: readonly World[], steps: readonly Step[]): AsyncGenerator<StepResults> {
+    const participants: Participant[] = []
+    try {
+      for (const world of worlds) participants.push(await this.#open(world))
+      const nodes = participants.map(({ node }) => node)
+      const first = nodes[0] as ScratchNode
+      this.sandbox = first.runner.sandbox
+      this.hasTracer ||= await first.runner.canTrace()
+      connect(nodes)
+      let config: ConsensusConfig = first.config.consensus
+      // A network moves to the newest wire version by itself, and its contract can then emit events.
+      if (config.interface !== 'hotpocket') config = { ...config, wireVersion: WIRE.newest }
+      for (const step of steps) {
+        this.#step = step
+        const execution = { ...step, unl: config.unl, config }
+        const pending = participants.map((participant) => this.#execute(participant, execution))
+        // No directory may be removed while the other contract still runs.
+        await Promise.allSettled(pending)
+        const runs = await Promise.all(pending)
+        yield { step, execution, node: first, runs, printed: await first.takePrinted() }
+        config = runs[0]?.result.parts.config ?? config
+      }
+    } finally {
+      for (const { node } of participants) await node.close()
+      for (const { folder } of worlds) await removeTree(join(this.dir, folder), this.dir)
+    }
+  }
+
+  async #open(world: World): Promise<Participant> {
+    const { subject, validators } = this
+    const dir = join(this.dir, world.folder)
+    const unl = validators.map(({ publicKey }) => publicKey)
+    await createContractDir(dir, { ...subject, keys: validators[world.node], unl })
+    await subject.install(dir, world.node)
+    const config = await loadConfig(dir)
+    // An adapter finds late writes by the real times of files. Its program gets agreed times anyway.
+    const isAdapter = settingsOf(subject).some((setting) => setting.startsWith('adapter='))
+    const filesSinceS = isAdapter ? Number.MAX_SAFE_INTEGER : this.#sinceS
+    const now = () => (this.hasTracer ? { ...this.#step, filesSinceS } : null)
+    const intercept = startInWorld({ ...world, seed: world.seed + this.round * (SEEDS + 1) }, now)
+    const browser = isWebServer(subject) ? new Browser() : null
+    return { world, browser, installed: listOwnFiles(dir), node: await ScratchNode.open(config, { dir, intercept }) }
+  }
+
+  async #execute({ world, node, installed, browser }: Participant, execution: Execution): Promise<ScratchRun> {
+    const users = browser?.withCookies(execution.users) ?? execution.users
+    const run = await node.execute({ ...execution, users, ...(world.isCold && { continues: false }) }, this.signal)
+    browser?.take(run.outcome.outputs)
+    await run.result.save(node.state.stateDir)
+    await (run.status === 'ok' ? node.state.commit(run.stateRoot) : node.state.rollback())
+    const lost = world.losesPrivateFiles ? listOwnFiles(node.dir).filter((name) => !installed.includes(name)) : []
+    for (const name of lost) await removeTree(join(node.dir, name), this.dir)
+    return run
+  }
+}
+
+function connect(nodes: readonly ScratchNode[]): void {
+  for (const { runner, config } of nodes) {
+    runner.setNplPeers(() => config.consensus.unl)
+    runner.onNpl = (message) => {
+      // The copy is delivered in a later turn, as a message from the network would be.
+      const received = { ...structuredClone(message), sender: config.keys.publicKey }
+      for (const other of nodes) setImmediate(() => other.runner.deliverNpl(received))
+    }
+  }
+}

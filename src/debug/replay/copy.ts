@@ -1,0 +1,116 @@
+import { constants } from 'node:fs'
+import { cp, lstat, realpath } from 'node:fs/promises'
+import { join } from 'node:path'
+import { makeDirs } from '../../base/files.js'
+import { errorCodeOf } from '../../base/thrown.js'
+import { contractPaths, type NodeConfig } from '../../config/index.js'
+import { listOwnFiles } from '../../contract/run/own-files.js'
+import type { Intercept } from '../../contract/start/types.js'
+import { type FoundProgram, findProgram } from '../../governance/deploy/store.js'
+import type { Hash } from '../../model/index.js'
+import { removeTree } from '../../state/disk/files.js'
+import { hashState, StateError } from '../../state/index.js'
+import { ScratchNode } from '../scratch-node.js'
+
+/** A copy of a contract directory, whose state and program can be set back. It never writes to the original. */
+export class DirectoryCopy {
+  /** The root of the state that the next execution builds on; null while there is no state. */
+  root: Hash | null = null
+  #open: { node: ScratchNode; program: Hash | undefined | null; intercept: Intercept | undefined } | null = null
+
+  constructor(
+    readonly config: NodeConfig,
+    readonly dir: string,
+    readonly signal: AbortSignal
+  ) {}
+
+  /** Copies the files beside the state as they are today. Scripts and libraries may be among them. */
+  async copyPrivateFiles(): Promise<void> {
+    const { cfg, hist } = contractPaths(this.dir)
+    for (const folder of [cfg, hist]) await makeDirs(folder)
+    for (const name of listOwnFiles(this.config.dir)) {
+      if (name !== 'bin') await this.#replace(name, join(this.config.dir, name))
+    }
+  }
+
+  /** Returns false unless the files at `source` have this root. A null source is the empty state. */
+  async restore(source: string | null, root: Hash): Promise<boolean> {
+    await this.close()
+    await this.#replace('state', source)
+    const { state } = contractPaths(this.dir)
+    await makeDirs(state)
+    const found = await hashState(state).catch((error: unknown) => {
+      if (error instanceof StateError) return null
+      throw error
+    })
+    this.root = found?.root ?? null
+    return this.root === root
+  }
+
+  /**
+   * Returns a node that stands on `root`, or null if the program is not kept.
+   *
+   * @param intercept replaces the contract's start, and runs outside the sandbox
+   */
+  async nodeFor(program: Hash | undefined, contractId: string, intercept?: Intercept): Promise<ScratchNode | null> {
+    const open = this.#open
+    // The last run's files stay until now, so that a kept copy shows them.
+    await open?.node.state.rollback()
+    if (open !== null && open.program === program && open.intercept === intercept) return open.node
+    await this.close()
+    const found = await findProgram(this.config, program)
+    if (found === null) return null
+    return await this.#start(found, contractId, program, intercept)
+  }
+
+  /** Returns a node that stands on `root`, with a program that need not be deployed. */
+  async nodeWith(found: FoundProgram, contractId: string): Promise<ScratchNode> {
+    await this.close()
+    return await this.#start(found, contractId, null)
+  }
+
+  async #start(
+    found: FoundProgram,
+    contractId: string,
+    program: Hash | undefined | null,
+    intercept?: Intercept
+  ): Promise<ScratchNode> {
+    const { config, dir } = this
+    await this.#replace('bin', await realpath(found.bin).catch(() => null))
+    const contract = {
+      ...config.contract,
+      binary: found.binary,
+      settings: found.settings ?? [],
+      args: found.args.map((word) => word.replaceAll(`${config.dir}/`, `${dir}/`)),
+      ...(intercept && { sandbox: { ...config.contract.sandbox, mode: 'off' as const } })
+    }
+    const node = await ScratchNode.open({ ...config, contractId, contract }, { dir, ...(intercept && { intercept }) })
+    this.#open = { node, program, intercept }
+    return node
+  }
+
+  async close(): Promise<void> {
+    await this.#open?.node.close()
+    this.#open = null
+  }
+
+  async #replace(name: string, source: string | null): Promise<void> {
+    const target = join(this.dir, name)
+    await removeTree(target, this.dir)
+    if (source === null) return
+    const options = { recursive: true, verbatimSymlinks: true, mode: constants.COPYFILE_FICLONE }
+    await cp(source, target, { ...options, filter: (path) => this.#isCopied(path) }).catch((error: unknown) => {
+      // A running node removes files meanwhile. A state that lacks any is found out by its root.
+      if (errorCodeOf(error) !== 'ENOENT') throw error
+    })
+  }
+
+  /** The sandbox hides the TLS key only at its own path, so the copy must not have it. */
+  async #isCopied(path: string): Promise<boolean> {
+    this.signal.throwIfAborted()
+    const { tls } = this.config.users
+    const entry = await lstat(path)
+    if (!entry.isFile()) return entry.isDirectory() || entry.isSymbolicLink()
+    return tls === null || (await realpath(path)) !== (await realpath(tls.keyPath).catch(() => null))
+  }
+}

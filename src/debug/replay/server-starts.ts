@@ -1,0 +1,63 @@
+/** An adapted server keeps its generators in memory, so a replay must start it for the same ledgers as the nodes did. */
+import type { NodeConfig } from '../../config/index.js'
+import type { Execution } from '../../contract/index.js'
+import { periodOf } from '../../contract/resident/run.js'
+import { adapterOf } from '../../contract/run/agreed-world.js'
+import { findProgram } from '../../governance/deploy/store.js'
+import type { Hash, LedgerHeader } from '../../model/index.js'
+import { ASK_LIFE_MS, StartRequests } from '../../replication/execution/common-start.js'
+import type { ScratchNode } from '../scratch-node.js'
+import type { AgreedLedger } from './ledgers.js'
+
+export class ServerStarts {
+  /** True if the last run's server was started for the same ledger as on the nodes, and has had the same requests. */
+  isInStep = false
+  readonly #headers = new Map<number, LedgerHeader>()
+  readonly #requests = new StartRequests(async (seq) => this.#headers.get(seq) ?? null)
+  readonly #isServer = new Map<Hash | undefined, boolean>()
+  /** The nodes start the server anew for their next execution. */
+  #isFresh = false
+  /** The nodes have killed the server, because its last execution was discarded. */
+  #isDiscarded = false
+  #renews = false
+  #node: ScratchNode | null = null
+
+  constructor(private readonly config: NodeConfig) {}
+
+  /** Hears of each ledger before it is judged. Returns true if a server runs it, whose memory it can change. */
+  async begin({ ledger, previous, config, isSkipped }: AgreedLedger): Promise<boolean> {
+    const { timeMs } = ledger.header
+    this.#headers.set(previous.seq, previous)
+    for (const [seq, header] of this.#headers) {
+      if (header.timeMs >= timeMs - 2 * ASK_LIFE_MS) break
+      this.#headers.delete(seq)
+    }
+    const isServer = await this.#findIsServer(config.program)
+    this.#renews = isServer && !isSkipped && (await this.#requests.isDue(ledger))
+    this.#isFresh ||= this.#renews || !previous.isSalted || periodOf(previous.timeMs) !== periodOf(timeMs)
+    return isServer && ledger.header.isSalted === true
+  }
+
+  /** Returns what the ledger's execution on this node needs in addition. */
+  run(node: ScratchNode): Pick<Execution, 'renews' | 'continues'> {
+    const more = { renews: this.#renews, ...(this.#isDiscarded && { continues: false }) }
+    this.isInStep = this.#isFresh || (this.isInStep && node === this.#node)
+    this.#isFresh = this.#isDiscarded = false
+    this.#node = node
+    return more
+  }
+
+  /** Hears of each ledger after it was judged. */
+  end({ agreed, isRepeated, isSkipped, config, nextConfig }: AgreedLedger, wasRun: boolean): void {
+    if (!isSkipped && !wasRun) this.#isFresh = this.isInStep = false
+    if (!isSkipped) this.#isDiscarded = isRepeated || agreed.status === 'void' || agreed.status === 'failed'
+    this.#isFresh ||= this.#isDiscarded || config.program !== nextConfig.program
+  }
+
+  async #findIsServer(program: Hash | undefined): Promise<boolean> {
+    const isServer =
+      this.#isServer.get(program) ?? adapterOf((await findProgram(this.config, program)) ?? {}) === 'http'
+    this.#isServer.set(program, isServer)
+    return isServer
+  }
+}

@@ -1,0 +1,127 @@
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { removeAll } from '../base/files.js'
+import { outputsRootOf } from '../codec/index.js'
+import { LocalResult } from '../compare/result.js'
+import { contractPaths, type NodeConfig } from '../config/index.js'
+import type { ContractLimits, ContractRunner, Execution, ExecutionOutcome } from '../contract/index.js'
+import { executeUndoing } from '../contract/run/undo.js'
+import { LOG_FILES } from '../logs/index.js'
+import type { Hash, Ledger } from '../model/index.js'
+import { contractLimits, createRunner, type RunnerPlace } from '../replication/disk.js'
+import { recordAnswers } from '../replication/execution/ledger-requests.js'
+import { isStateError } from '../replication/execution/state-repair.js'
+import { OPEN_READ } from '../state/disk/files.js'
+import { StateStore } from '../state/index.js'
+import { rootOf } from '../state/tree/tree.js'
+
+const LOGS = [LOG_FILES.stdout, LOG_FILES.stderr]
+const PRINTED_BYTES_MAX = 8192
+const log = pino({ level: 'silent' })
+
+export interface ScratchRun {
+  outcome: ExecutionOutcome
+  /** Its files can be read until the next rollback or execution. */
+  result: LocalResult
+  status: 'ok' | 'failed'
+  stateRoot: Hash
+  outputsRoot: Hash
+}
+
+/** A node's runner and state store without the rest of the node. It executes ledgers in a disposable directory. */
+export class ScratchNode {
+  /** The root that the last execution has left, if that succeeded. */
+  #leftRoot: Hash | null = null
+
+  private constructor(
+    readonly config: NodeConfig,
+    readonly dir: string,
+    readonly runner: ContractRunner,
+    readonly state: StateStore
+  ) {}
+
+  /** Takes the files in `place.dir`/state as the agreed state. */
+  static async open(config: NodeConfig, place: RunnerPlace & { dir: string }): Promise<ScratchNode> {
+    const paths = contractPaths(place.dir)
+    const runner = createRunner(config, log, place)
+    const state = await StateStore.open({ stateDir: paths.state, metaDir: paths.snapshot, log })
+    const node = new ScratchNode(config, place.dir, runner, state)
+    try {
+      await runner.start()
+      await state.commit((await state.scan()).root)
+      return node
+    } catch (error) {
+      await node.close()
+      throw error
+    }
+  }
+
+  /**
+   * The caller then commits or rolls back. Throws ContractError if the program cannot be started.
+   *
+   * @param execution with its `ledger`, the answers to that ledger's signed requests are recorded as a node does it
+   */
+  async execute(
+    { ledger, ...execution }: Execution & { ledger?: Ledger },
+    signal: AbortSignal,
+    limits: Partial<ContractLimits> = {}
+  ): Promise<ScratchRun> {
+    const { runner, state, config } = this
+    const kill = () => runner.kill('stopped')
+    signal.throwIfAborted()
+    signal.addEventListener('abort', kill)
+    runner.setLimits({ ...contractLimits(config, execution.config ?? config.consensus), ...limits })
+    const continues = this.#leftRoot === state.committedRoot
+    const rollBack = () => state.rollback().then(() => !signal.aborted)
+    const outcome = await executeUndoing((each) => runner.execute(each), rollBack, {
+      continues,
+      isUntimed: true,
+      ...execution
+    }).finally(() => signal.removeEventListener('abort', kill))
+    signal.throwIfAborted()
+    const failure = outcome.reason ?? (await this.#scan(outcome))
+    const before = state.committedTree
+    const recorded = () => (ledger ? recordAnswers(ledger, execution.config ?? {}, outcome.outputs) : outcome.outputs)
+    const effects =
+      failure === null
+        ? { outputs: recorded(), config: outcome.config, after: state.scannedTree ?? before }
+        : { outputs: [], after: before }
+    this.#leftRoot = failure === null ? rootOf(effects.after) : null
+    return {
+      outcome,
+      result: new LocalResult({ ...effects, failure, before, dir: state.stateDir }),
+      status: failure === null ? 'ok' : 'failed',
+      stateRoot: rootOf(effects.after),
+      outputsRoot: outputsRootOf(effects.outputs)
+    }
+  }
+
+  /** Returns the end of what the contract has printed since the last call. */
+  async takePrinted(): Promise<string> {
+    let printed = ''
+    for (const name of LOGS) {
+      const path = join(contractPaths(this.dir).log, name)
+      const bytes = await readFile(path, { flag: OPEN_READ }).catch(() => Buffer.alloc(0))
+      printed += bytes.subarray(-PRINTED_BYTES_MAX).toString()
+      await removeAll(path)
+    }
+    return printed.trimEnd()
+  }
+
+  async close(): Promise<void> {
+    await this.runner.stop()
+    await this.state.close()
+  }
+
+  /** Returns the reason if the contract has left something that is no state. */
+  async #scan({ written }: ExecutionOutcome): Promise<string | null> {
+    try {
+      await this.state.scan(written)
+      return null
+    } catch (error) {
+      if (!isStateError(error, 'unsupported-entry', 'limit', 'changing')) throw error
+      return error.message
+    }
+  }
+}

@@ -1,0 +1,108 @@
+import { randomBytes, randomUUID } from 'node:crypto'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { restoreBackup } from '../backup/index.js'
+import { compareResults, describeComparison } from '../compare/compare.js'
+import { contractPaths, type NodeConfig } from '../config/index.js'
+import { ORIGINAL_PROGRAM } from '../consensus/approvals.js'
+import { ContractError } from '../contract/index.js'
+import type { FoundProgram } from '../governance/deploy/store.js'
+import type { ConsensusConfig, Hash } from '../model/index.js'
+import type { ProgramFault } from '../model/program-fault.js'
+import { WIRE, wireOf } from '../model/wire.js'
+import { AuditError } from './errors.js'
+import { DirectoryCopy } from './replay/copy.js'
+import type { ScratchRun } from './scratch-node.js'
+
+/** A running node, as far as a dry run needs it. */
+export interface TriedNode {
+  config: NodeConfig
+  contractId: string
+  agreed: ConsensusConfig
+  tip: { seq: number; hash: Hash }
+  /** The root of the state that is committed at this moment. */
+  committedRoot(): Promise<Hash>
+  /** Writes a backup without keys. */
+  backUp(path: string): Promise<unknown>
+}
+
+export interface TrialReport {
+  /** `unknown` is for a program that uses the party line, where nobody answers it. */
+  verdict: 'passed' | 'failed' | 'differs' | 'unknown'
+  /** The root of the state on which it ran. */
+  stateRoot: Hash
+  durationMs: number
+  reason: string | null
+  /** What a failed run or a failed `onLedger` has printed, or how two runs differ. */
+  lines: string[]
+  /** What is wrong with a program that passes all the same. */
+  faults?: ProgramFault[]
+  /** Why the program ran without a sandbox, or null. */
+  unconfined: string | null
+}
+
+/**
+ * Runs a program as its trial would, on a copy of the node's agreed state. It runs twice, because results that differ
+ * would be void.
+ */
+export async function tryProgram(
+  program: FoundProgram,
+  node: TriedNode,
+  workDir: string,
+  signal: AbortSignal
+): Promise<TrialReport> {
+  const { config, agreed, tip } = node
+  const copy = new DirectoryCopy(config, join(workDir, 'node'), signal)
+  try {
+    await copy.copyPrivateFiles()
+    const stateRoot = await copyState(copy, node, workDir)
+    const scratch = await copy.nodeWith(program, node.contractId)
+    const onTrial = { ...agreed, fallback: agreed.program ?? ORIGINAL_PROGRAM }
+    const ledger = { seq: tip.seq + 1, lcl: tip.hash, timeMs: Date.now(), unl: agreed.unl, users: [], config: onTrial }
+    const secret = wireOf(agreed) >= WIRE.secrets ? randomBytes(32).toString('hex') : undefined
+    const facts = { stateRoot, durationMs: 0, reason: null, lines: [], unconfined: scratch.runner.sandbox.reason }
+    const runs: ScratchRun[] = []
+    let printed = ''
+    while (runs.length < 2) {
+      await scratch.state.rollback()
+      const run = await scratch.execute({ ...ledger, secret, continues: false }, signal).catch((error: unknown) => {
+        if (error instanceof ContractError) return error
+        throw error
+      })
+      if (run instanceof ContractError) return { ...facts, verdict: 'failed', reason: run.message }
+      facts.durationMs = run.outcome.durationMs
+      printed = await scratch.takePrinted()
+      if (run.outcome.nplMessages > 0 && run.status === 'failed') return { ...facts, verdict: 'unknown' }
+      if (run.status === 'failed')
+        return { ...facts, verdict: 'failed', reason: run.result.parts.failure, lines: printed.split('\n') }
+      await run.result.save(scratch.state.stateDir)
+      runs.push(run)
+    }
+    const [first, second] = runs as [ScratchRun, ScratchRun]
+    if (first.stateRoot === second.stateRoot && first.outputsRoot === second.outputsRoot) {
+      const { faults } = second.outcome
+      const lines = faults?.some(({ kind }) => kind === 'error') ? printed.split('\n') : []
+      return { ...facts, verdict: 'passed', lines, ...(faults && { faults }) }
+    }
+    if (first.outcome.nplMessages > 0) return { ...facts, verdict: 'unknown' }
+    const comparison = await compareResults(first.result, second.result)
+    return { ...facts, verdict: 'differs', lines: describeComparison(comparison, ['first run', 'second run']) }
+  } finally {
+    await copy.close()
+  }
+}
+
+/** A busy node changes its snapshot faster than it can be copied. A backup is slower, but holds one state. */
+async function copyState(copy: DirectoryCopy, node: TriedNode, workDir: string): Promise<Hash> {
+  const { snapshot, hist } = contractPaths(node.config.dir)
+  const root = await node.committedRoot()
+  if (await copy.restore(join(snapshot, 'snapshot'), root)) return root
+  // A node that runs as a service may be unable to write anywhere else.
+  const path = join(hist, `dry-run-${randomUUID()}`)
+  const { dir, stateRoot } = await node
+    .backUp(path)
+    .then(() => restoreBackup(path, join(workDir, 'restored'), { signal: copy.signal }))
+    .finally(() => rm(path, { force: true }))
+  if (await copy.restore(contractPaths(dir).state, stateRoot)) return stateRoot
+  throw new AuditError('the state could not be copied whole: `--no-try` leaves the program untried')
+}

@@ -1,0 +1,233 @@
+import type { Logger } from 'pino'
+import { APPROVALS_MAX, decodeApprovals, encodeApprovals } from '../codec/index.js'
+import * as pb from '../codec/pb/consensus.js'
+import { applyApprovals, compareApprovals, isFulfilled } from '../consensus/approvals.js'
+import { isOnTrial } from '../consensus/trial.js'
+import { targetOfApproval } from '../model/approval-target.js'
+import type { ConfigApproval, ConsensusConfig, Hash, Ledger, PublicKey } from '../model/index.js'
+import type { MetaStore } from '../replication/stored-json.js'
+
+/** A change that somebody approves. */
+export interface PendingChange {
+  wish: ConfigApproval
+  /** The current validators whose last proposal carried the approval, ascending. */
+  supporters: PublicKey[]
+  /** This node's operator approves it. */
+  own: boolean
+  /** Why this node does not propose it now. */
+  heldBack?: string
+}
+
+/** A part whose approvals hold only as long as some condition does. They are never stored. */
+export interface ApprovalSource {
+  /** @param others the approvals of the operator and of earlier sources */
+  approvals(others: readonly ConfigApproval[]): ConfigApproval[]
+}
+
+/** Returns why a proposal that has the `carried` approvals should not carry this one now, or null. */
+export type ApprovalGuard = (approval: ConfigApproval, carried: readonly ConfigApproval[]) => string | null
+
+const META = 'wishes'
+/** The approvals that no guard holds back. A backup leaves them out, so that a restored node is careful again. */
+const META_FORCED = 'forced-wishes'
+
+function includes(approvals: readonly ConfigApproval[], approval: ConfigApproval): boolean {
+  return approvals.some((known) => compareApprovals(known, approval) === 0)
+}
+
+/** Approvals are stored as a proposal with this field alone. */
+function writeApprovals(store: MetaStore, name: string, approvals: ConfigApproval[]): Promise<void> {
+  return store.putMeta(name, pb.Proposal.encode({ approvals: encodeApprovals(approvals) }))
+}
+
+async function readApprovals(store: MetaStore, name: string, log?: Logger): Promise<ConfigApproval[]> {
+  const bytes = await store.getMeta(name)
+  try {
+    return bytes === null ? [] : decodeApprovals(pb.Proposal.decode(bytes).approvals)
+  } catch (error) {
+    log?.warn(
+      { err: error },
+      'the stored approvals of this node are damaged and were dropped: repeat any `unl`, `config set` or `deploy` command that is still pending'
+    )
+    await store.setAsideMeta?.(name)
+    return []
+  }
+}
+
+/** Tracks the config changes that this node's operator and the other validators approve. */
+export class Approvals {
+  readonly #store: MetaStore
+  readonly #heard = new Map<PublicKey, { seq: number; approvals: ConfigApproval[] }>()
+  /** When each validator's last proposal arrived, by performance.now(). */
+  readonly #heardAtMs = new Map<PublicKey, number>()
+  readonly #sources: ApprovalSource[] = []
+  #guard: ApprovalGuard = () => null
+  #own: ConfigApproval[]
+  #forced: ConfigApproval[]
+  #config: ConsensusConfig
+  /** Changes of the own approvals are serialised, so that none overwrites another. */
+  #changing: Promise<unknown> = Promise.resolve()
+
+  private constructor(store: MetaStore, own: ConfigApproval[], forced: ConfigApproval[], config: ConsensusConfig) {
+    this.#config = config
+    this.#store = store
+    this.#own = own
+    this.#forced = forced
+  }
+
+  /** @param config the config in force; approvals that it fulfils are dropped */
+  static async load(store: MetaStore, config: ConsensusConfig, log?: Logger): Promise<Approvals> {
+    const stored = await readApprovals(store, META, log)
+    const open = stored.filter((approval) => !isFulfilled(approval, config))
+    // A fulfilled approval that stayed on the disk would come back at a later start, once its change is undone.
+    if (open.length < stored.length) await writeApprovals(store, META, open)
+    return new Approvals(store, open, await readApprovals(store, META_FORCED, log), config)
+  }
+
+  /** The guard is asked anew for each proposal, because the network changes while an approval waits for other operators. */
+  guardWith(guard: ApprovalGuard): void {
+    this.#guard = guard
+  }
+
+  addSources(...sources: ApprovalSource[]): void {
+    this.#sources.push(...sources)
+  }
+
+  /** The approvals for this node's next proposal, in the order of `compareApprovals`. The operator's approvals take priority. */
+  get own(): ConfigApproval[] {
+    return this.#choose().carried.sort(compareApprovals)
+  }
+
+  /** The program that the operator approves, even while that approval is held back. */
+  get program(): Hash | undefined {
+    return this.#own.find((approval) => approval.kind === 'program')?.hash
+  }
+
+  #choose(): { carried: ConfigApproval[]; held: { wish: ConfigApproval; reason: string }[] } {
+    const carried = this.#own.filter((approval) => includes(this.#forced, approval))
+    const held: { wish: ConfigApproval; reason: string }[] = []
+    const targets = new Set(carried.map(targetOfApproval))
+    const consider = (approval: ConfigApproval): void => {
+      if (carried.length >= APPROVALS_MAX || targets.has(targetOfApproval(approval))) return
+      targets.add(targetOfApproval(approval))
+      const reason = this.#guard(approval, carried)
+      if (reason === null) carried.push(approval)
+      else held.push({ wish: approval, reason })
+    }
+    for (const approval of this.#own) consider(approval)
+    for (const source of this.#sources) for (const approval of source.approvals(carried)) consider(approval)
+    return { carried, held }
+  }
+
+  /**
+   * Records an approval, which replaces any contrary approval. Approving the value in force withdraws a pending approval.
+   *
+   * @param isForced the guard never holds this approval back
+   * @returns 'in-force' if the config has this value, 'taken-back' if that withdrew an approval, and otherwise 'pending'
+   * @throws CodecError if the approval is out of range, or there are too many approvals
+   */
+  add(
+    approval: ConfigApproval,
+    config: ConsensusConfig,
+    isForced = false
+  ): Promise<'pending' | 'in-force' | 'taken-back'> {
+    return this.#change(async () => {
+      const others = this.#without(approval)
+      const inForce = isFulfilled(approval, config)
+      const isKnown = others.length < this.#own.length
+      const forced = this.#forced.filter((known) => includes(others, known))
+      if (!inForce) await this.#set([...others, approval], isForced ? [...forced, approval] : forced)
+      else if (isKnown) await this.#set(others, forced)
+      return inForce ? (isKnown ? 'taken-back' : 'in-force') : 'pending'
+    })
+  }
+
+  /** Returns the config that would result from this approval and the operator's other approvals that are not held back. */
+  preview(approval: ConfigApproval, config: ConsensusConfig): ConsensusConfig {
+    const { own } = this
+    return applyApprovals(config, [...this.#without(approval).filter((other) => includes(own, other)), approval])
+  }
+
+  /** True when the config would be valid with this approval and the others of the operator. */
+  isPossible(approval: ConfigApproval, config: ConsensusConfig): boolean {
+    return isFulfilled(approval, this.preview(approval, config))
+  }
+
+  /** Forgets the approvals that a new config fulfils. */
+  async ledgerClosed({ config }: Pick<Ledger, 'config'>): Promise<void> {
+    if (config === null) return
+    for (const heard of [this.#heard, this.#heardAtMs])
+      for (const validator of heard.keys()) if (!config.unl.includes(validator)) heard.delete(validator)
+    // An approval is meant to replace one program. It must not count against that program's successor.
+    // One that was given during a trial is meant to replace whichever program remains.
+    const isReplaced = config.program !== this.#config.program && !isOnTrial(this.#config)
+    this.#config = config
+    await this.#change(async () => {
+      const left = this.#own.filter(
+        (approval) => !isFulfilled(approval, config) && !(isReplaced && approval.kind === 'program')
+      )
+      if (left.length < this.#own.length)
+        await this.#set(
+          left,
+          this.#forced.filter((approval) => includes(left, approval))
+        )
+    })
+  }
+
+  /** Records the approvals in a validator's proposal for `seq`. */
+  hear(validator: PublicKey, seq: number, approvals: ConfigApproval[]): void {
+    this.#heardAtMs.set(validator, performance.now())
+    const known = this.#heard.get(validator)
+    if (known !== undefined && known.seq > seq) return
+    if (approvals.length === 0) this.#heard.delete(validator)
+    else this.#heard.set(validator, { seq, approvals })
+  }
+
+  /** True if a proposal of the validator, with or without approvals, has arrived within the last `ms`. */
+  hasHeard(validator: PublicKey, ms: number): boolean {
+    return performance.now() - (this.#heardAtMs.get(validator) ?? Number.NEGATIVE_INFINITY) < ms
+  }
+
+  /** Lists the approved changes that are not in force yet. */
+  pending(config: ConsensusConfig, self: PublicKey): PendingChange[] {
+    const changes = new Map<string, PendingChange>()
+    const note = (approval: ConfigApproval, by: PublicKey): void => {
+      if (isFulfilled(approval, config)) return
+      const name = JSON.stringify(approval)
+      const change = changes.get(name) ?? { wish: approval, supporters: [], own: false }
+      if (by === self) change.own = true
+      if (config.unl.includes(by) && !change.supporters.includes(by)) change.supporters.push(by)
+      change.supporters.sort()
+      changes.set(name, change)
+    }
+    const { carried, held } = this.#choose()
+    for (const approval of carried) note(approval, self)
+    for (const { wish: approval, reason } of held)
+      changes.set(JSON.stringify(approval), { wish: approval, supporters: [], own: true, heldBack: reason })
+    for (const [validator, { approvals }] of this.#heard) {
+      if (validator !== self) for (const approval of approvals) note(approval, validator)
+    }
+    return [...changes.values()].sort((a, b) => compareApprovals(a.wish, b.wish))
+  }
+
+  /** The own approvals, except the approval that has the same target. */
+  #without(approval: ConfigApproval): ConfigApproval[] {
+    return this.#own.filter((known) => targetOfApproval(known) !== targetOfApproval(approval))
+  }
+
+  #change<T>(work: () => Promise<T>): Promise<T> {
+    const next = this.#changing.then(work, work)
+    this.#changing = next.catch(() => {})
+    return next
+  }
+
+  async #set(approvals: ConfigApproval[], forced: ConfigApproval[]): Promise<void> {
+    const own = [...approvals].sort(compareApprovals)
+    // An approval counts as forced only while it is in both lists, so a crash between the writes forces nothing by mistake.
+    if (forced.length + this.#forced.length > 0)
+      await writeApprovals(this.#store, META_FORCED, forced.sort(compareApprovals))
+    this.#forced = forced
+    await writeApprovals(this.#store, META, own)
+    this.#own = own
+  }
+}

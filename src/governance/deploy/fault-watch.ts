@@ -1,0 +1,116 @@
+import type { Logger } from 'pino'
+import { BoundedMap } from '../../base/collections/index.js'
+import { messageOf } from '../../base/thrown.js'
+import { findOriginalRoot, isDeployed } from '../../config/index.js'
+import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
+import type { Hash } from '../../model/index.js'
+import {
+  type FaultReport,
+  type FaultyFile,
+  findFaultRefusal,
+  findFaultsBelow,
+  formatFault,
+  reportFaults
+} from '../../program/known-faults.js'
+import { ProgramStore } from './store.js'
+
+/** A node approves one program at a time. One whose findings were dropped is examined again. */
+const EXAMINED_MAX = 16
+
+/** Examines a node's copy of a program. One that the node has yet to fetch has no files, and so no faults. */
+export async function findStoredFaults(dir: string, hash: Hash): Promise<FaultyFile[]> {
+  const root = hash === ORIGINAL_PROGRAM ? await findOriginalRoot(dir) : new ProgramStore(dir).rootOf(hash)
+  return await findFaultsBelow(root)
+}
+
+/**
+ * Describes the faults of the program in bin/, for a node that does not run.
+ *
+ * @param inForce the deployed program in force. A restored node has the original in bin/, but will run this one.
+ */
+export async function examineBin(dir: string, inForce?: Hash): Promise<FaultReport[]> {
+  try {
+    const isAwaited = inForce !== undefined && !(await isDeployed(dir))
+    return reportFaults(await (isAwaited ? findStoredFaults(dir, inForce) : findFaultsBelow(dir)), dir)
+  } catch (error) {
+    return [reportFailure(error)]
+  }
+}
+
+function reportFailure(error: unknown): FaultReport {
+  const found = `the program could not be checked for known faults (${messageOf(error)})`
+  return { found, remedy: "let the node's user read all of bin/ and state/", isDestructive: false }
+}
+
+/**
+ * Knows the faults of the program in bin/, and of those that this node approves. It looks in the background, because
+ * executions and proposals must not wait for it.
+ */
+export class FaultWatch {
+  #faulty: FaultyFile[] = []
+  #failure: FaultReport | null = null
+  #looking = Promise.resolve()
+  #logged = new Set<string>()
+  readonly #approved = new BoundedMap<Hash, FaultyFile[] | FaultReport>(EXAMINED_MAX)
+  readonly #examining = new Set<Hash>()
+
+  constructor(
+    private readonly dir: string,
+    private readonly log: Logger
+  ) {}
+
+  get reports(): FaultReport[] {
+    try {
+      return this.#failure === null ? reportFaults(this.#faulty, this.dir) : [this.#failure]
+    } catch (error) {
+      return [reportFailure(error)]
+    }
+  }
+
+  /** Waits until the program in bin/ has been examined. */
+  async settled(): Promise<FaultReport[]> {
+    await this.#looking
+    return this.reports
+  }
+
+  /** Called whenever bin/ may hold another program. */
+  look(): void {
+    this.#looking = this.#looking.then(() => this.#look())
+  }
+
+  /** Examines a stored program, so that `findRefusal` can judge it. */
+  async examine(hash: Hash): Promise<void> {
+    this.#examining.add(hash)
+    this.#approved.set(hash, await findStoredFaults(this.dir, hash).catch(reportFailure))
+    this.#examining.delete(hash)
+  }
+
+  /**
+   * Says why the program must not come into force on the present state, or returns null. Each proposal asks anew,
+   * because it follows the execution of the last ledger: it thus judges the very state that the program would get.
+   */
+  findRefusal(hash: Hash): string | null {
+    const found = this.#approved.get(hash)
+    if (!Array.isArray(found)) {
+      if (!this.#examining.has(hash)) void this.examine(hash)
+      return found === undefined ? 'the program is being checked for known faults' : formatFault(found)
+    }
+    try {
+      return findFaultRefusal(found, this.dir)
+    } catch (error) {
+      return formatFault(reportFailure(error))
+    }
+  }
+
+  async #look(): Promise<void> {
+    try {
+      this.#faulty = await findFaultsBelow(this.dir)
+      this.#failure = null
+    } catch (error) {
+      this.#failure = reportFailure(error)
+    }
+    const warnings = new Set(this.reports.map(formatFault))
+    for (const words of warnings) if (!this.#logged.has(words)) this.log.warn(words)
+    this.#logged = warnings
+  }
+}

@@ -1,0 +1,47 @@
+import type { Logger } from 'pino'
+import type { NodeConfig } from '../../config/index.js'
+import type { LedgerStore } from '../../ledger/index.js'
+import type { Hash } from '../../model/index.js'
+import type { Network } from '../../network/index.js'
+import { commandOf } from '../../program/published.js'
+import type { PeerChoice } from '../../replication/fetch/peer-choice.js'
+import { serveSettings } from '../join/settings.js'
+import { FaultWatch } from './fault-watch.js'
+import { readDeployments, selectKept } from './history.js'
+import { Programs } from './programs.js'
+import { ProgramStore } from './store.js'
+import { ProgramFetcher, servePrograms } from './transfer.js'
+
+export interface DeployParts {
+  config: NodeConfig
+  ledgers: LedgerStore
+  network: Network
+  peers: PeerChoice
+  approvals: { readonly program: Hash | undefined }
+  signal: AbortSignal
+  log: Logger
+}
+
+/** Opens the node's programs, and serves them to peers. */
+export async function openPrograms(parts: DeployParts): Promise<Programs> {
+  const { config, ledgers, network, peers, approvals, signal, log } = parts
+  const store = new ProgramStore(config.dir, log)
+  await servePrograms(network, store)
+  // Validators come first, in random order, so that not all nodes fetch from the same one.
+  const sources = () => [...new Set([...peers.validators().sort(() => Math.random() - 0.5), ...network.connected()])]
+  const fetcher = new ProgramFetcher({ network, store, sources, log })
+  const findNeeded = async () => {
+    // The deployments are read last, because a ledger may turn an approval into one meanwhile.
+    const approved = approvals.program === undefined ? [] : [approvals.program]
+    const agreedMs = (await ledgers.header(ledgers.tip().seq))?.timeMs ?? 0
+    return { hashes: [...approved, ...selectKept(await readDeployments(ledgers), ledgers.first())], agreedMs }
+  }
+  const faults = new FaultWatch(config.dir, log)
+  faults.look()
+  // A stored approval is held back until its program is examined.
+  if (approvals.program !== undefined) await faults.examine(approvals.program)
+  const originalBinary = commandOf(config).binary
+  const programs = new Programs({ store, fetcher, faults, originalBinary, findNeeded, signal, log })
+  await serveSettings(network, () => programs.settingsOr(config.contract.settings))
+  return programs
+}

@@ -1,0 +1,167 @@
+import type { Logger } from 'pino'
+import { messageOf } from '../../base/thrown.js'
+import type { DeployedProgram } from '../../contract/index.js'
+import type { Hash } from '../../model/index.js'
+import { findDeployedBinary } from '../../program/command.js'
+import type { ContractManifest } from '../../program/manifest.js'
+import { NodeError } from '../../replication/errors.js'
+import type { FaultWatch } from './fault-watch.js'
+import type { ProgramStore } from './store.js'
+import type { ProgramFetcher } from './transfer.js'
+
+export interface ProgramsOptions {
+  store: ProgramStore
+  fetcher: ProgramFetcher
+  faults: FaultWatch
+  /** What starts the first program. */
+  originalBinary: string
+  /** Lists the programs that the store must keep, with the time of a ledger that the list takes into account. */
+  findNeeded: () => Promise<{ hashes: Hash[]; agreedMs: number }>
+  signal: AbortSignal
+  log: Logger
+}
+
+/** What an execution needs to know about the content of bin/. The original program has no `program`. */
+export interface Installed {
+  program?: DeployedProgram
+}
+
+/** Keeps the program in bin/ that the next execution needs. Everywhere here, an undefined hash means the original. */
+export class Programs {
+  readonly store: ProgramStore
+  readonly fetcher: ProgramFetcher
+  readonly faults: FaultWatch
+  readonly #options: ProgramsOptions
+  /** Null while bin/ is unchecked or incomplete. */
+  #installed: Installed | null = null
+  /** The manifest of the deployed program that was installed last. */
+  #last: { hash: Hash; manifest: ContractManifest } | null = null
+  /** What bin/ held before the last switch. */
+  #replaced: Installed | null = null
+  #preparing: Promise<Installed | null> | null = null
+  #switching: Promise<void> | null = null
+  /** `markUsed` and `prune` take turns, so that no program goes after it was marked. */
+  #tidying: Promise<unknown> = Promise.resolve()
+  readonly #reads = new Set<Promise<unknown>>()
+  #problem: string | null = null
+
+  constructor(options: ProgramsOptions) {
+    this.#options = options
+    this.store = options.store
+    this.fetcher = options.fetcher
+    this.faults = options.faults
+  }
+
+  /** Why the needed program is not in bin/, or null. */
+  get problem(): string | null {
+    return this.#problem
+  }
+
+  /** The settings of the deployed program in bin/, or else `original`. */
+  settingsOr(original: string[] | undefined): string[] {
+    const program = this.#installed?.program
+    return (program === undefined ? original : program.settings) ?? []
+  }
+
+  /** Puts a program into bin/, between two executions. Returns null if that is not possible yet. */
+  prepare(hash: Hash | undefined): Promise<Installed | null> {
+    this.#preparing = Promise.resolve(this.#preparing).then(() => this.#prepare(hash))
+    return this.#preparing
+  }
+
+  /**
+   * Runs a read with the program that the executions have reached. No switch begins until the read has ended.
+   *
+   * @param hash the program to prepare if nothing was executed since the start
+   */
+  async use<T>(hash: Hash | undefined, read: (installed: Installed) => Promise<T>): Promise<T> {
+    if (this.#installed === null) await (this.#preparing ?? this.prepare(hash))
+    else if (this.#isReturningTo(hash)) await this.#preparing
+    while (this.#switching !== null) await this.#switching.catch(() => {})
+    if (this.#installed === null) throw new NodeError(this.#problem ?? 'the program is not in place yet')
+    const reading = read(this.#installed)
+    this.#reads.add(reading)
+    return await reading.finally(() => this.#reads.delete(reading))
+  }
+
+  /**
+   * Makes sure that the store has the program in force, to which the network returns if its successor fails. It never
+   * rejects, because a program that is lost everywhere must not block its replacement.
+   */
+  async keepForReturn(hash: Hash | undefined): Promise<void> {
+    if (hash === undefined) return
+    const last = this.#last
+    const fetch = () => this.fetcher.program(hash, this.#options.signal)
+    const keeping = last?.hash === hash ? this.store.addInstalled(last.manifest).catch(fetch) : fetch()
+    await keeping.catch((error: unknown) =>
+      this.#options.log.warn(`the network may be unable to go back if the new program fails: ${messageOf(error)}`)
+    )
+  }
+
+  /** After a failed trial, the state is ready for the old program a moment before bin/ is. */
+  #isReturningTo(hash: Hash | undefined): boolean {
+    return this.#replaced !== null && this.#replaced.program?.hash === hash
+  }
+
+  /** Keeps a program whose approval begins or ends now, for as long as that approval can count. */
+  markUsed(hash: Hash): Promise<void> {
+    return this.#tidy(() => this.store.markUsed(hash))
+  }
+
+  /** Removes unneeded programs. It never rejects, because a leftover program does no harm. */
+  async prune(): Promise<void> {
+    await this.#tidy(async () => {
+      const { hashes, agreedMs } = await this.#options.findNeeded()
+      await this.store.prune(new Set(hashes), agreedMs)
+    }).catch((error: unknown) => this.#options.log.warn(`old programs could not be removed: ${messageOf(error)}`))
+  }
+
+  #tidy(work: () => Promise<void>): Promise<void> {
+    const done = this.#tidying.then(work)
+    this.#tidying = done.catch(() => {})
+    return done
+  }
+
+  async #prepare(hash: Hash | undefined): Promise<Installed | null> {
+    const { signal, log } = this.#options
+    try {
+      if (this.#installed === null || this.#installed.program?.hash !== hash) await this.#install(hash)
+      this.#problem = null
+      return this.#installed
+    } catch (error) {
+      const problem = `this node cannot execute until the program in force is in bin/, and keeps trying: ${messageOf(error)}`
+      if (this.#problem === null && !signal.aborted) log.warn(problem)
+      this.#problem = problem
+      return null
+    }
+  }
+
+  async #install(hash: Hash | undefined): Promise<void> {
+    const { signal, log } = this.#options
+    if (hash === undefined) {
+      if (this.#installed !== null) log.info('the original program runs from now on')
+      return await this.#switchTo({}, () => this.store.uninstall())
+    }
+    const manifest = await this.fetcher.program(hash, signal)
+    const { args, settings } = manifest
+    const binary = await findDeployedBinary(manifest, this.#options.originalBinary)
+    const program = { hash, binary, args, ...(settings && { settings }) }
+    await this.#switchTo({ program }, () => this.store.install(hash, manifest))
+    this.#last = { hash, manifest }
+    log.info(`program ${hash} runs from now on`)
+    await this.prune()
+  }
+
+  async #switchTo(next: Installed, write: () => Promise<void>): Promise<void> {
+    this.#replaced = this.#installed ?? this.#replaced
+    this.#installed = null
+    this.#switching = Promise.allSettled(this.#reads).then(write)
+    try {
+      await this.#switching
+      this.#installed = next
+      this.faults.look()
+    } finally {
+      this.#switching = null
+    }
+  }
+}

@@ -1,0 +1,196 @@
+import { mkdir, readFile, rename, utimes, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import type { Logger } from 'pino'
+import { commandLog } from '../../base/command-log.js'
+import { replaceFile, syncDir, syncFolder } from '../../base/durable-file.js'
+import { exists, listIfThere, makeDirs, removeAll, statOrNull, withTempDir } from '../../base/files.js'
+import { SetAside } from '../../base/set-aside.js'
+import { errorCodeOf } from '../../base/thrown.js'
+import { CodecError } from '../../codec/index.js'
+import { contractPaths, findOriginalRoot, isDeployed, type NodeConfig } from '../../config/index.js'
+import type { Hash } from '../../model/index.js'
+import { findDeployedBinary } from '../../program/command.js'
+import { copyFiles, describeFiles, forEachFile, holds } from '../../program/files.js'
+import { copyFolder, emptyFolder } from '../../program/folders.js'
+import {
+  type ContractFile,
+  type ContractManifest,
+  decodeManifest,
+  encodeManifest,
+  manifestHash
+} from '../../program/manifest.js'
+import { commandOf } from '../../program/published.js'
+import { NodeError } from '../../replication/errors.js'
+
+const DRAFT = 'draft-'
+/** A draft of this age was left by a killed process. */
+const DRAFT_MAX_MS = 24 * 3_600_000
+/** This many programs are kept without a need, because an approval may be on its way. */
+const SPARE_MAX = 4
+/** A program stays until the ledgers' time is this far past its last use. It allows for clocks that differ. */
+const UNUSED_MIN_MS = 3_600_000
+
+/** The programs in hist/programs, each in a folder that is named by its hash. The `deploy` command also adds to it. */
+export class ProgramStore {
+  readonly #dir: string
+  readonly #folder: string
+  readonly #aside: SetAside
+
+  constructor(dir: string, log: Logger = commandLog()) {
+    this.#aside = new SetAside(contractPaths(dir).programs, log)
+    this.#dir = contractPaths(dir).dir
+    this.#folder = contractPaths(dir).programs
+  }
+
+  /** The folder with a program's manifest and its bin/. */
+  rootOf(hash: Hash): string {
+    return join(this.#folder, hash)
+  }
+
+  /** Returns null if the manifest is missing or damaged. */
+  async manifest(hash: Hash): Promise<ContractManifest | null> {
+    try {
+      const manifest = decodeManifest(await readFile(join(this.rootOf(hash), 'manifest')))
+      return manifestHash(manifest) === hash ? manifest : null
+    } catch (error) {
+      if (error instanceof CodecError || errorCodeOf(error) === 'ENOENT') return null
+      throw error
+    }
+  }
+
+  /** Like `manifest`, but also checks every file. */
+  async verified(hash: Hash): Promise<ContractManifest | null> {
+    const manifest = await this.manifest(hash)
+    return manifest !== null && (await holds(this.rootOf(hash), manifest)) ? manifest : null
+  }
+
+  /**
+   * Adds a program, whole or not at all.
+   *
+   * @param fill writes the files below `root`
+   */
+  async add(manifest: ContractManifest, fill: (root: string) => Promise<void>): Promise<void> {
+    const hash = manifestHash(manifest)
+    const root = this.rootOf(hash)
+    if ((await this.verified(hash)) !== null) return await this.markUsed(hash)
+    await makeDirs(this.#folder)
+    await withTempDir(join(this.#folder, DRAFT), async (draft) => {
+      await mkdir(join(draft, 'bin'))
+      await fill(draft)
+      if (!(await holds(draft, manifest))) throw new NodeError(`the files are not those of program ${hash}`)
+      await writeFile(join(draft, 'manifest'), encodeManifest(manifest))
+      await syncFolder(draft)
+      if ((await this.verified(hash)) !== null) return
+      if (await exists(root)) await this.#aside.move('program', root, `program ${hash} was damaged`)
+      await rename(draft, root)
+      await syncDir(this.#folder)
+      await syncDir(contractPaths(this.#dir).hist)
+    })
+  }
+
+  /** Fills bin/ with a stored program. A crash leaves the mark set, so the next start checks bin/ and fills it again. */
+  async install(hash: Hash, manifest: ContractManifest): Promise<void> {
+    const { bin, originalProgram, deployedMark } = contractPaths(this.#dir)
+    if (!(await isDeployed(this.#dir))) {
+      await removeAll(originalProgram)
+      await makeDirs(bin)
+      await copyFolder(bin, join(originalProgram, 'bin'))
+      await syncFolder(originalProgram)
+      await syncDir(this.#folder)
+      await replaceFile(deployedMark, '')
+    }
+    const changed = findChangedFiles(await describeFiles(this.#dir).catch(() => []), manifest.files)
+    if (changed === null) return await this.#fillBin(this.rootOf(hash))
+    // Executions wait for the switch, and most versions differ in a few of their thousands of files.
+    await forEachFile(changed, ({ path }) => removeAll(join(this.#dir, path)))
+    await copyFiles(changed, (path) => join(this.rootOf(hash), path), this.#dir)
+  }
+
+  /** Stores the program in bin/ anew, if its stored copy is lost or damaged. */
+  addInstalled(manifest: ContractManifest): Promise<void> {
+    return this.add(manifest, (root) => copyFiles(manifest.files, (path) => join(this.#dir, path), root))
+  }
+
+  /** Gives bin/ back to the original program. */
+  async uninstall(): Promise<void> {
+    if (!(await isDeployed(this.#dir))) return
+    const { bin, originalProgram, deployedMark } = contractPaths(this.#dir)
+    await this.#fillBin(originalProgram)
+    // Nothing checks the original later, so it must be durable before the mark goes.
+    await syncFolder(bin)
+    await removeAll(deployedMark)
+    await syncDir(this.#folder)
+  }
+
+  /** Keeps a stored program from `prune` as long as one that was just added. */
+  async markUsed(hash: Hash): Promise<void> {
+    const root = this.rootOf(hash)
+    if (!(await exists(root))) return
+    await utimes(root, new Date(), new Date())
+    // The withdrawal of an approval survives a power cut, and so must this mark.
+    await syncDir(root)
+  }
+
+  /**
+   * Removes stale drafts, and the programs that are neither needed nor new.
+   *
+   * @param agreedMs the time of the last ledger. An approval that this node has signed since can still put its program
+   *   in force, even if it was withdrawn, and however long the next ledger takes.
+   */
+  async prune(needed: ReadonlySet<Hash>, agreedMs: number): Promise<void> {
+    const spare: { path: string; timeMs: number }[] = []
+    for (const name of await listIfThere(this.#folder)) {
+      const path = join(this.#folder, name)
+      const timeMs = (await statOrNull(path))?.mtimeMs ?? Date.now()
+      if (name.startsWith(DRAFT) && timeMs < Date.now() - DRAFT_MAX_MS) await removeAll(path)
+      else if (/^[0-9a-f]{64}$/.test(name) && !needed.has(name)) spare.push({ path, timeMs })
+    }
+    for (const { path, timeMs } of spare.sort((a, b) => b.timeMs - a.timeMs).slice(SPARE_MAX)) {
+      if (timeMs < agreedMs - UNUSED_MIN_MS) await removeAll(path)
+    }
+  }
+
+  async #fillBin(root: string): Promise<void> {
+    const { bin } = contractPaths(this.#dir)
+    await emptyFolder(bin)
+    await copyFolder(join(root, 'bin'), bin)
+  }
+}
+
+/** Returns the wanted files whose content or mode differs, or null unless all paths and links are the same. */
+function findChangedFiles(found: ContractFile[], wanted: ContractFile[]): ContractFile[] | null {
+  const isAlike = ({ path, link }: ContractFile, index: number) =>
+    path === found[index]?.path && link === found[index].link
+  if (found.length !== wanted.length || !wanted.every(isAlike)) return null
+  return wanted.filter((file, index) => !isDeepStrictEqual(file, found[index]))
+}
+
+export interface FoundProgram {
+  /** The folder whose content is the program's bin/. */
+  bin: string
+  /** As in hp.cfg. */
+  binary: string
+  args: string[]
+  settings?: string[]
+}
+
+/**
+ * Finds a program of a running or stopped node. Returns null if it is not kept.
+ *
+ * @param hash undefined for the original program
+ * @param storeDir the directory whose store has the program
+ */
+export async function findProgram(
+  config: NodeConfig,
+  hash: Hash | undefined,
+  storeDir = config.dir
+): Promise<FoundProgram | null> {
+  if (hash === undefined) return { bin: join(await findOriginalRoot(config.dir), 'bin'), ...commandOf(config) }
+  const store = new ProgramStore(storeDir)
+  const manifest = await store.verified(hash)
+  if (manifest === null) return null
+  const { args, settings = [] } = manifest
+  const binary = await findDeployedBinary(manifest, commandOf(config).binary)
+  return { bin: join(store.rootOf(hash), 'bin'), binary, args, settings }
+}

@@ -1,0 +1,75 @@
+/** Both sides of the protocol `program`, which protocols/deploy.md specifies. */
+import type { Logger } from 'pino'
+import { BoundedMap } from '../../base/collections/index.js'
+import { hashOf } from '../../codec/index.js'
+import type { Hash, PublicKey } from '../../model/index.js'
+import type { Network } from '../../network/index.js'
+import { type ContractManifest, encodeManifest } from '../../program/manifest.js'
+import { readPieceBelow } from '../../program/published.js'
+import { NodeError } from '../../replication/errors.js'
+import { JOIN_SERVICES } from '../../replication/fetch/services.js'
+import { FileFetch, type FileFetchOptions } from '../join/fetch-files.js'
+import { serveFiles } from '../join/join-services.js'
+import type { ProgramStore } from './store.js'
+
+const MANIFESTS_CACHED = 4
+
+export async function servePrograms(network: Network, store: ProgramStore): Promise<void> {
+  const manifests = new BoundedMap<Hash, Uint8Array>(MANIFESTS_CACHED)
+  await serveFiles(network, JOIN_SERVICES.program, {
+    async manifest(program) {
+      const hash = hashOf(program, 'program')
+      const cached = manifests.get(hash)
+      if (cached !== undefined) return cached
+      const manifest = await store.manifest(hash)
+      if (manifest === null) throw new NodeError('it does not have this program')
+      return manifests.touch(hash, () => encodeManifest(manifest))
+    },
+    piece: (program, paths, offset) => readPieceBelow(store.rootOf(hashOf(program, 'program')), paths, offset)
+  })
+}
+
+export interface ProgramFetcherOptions {
+  network: FileFetchOptions['network']
+  /** The peers to ask, the most trusted first. */
+  sources: () => PublicKey[]
+  store: ProgramStore
+  log?: Logger
+}
+
+/** Fetches a program from the peers that have it. Only its hash is trusted. Both methods throw NodeError. */
+export class ProgramFetcher {
+  readonly #options: ProgramFetcherOptions
+
+  constructor(options: ProgramFetcherOptions) {
+    this.#options = options
+  }
+
+  async manifest(hash: Hash, signal: AbortSignal): Promise<ContractManifest> {
+    return (await this.#options.store.manifest(hash)) ?? (await this.#fetch(hash, signal, async () => {}))
+  }
+
+  /** Resolves once the store has the whole program. */
+  async program(hash: Hash, signal: AbortSignal): Promise<ContractManifest> {
+    const { store } = this.#options
+    const save = (fetch: FileFetch, manifest: ContractManifest) =>
+      store.add(manifest, (dir) => fetch.files(manifest.files, dir))
+    return (await store.verified(hash)) ?? (await this.#fetch(hash, signal, save))
+  }
+
+  async #fetch(
+    hash: Hash,
+    signal: AbortSignal,
+    use: (fetch: FileFetch, manifest: ContractManifest) => Promise<void>
+  ): Promise<ContractManifest> {
+    const fetch = new FileFetch({ ...this.#options, program: hash, signal })
+    try {
+      const manifest = await fetch.manifest()
+      await use(fetch, manifest)
+      return manifest
+    } catch (error) {
+      if (error instanceof NodeError) throw new NodeError(`no peer hands over program ${hash} (${error.message})`)
+      throw error
+    }
+  }
+}

@@ -1,0 +1,107 @@
+import { join } from 'node:path'
+import type { Logger } from 'pino'
+import * as v from 'valibot'
+import type { UndoneDeploy } from '../../admin/index.js'
+import { statOrNull } from '../../base/files.js'
+import { contractPaths, type NodeConfig } from '../../config/index.js'
+import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
+import { isOnTrial } from '../../consensus/trial.js'
+import type { LedgerStore } from '../../ledger/index.js'
+import { LOG_FILES, readLastLines } from '../../logs/index.js'
+import type { ConfigApproval, ConsensusConfig, Ledger } from '../../model/index.js'
+import type { Chain, LedgerFollower } from '../../replication/driver/chain.js'
+import { readStored, writeStored } from '../../replication/stored-json.js'
+import { findLastDeploy, isUndone, readDeployments } from './history.js'
+
+/** This node's last failure in a trial. Ledgers say that a trial has failed, and not why. */
+const META_FAILURE = 'trial-failure'
+/** The ledger of the last deploy that this node knew of when its operator approved a program. */
+const META_APPROVED_AFTER = 'approved-after'
+const PRINTED = { lines: 30, bytes: 4096 }
+
+const FAILURE = v.object({ seq: v.number(), reason: v.string(), printed: v.array(v.string()) })
+type Failure = v.InferOutput<typeof FAILURE>
+type Undone = Omit<UndoneDeploy, 'reason' | 'printed'>
+
+export interface TrialsOptions {
+  config: NodeConfig
+  ledgers: LedgerStore
+  chain: Pick<Chain, 'agreed'>
+  approvals: { add(approval: ConfigApproval, config: ConsensusConfig): Promise<unknown> }
+  log: Logger
+}
+
+/** Follows the trials of deployed programs, to tell the operator why one has failed and to keep it from coming back. */
+export class Trials implements LedgerFollower {
+  readonly #options: TrialsOptions
+  #undone: Undone | null = null
+  #failure: Failure | null = null
+  #config: ConsensusConfig
+
+  private constructor(options: TrialsOptions) {
+    this.#options = options
+    this.#config = options.chain.agreed
+  }
+
+  static async open(options: TrialsOptions): Promise<Trials> {
+    const { ledgers, chain, approvals } = options
+    const trials = new Trials(options)
+    const last = findLastDeploy(await readDeployments(ledgers))
+    if (isUndone(last)) trials.#undone = { hash: last.hash, seq: last.seq, result: last.trial }
+    trials.#failure = await readStored(ledgers, META_FAILURE, FAILURE)
+    // A node that crashed at a deploy's ledger, or skipped it, still has its approval. The config no longer shows that.
+    const approvedAfter = await readStored(ledgers, META_APPROVED_AFTER, v.number())
+    if (approvedAfter !== null && approvedAfter < last.seq)
+      await approvals.add({ kind: 'program', hash: chain.agreed.program ?? ORIGINAL_PROGRAM }, chain.agreed)
+    if (approvedAfter !== last.seq) await writeStored(ledgers, META_APPROVED_AFTER, last.seq)
+    return trials
+  }
+
+  /** The last deploy, if the network has undone it. */
+  get undone(): UndoneDeploy | null {
+    if (this.#undone === null) return null
+    const own = this.#failure?.seq === this.#undone.seq ? this.#failure : null
+    return { ...this.#undone, reason: own?.reason ?? null, printed: own?.printed ?? [] }
+  }
+
+  /** Must come before an approval is stored, so that only later deploys end that approval. */
+  async noteApproval(): Promise<void> {
+    const { ledgers } = this.#options
+    await writeStored(ledgers, META_APPROVED_AFTER, findLastDeploy(await readDeployments(ledgers)).seq)
+  }
+
+  /** Runs the execution of a ledger. If it is a trial and fails, its reason and last words are kept. */
+  async watch<Run extends { reason: string | null }>(
+    { header: { seq }, config }: Ledger,
+    execute: () => Promise<Run | null>
+  ): Promise<Run | null> {
+    if (!isOnTrial(config)) return await execute()
+    const path = join(contractPaths(this.#options.config.dir).log, LOG_FILES.stderr)
+    const measure = async () => (await statOrNull(path).catch(() => null))?.size ?? 0
+    const before = await measure()
+    const run = await execute()
+    if (run === null || run.reason === null) return run
+    const after = await measure()
+    // A log that has shrunk was rotated.
+    const bytes = Math.min(PRINTED.bytes, after < before ? after : after - before)
+    // The byte before the new lines ends an old one, which the reader leaves out.
+    const printed = bytes === 0 ? [] : await readLastLines(path, PRINTED.lines, bytes + 1).catch(() => [])
+    this.#failure = { seq, reason: run.reason, printed }
+    await writeStored(this.#options.ledgers, META_FAILURE, this.#failure)
+    return run
+  }
+
+  ledgerClosed({ header: { seq, result }, config }: Ledger): void {
+    if (config === null) return
+    const before = this.#config
+    this.#config = config
+    if (config.program === before.program) return
+    this.#undone = null
+    if (!isOnTrial(before)) return
+    const hash = before.program ?? ORIGINAL_PROGRAM
+    this.#undone = { hash, seq: seq - 1, result: result.status === 'void' ? 'void' : 'failed' }
+    this.#options.log.warn(
+      `the deploy of program ${hash} is undone, because its first execution ${result.status === 'void' ? 'is void' : 'has failed'}: the program before it runs again from ledger ${seq}`
+    )
+  }
+}

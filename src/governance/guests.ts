@@ -1,0 +1,192 @@
+/** Both sides of the protocols `guests` and `guests-changed`, by which closed nodes learn whom the validators admit. */
+import type { Logger } from 'pino'
+import { checkInteger, decodeCanonical, hashOf, hashToBytes } from '../codec/index.js'
+import * as pb from '../codec/pb/join.js'
+import type { Ledger, PublicKey } from '../model/index.js'
+import { WIRE } from '../model/wire.js'
+import type { Network } from '../network/index.js'
+import type { Chain, LedgerFollower } from '../replication/driver/chain.js'
+import { JOIN_SERVICES } from '../replication/fetch/services.js'
+import { pause } from '../replication/pause.js'
+import type { Invitations } from './invitations.js'
+import { GUESTS_MAX, type GuestList, type GuestLists } from './join/guest-lists.js'
+
+const ANSWER_BYTES = 64 * GUESTS_MAX
+const LIMITS = { maxRequestBytes: 16, maxResponseBytes: ANSWER_BYTES, rateLimit: { perSecond: 5, burst: 50 } }
+const TICK_MS = 1000
+/** A list is asked for again after this time, in case the word of its change was lost. */
+const REFRESH_MS = 60_000
+/** A new guest dials the other nodes at once, so its host waits this long for them to have the list. */
+const SPREAD_MS = 2000
+const NOTHING = new Uint8Array(0)
+
+type Answer = GuestList & { isClosed: boolean }
+
+export function encodeGuestList({ guests, ...rest }: Answer): Uint8Array {
+  return pb.GuestList.encode({
+    ...rest,
+    guests: guests.map(({ key, untilMs }) => ({ key: hashToBytes(key), untilMs }))
+  })
+}
+
+/** @throws CodecError */
+export function decodeGuestList(bytes: Uint8Array): Answer {
+  const format = { maxBytes: ANSWER_BYTES, name: 'guest list', limits: { guests: GUESTS_MAX } }
+  const { guests, seq, since, isClosed } = decodeCanonical(pb.GuestList, bytes, format)
+  const whole = (value: number) => checkInteger(value, 0, Number.MAX_SAFE_INTEGER, 'guest list: a number')
+  return {
+    guests: guests.map(({ key, untilMs }) => ({ key: hashOf(key, 'guest list: key'), untilMs: whole(untilMs) })),
+    seq: whole(seq),
+    since: whole(since),
+    isClosed
+  }
+}
+
+export interface GuestsOptions {
+  lists: GuestLists
+  chain: Pick<Chain, 'isValidator'>
+  /** This node has `restrict`. An open node only hands out its own list. */
+  isClosed: boolean
+  signal: AbortSignal
+  log: Logger
+}
+
+type GuestNetwork = Pick<Network, 'handle' | 'request' | 'on' | 'connected' | 'peer' | 'reviewGuests'>
+
+export class Guests implements LedgerFollower {
+  readonly lists: GuestLists
+  readonly #options: GuestsOptions
+  /** The peers that have asked for this node's list on their present connection. */
+  readonly #askers = new Set<PublicKey>()
+  /** When each peer is asked next, by performance.now(). */
+  readonly #dueMs = new Map<PublicKey, number>()
+  readonly #asking = new Map<PublicKey, Promise<void>>()
+  readonly #openPeers = new Set<PublicKey>()
+  #admitted: Set<PublicKey>
+  #peers: { network: GuestNetwork; invitations: Invitations } | null = null
+
+  constructor(options: GuestsOptions) {
+    this.#options = options
+    this.lists = options.lists
+    this.#admitted = options.lists.admitted()
+  }
+
+  /** The network is built later, because it asks this part which peers to accept. */
+  async connect(network: GuestNetwork, invitations: Invitations): Promise<void> {
+    const { isClosed, signal } = this.#options
+    this.#peers = { network, invitations }
+    this.lists.invited = () => invitations.holders()
+    invitations.host = this
+    this.#admitted = this.lists.admitted()
+    network.on('peer:disconnect', ({ publicKey }) => {
+      for (const known of [this.#askers, this.#dueMs, this.#openPeers]) known.delete(publicKey)
+    })
+    await network.handle(JOIN_SERVICES.guests, 1, LIMITS, async (_, from) => {
+      this.#askers.add(from)
+      return encodeGuestList({ ...this.lists.own, isClosed })
+    })
+    if (!isClosed) return
+    await network.handle(JOIN_SERVICES.guestsChanged, 1, LIMITS, async (_, from) => {
+      await this.#ask(network, from)
+      return NOTHING
+    })
+    network.on('peer:ready', ({ publicKey }) => {
+      // A restarted peer can replace its connection without a disconnect, and has forgotten who wants its news.
+      this.#dueMs.delete(publicKey)
+      this.#askDue(network)
+    })
+    const timer = setInterval(() => {
+      this.review()
+      this.#askDue(network)
+    }, TICK_MS)
+    signal.addEventListener('abort', () => clearInterval(timer))
+  }
+
+  /** The connected peers that admit strangers. Only a closed node knows them. */
+  get openPeers(): PublicKey[] {
+    return [...this.#openPeers].sort()
+  }
+
+  /** A guest that becomes a validator leaves the lists before the network hears of its new role. */
+  has(peer: PublicKey): boolean {
+    return this.#admitted.has(peer) || this.#options.chain.isValidator(peer)
+  }
+
+  /** Lets the holder of an unused invitation fetch what it needs to join. Returns the reason of a refusal, or null. */
+  enter(claim: Uint8Array, from: PublicKey): string | null {
+    const refusal = this.#peers === null ? 'the node is starting' : this.#peers.invitations.enter(claim, from)
+    if (refusal !== null) return refusal
+    this.#options.log.info(
+      { peer: from },
+      `node ${from} has shown an invitation, and may fetch the program and ledgers`
+    )
+    this.review()
+    return null
+  }
+
+  /** Returns false if nothing changes. */
+  async setObserver(key: PublicKey, isGuest: boolean): Promise<boolean> {
+    const isChanged = await this.lists.setObserver(key, isGuest)
+    if (isChanged) await this.announce()
+    return isChanged
+  }
+
+  /** Tells the peers that this node's list has changed. */
+  async announce(): Promise<void> {
+    const { signal, log } = this.#options
+    this.review()
+    const told = [...this.#askers].map((peer) =>
+      this.#peers?.network
+        .request(peer, JOIN_SERVICES.guestsChanged, NOTHING, { signal, maxResponseBytes: 1024 })
+        .catch((error: unknown) => log.debug({ err: error, peer }, 'a peer has not heard of the changed guests'))
+    )
+    if (told.length > 0) await Promise.race([Promise.all(told), pause(SPREAD_MS, signal)])
+  }
+
+  async ledgerClosed(ledger: Pick<Ledger, 'config'>): Promise<void> {
+    if (ledger.config === null) return
+    await this.lists.ledgerClosed(ledger)
+    // A new validator's list did not count so far.
+    this.#dueMs.clear()
+    this.review()
+  }
+
+  /** Applies the lists as they are now. Entries also end by time. */
+  review(): void {
+    if (!this.#options.isClosed || this.#peers === null) return
+    const before = this.#admitted
+    const visitors = this.#peers.invitations.visitors().map(({ key }) => key)
+    this.#admitted = new Set([...this.lists.admitted(), ...visitors])
+    this.#peers.network.reviewGuests([...this.#admitted].filter((key) => !before.has(key)))
+  }
+
+  #askDue(network: GuestNetwork): void {
+    for (const peer of network.connected()) {
+      if (this.#asking.has(peer) || performance.now() < (this.#dueMs.get(peer) ?? 0)) continue
+      if ((network.peer(peer).wireVersion ?? 0) >= WIRE.guests) void this.#ask(network, peer)
+    }
+  }
+
+  /** One peer is asked once at a time, so that an older list never replaces a newer one. */
+  #ask(network: GuestNetwork, peer: PublicKey): Promise<void> {
+    const { signal, log } = this.#options
+    const ask = async (): Promise<void> => {
+      const options = { signal, maxResponseBytes: ANSWER_BYTES }
+      const answer = decodeGuestList(await network.request(peer, JOIN_SERVICES.guests, NOTHING, options))
+      if (!answer.isClosed) this.#openPeers.add(peer)
+      if (await this.lists.take(peer, answer)) this.#dueMs.set(peer, performance.now() + REFRESH_MS)
+      this.review()
+    }
+    const asking = (this.#asking.get(peer) ?? Promise.resolve())
+      .then(() => {
+        this.#dueMs.set(peer, performance.now() + TICK_MS)
+        return ask()
+      })
+      .catch((error: unknown) => log.debug({ err: error, peer }, 'a peer has not named its guests'))
+      .finally(() => {
+        if (this.#asking.get(peer) === asking) this.#asking.delete(peer)
+      })
+    this.#asking.set(peer, asking)
+    return asking
+  }
+}

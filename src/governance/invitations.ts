@@ -1,0 +1,190 @@
+import * as v from 'valibot'
+import { AdminError, type InvitationRequest } from '../admin/index.js'
+import type { ConfigApproval, Hash, Ledger, PublicKey } from '../model/index.js'
+import { type Network, RequestError } from '../network/index.js'
+import type { Chain, LedgerFollower } from '../replication/driver/chain.js'
+import { JOIN_SERVICES } from '../replication/fetch/services.js'
+import { type MetaStore, readStored, writeStored } from '../replication/stored-json.js'
+import type { ApprovalSource } from './approvals.js'
+import { CLAIM_BYTES, openClaim } from './join/claims.js'
+import type { Guest, GuestLists } from './join/guest-lists.js'
+
+const META = 'invitations'
+const INVITATIONS_MAX = 256
+/** A holder counts as ready for this long after it has said so. */
+const READY_MS = 3000
+const CLAIM_RATE = { perSecond: 2, burst: 10 }
+
+/** A closed invitation is spent or revoked. It is kept until it expires, so that nothing opens it again. */
+const ENTRY = v.object({
+  key: v.string(),
+  expiresMs: v.number(),
+  holder: v.nullable(v.string()),
+  isClosed: v.boolean(),
+  /** Only the validator that has made an invitation lets its holder into a closed network. */
+  admits: v.optional(v.picklist(['validator', 'observer']))
+})
+type Entry = v.InferOutput<typeof ENTRY>
+
+/** The part that lets the holders of invitations into a closed network. */
+interface Host {
+  readonly lists: Pick<GuestLists, 'hasRoomFor'>
+  announce(): Promise<void>
+  setObserver(key: PublicKey, isGuest: boolean): Promise<unknown>
+}
+
+export interface InvitationsOptions {
+  networkId: Hash
+  ledgers: MetaStore
+  chain: Pick<Chain, 'isValidator'> & { dates: Pick<Chain['dates'], 'removedAt'> }
+  network: Pick<Network, 'handle'>
+}
+
+/** The invitations that this operator has approved. Each is this validator's approval for one node, while that node is ready. */
+export class Invitations implements LedgerFollower, ApprovalSource {
+  host: Host | null = null
+  readonly #options: InvitationsOptions
+  #entries: Entry[]
+  /** The times are by performance.now(). */
+  readonly #readyUntil = new WeakMap<Entry, number>()
+  /** The node that has last shown an unused invitation. A repeated `join` comes with a new key. */
+  readonly #visitors = new WeakMap<Entry, PublicKey>()
+
+  private constructor(options: InvitationsOptions, entries: Entry[]) {
+    this.#options = options
+    this.#entries = entries
+  }
+
+  /** Loads the invitations, and serves their holders. */
+  static async open(options: InvitationsOptions): Promise<Invitations> {
+    const invitations = new Invitations(options, (await readStored(options.ledgers, META, v.array(ENTRY))) ?? [])
+    await invitations.#closeSpent()
+    const limits = { maxRequestBytes: CLAIM_BYTES, rateLimit: CLAIM_RATE }
+    await options.network.handle(JOIN_SERVICES.claim, 1, limits, (request, from) => invitations.#onClaim(request, from))
+    return invitations
+  }
+
+  /** Returns the node that has taken the invitation, or null. */
+  async approve({ key, expiresMs, admits }: InvitationRequest): Promise<PublicKey | null> {
+    const known = this.#current().find((entry) => entry.key === key)
+    if (known?.isClosed && !this.#isSpent(known))
+      throw new AdminError('refused', 'this invitation is used up or revoked: `hp-p2p invite` makes a new one')
+    if (known !== undefined) return known.holder
+    if (this.#entries.length >= INVITATIONS_MAX) {
+      const closed = this.#entries.findIndex(({ isClosed }) => isClosed)
+      if (closed < 0)
+        throw new AdminError('refused', `${INVITATIONS_MAX} invitations are open: \`hp-p2p invite --revoke\` ends them`)
+      this.#entries.splice(closed, 1)
+    }
+    this.#entries.push({ key, expiresMs, holder: null, isClosed: false, ...(admits && { admits }) })
+    await this.#save()
+    return null
+  }
+
+  /** Closes all open invitations, or those by which one node has entered, and returns their number. */
+  async revoke(holder?: PublicKey): Promise<number> {
+    const count = await this.#close(
+      (entry) => holder === undefined || (entry.holder ?? this.#visitors.get(entry)) === holder
+    )
+    if (count > 0) await this.host?.announce()
+    return count
+  }
+
+  /** The nodes that wait to become validators by an invitation that this node has made. */
+  holders(): Guest[] {
+    return this.#current().flatMap(({ holder, isClosed, admits, expiresMs }) =>
+      holder === null || isClosed || admits === undefined ? [] : { key: holder, untilMs: expiresMs }
+    )
+  }
+
+  /** The nodes that have shown an invitation without taking it. Only this node admits them. */
+  visitors(): Guest[] {
+    return this.#current().flatMap((entry) => {
+      const key = entry.holder === null && !entry.isClosed ? this.#visitors.get(entry) : undefined
+      return key === undefined ? [] : { key, untilMs: entry.expiresMs }
+    })
+  }
+
+  /** Takes the claim of a stranger to a closed network. Returns the reason of a refusal, or null. */
+  enter(request: Uint8Array, from: PublicKey): string | null {
+    try {
+      const entry = this.#find(openClaim(request, this.#options.networkId, from).key, from)
+      if (entry.admits === undefined) return 'this validator has not made it for a closed network'
+      this.#visitors.set(entry, from)
+      return null
+    } catch (error) {
+      if (error instanceof RequestError) return error.message
+      throw error
+    }
+  }
+
+  async ledgerClosed({ config }: Pick<Ledger, 'config'>): Promise<void> {
+    if (config !== null) await this.#closeSpent()
+  }
+
+  approvals(): ConfigApproval[] {
+    return this.#current().flatMap((entry) => {
+      const { holder, isClosed } = entry
+      if (isClosed || holder === null || performance.now() > (this.#readyUntil.get(entry) ?? -1)) return []
+      return [{ kind: 'add-validator', key: holder }]
+    })
+  }
+
+  async #onClaim(request: Uint8Array, from: PublicKey): Promise<Uint8Array> {
+    const { key, stage } = openClaim(request, this.#options.networkId, from)
+    // A claim that got no answer is repeated, and an observer's invitation is closed by then.
+    const isTaken = (each: Entry) => each.key === key && each.admits === 'observer' && each.holder === from
+    if (stage === 'take' && this.#current().some(isTaken)) return new Uint8Array()
+    const entry = this.#find(key, from)
+    if (entry.admits === 'observer' && this.host?.lists.hasRoomFor(from) === false)
+      throw new RequestError('refused', 'this validator has all the guests that it takes')
+    if (stage !== 'check' && entry.holder === null) await this.#bind(entry, from)
+    if (stage === 'ready') this.#readyUntil.set(entry, performance.now() + READY_MS)
+    return new Uint8Array()
+  }
+
+  /** @throws RequestError unless the invitation is open to this node */
+  #find(key: PublicKey, from: PublicKey): Entry {
+    const entry = this.#current().find((each) => each.key === key)
+    if (entry === undefined) throw new RequestError('refused', 'it has expired, or this validator has not approved it')
+    if (entry.holder !== null && entry.holder !== from) throw new RequestError('refused', 'another node has used it')
+    if (entry.isClosed) throw new RequestError('refused', 'it is used up or revoked')
+    return entry
+  }
+
+  async #bind(entry: Entry, holder: PublicKey): Promise<void> {
+    const isObserver = entry.admits === 'observer'
+    entry.holder = holder
+    entry.isClosed = isObserver || this.#isSpent(entry)
+    // The observer must be a guest from the moment in which it is no visitor.
+    await Promise.all([this.#save(), isObserver && this.host?.setObserver(holder, true)])
+    if (entry.admits === 'validator') await this.host?.announce()
+  }
+
+  #isSpent({ holder }: Entry): boolean {
+    const { chain } = this.#options
+    // A node that has skipped ledgers may never have seen the holder as a validator.
+    return holder !== null && (chain.isValidator(holder) || chain.dates.removedAt(holder) > 0)
+  }
+
+  /** A validator that is removed later must not come back with its old invitation. */
+  #closeSpent(): Promise<number> {
+    return this.#close((entry) => this.#isSpent(entry))
+  }
+
+  async #close(isMeant: (entry: Entry) => boolean): Promise<number> {
+    const entries = this.#current().filter((entry) => !entry.isClosed && isMeant(entry))
+    for (const entry of entries) entry.isClosed = true
+    if (entries.length > 0) await this.#save()
+    return entries.length
+  }
+
+  #current(): Entry[] {
+    this.#entries = this.#entries.filter(({ expiresMs }) => expiresMs > Date.now())
+    return this.#entries
+  }
+
+  #save(): Promise<void> {
+    return writeStored(this.#options.ledgers, META, this.#entries)
+  }
+}

@@ -1,0 +1,80 @@
+/** A claim proves that a node holds an invitation. It names that node, so no validator can use it for another. */
+import * as v from 'valibot'
+import { decodeCanonical, hashOf, hashToBytes, SIGNING_DOMAINS, signingBytes } from '../../codec/index.js'
+import * as pb from '../../codec/pb/join.js'
+import { createKeyPair, Signer, verifySignature } from '../../crypto/index.js'
+import type { Hash, PublicKey } from '../../model/index.js'
+import { type Network, RequestError } from '../../network/index.js'
+import { JOIN_SERVICES } from '../../replication/fetch/services.js'
+import { readRequest } from '../../replication/read-request.js'
+import { type MetaStore, readStored, writeStored } from '../../replication/stored-json.js'
+
+export const CLAIM_BYTES = 128
+const META = 'claim'
+const ATTEMPTS = 3
+const TIMEOUTS = { firstByteMs: 10_000, totalMs: 15_000 }
+
+/** `check` changes nothing. `take` binds the invitation to the sender. `ready` also says that the sender could vote now. */
+const STAGES = ['check', 'take', 'ready'] as const
+export type ClaimStage = (typeof STAGES)[number]
+
+const CLAIM = v.object({ key: v.string(), signature: v.string(), expiresMs: v.number() })
+export type Claim = v.InferOutput<typeof CLAIM>
+
+export interface InvitationSecret {
+  seed: Uint8Array
+  expiresMs: number
+}
+
+function claimBytes(networkId: Hash, holder: PublicKey): Uint8Array {
+  return signingBytes(SIGNING_DOMAINS.claim, Buffer.from(networkId + holder, 'hex'))
+}
+
+export function createClaim({ seed, expiresMs }: InvitationSecret, networkId: Hash, holder: PublicKey): Claim {
+  const signer = new Signer(createKeyPair(seed))
+  const signature = Buffer.from(signer.sign(claimBytes(networkId, holder))).toString('hex')
+  return { key: signer.publicKey, signature, expiresMs }
+}
+
+export function encodeClaim({ key, signature }: Claim, stage: ClaimStage): Uint8Array {
+  return pb.Claim.encode({
+    key: hashToBytes(key),
+    signature: Buffer.from(signature, 'hex'),
+    stage: STAGES.indexOf(stage)
+  })
+}
+
+/** @throws RequestError unless the invitation's key has signed the claim for `from` */
+export function openClaim(
+  request: Uint8Array,
+  networkId: Hash,
+  from: PublicKey
+): { key: PublicKey; stage: ClaimStage } {
+  const claim = readRequest(() => decodeCanonical(pb.Claim, request, { maxBytes: CLAIM_BYTES, name: 'claim' }))
+  const key = readRequest(() => hashOf(claim.key, 'claim: key'))
+  const stage = STAGES[claim.stage]
+  if (stage !== undefined && verifySignature(key, claimBytes(networkId, from), claim.signature)) return { key, stage }
+  throw new RequestError('refused', 'the claim is not valid')
+}
+
+/** A claim may be repeated, so one that got no answer is. @throws RequestError with the validator's reason */
+export async function sendClaim(
+  network: Pick<Network, 'request'>,
+  peer: PublicKey,
+  claim: Claim,
+  stage: ClaimStage,
+  signal: AbortSignal
+): Promise<void> {
+  const options = { maxResponseBytes: 1024, timeouts: TIMEOUTS, signal }
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await network.request(peer, JOIN_SERVICES.claim, encodeClaim(claim, stage), options)
+      return
+    } catch (error) {
+      if (attempt === ATTEMPTS || !(error instanceof RequestError) || error.code !== 'timeout') throw error
+    }
+  }
+}
+
+export const loadClaim = (store: MetaStore): Promise<Claim | null> => readStored(store, META, CLAIM)
+export const saveClaim = (store: MetaStore, claim: Claim | null): Promise<void> => writeStored(store, META, claim)

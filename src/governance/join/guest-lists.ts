@@ -1,0 +1,155 @@
+/** Who may enter a closed network besides its validators. protocols/join.md has the rules. */
+import * as v from 'valibot'
+import type { Ledger, PublicKey } from '../../model/index.js'
+import { prefixOf } from '../../model/network-id.js'
+import type { Chain, LedgerFollower } from '../../replication/driver/chain.js'
+import { type MetaStore, readStored, writeStored } from '../../replication/stored-json.js'
+
+/** A node has as many places for observers. */
+export const OBSERVERS_MAX = 128
+/** A list also has the holders of open invitations. */
+export const GUESTS_MAX = OBSERVERS_MAX + 256
+
+/** `untilMs` is 0 for a guest who stays. */
+const GUEST = v.object({ key: v.string(), untilMs: v.number() })
+export type Guest = v.InferOutput<typeof GUEST>
+
+const INVITER = v.object({ key: v.string(), untilSeq: v.number(), untilMs: v.number() })
+/** The clock of a joining node may be behind the ledgers' time. */
+const CLOCK_SLACK_MS = 60_000
+const META = {
+  own: 'guests',
+  inviter: 'inviter',
+  pruned: 'guests-pruned',
+  of: (validator: PublicKey) => `guests.${prefixOf(validator)}`
+}
+
+export interface GuestList {
+  guests: Guest[]
+  /** The sender's last ledger. */
+  seq: number
+  /** The ledger that last changed the validators, as far as the sender knows. */
+  since: number
+}
+
+export interface GuestListsOptions {
+  self: PublicKey
+  ledgers: MetaStore & { tipLink(): { header: { seq: number; timeMs: number } } }
+  chain: Pick<Chain, 'agreed' | 'isValidator'> & { dates: Pick<Chain['dates'], 'validatorsSince' | 'removedAt'> }
+}
+
+/**
+ * A new node's ledgers may end before its inviter became a validator. It admits that node until it has come as far.
+ * Nothing proves `untilSeq`, so the time of the join is a second bound. A liar would otherwise stay after its removal.
+ */
+export function saveInviter(store: MetaStore, key: PublicKey, untilSeq: number): Promise<void> {
+  return writeStored(store, META.inviter, { key, untilSeq, untilMs: Date.now() + CLOCK_SLACK_MS })
+}
+
+const isLive = ({ untilMs }: Guest): boolean => untilMs === 0 || Date.now() < untilMs
+
+/** Keeps this node's guests, and the last list of each other validator, which holds while that one is away. */
+export class GuestLists implements LedgerFollower {
+  /** The holders of this node's open invitations. */
+  invited: () => Guest[] = () => []
+  readonly #options: GuestListsOptions
+  readonly #lists = new Map<PublicKey, Guest[]>()
+  #observers: PublicKey[] = []
+  #inviter: v.InferOutput<typeof INVITER> | null = null
+
+  private constructor(options: GuestListsOptions) {
+    this.#options = options
+  }
+
+  static async open(options: GuestListsOptions): Promise<GuestLists> {
+    const { ledgers, chain } = options
+    const lists = new GuestLists(options)
+    lists.#observers = (await readStored(ledgers, META.own, v.array(v.string()))) ?? []
+    lists.#inviter = await readStored(ledgers, META.inviter, INVITER)
+    for (const validator of chain.agreed.unl) {
+      const guests = await readStored(ledgers, META.of(validator), v.array(GUEST))
+      if (guests !== null) lists.#lists.set(validator, guests)
+    }
+    await lists.#prune()
+    return lists
+  }
+
+  /** What this node tells its peers. */
+  get own(): GuestList {
+    const { ledgers, chain } = this.#options
+    const all = [...this.#observers.map((key) => ({ key, untilMs: 0 })), ...this.invited()]
+    const guests = all.filter(({ key }) => !chain.isValidator(key))
+    return { guests, seq: ledgers.tipLink().header.seq, since: chain.dates.validatorsSince }
+  }
+
+  /** The guests of all present validators. */
+  list(): (Guest & { host: PublicKey })[] {
+    const { self, chain } = this.#options
+    return chain.agreed.unl.flatMap((host) => {
+      const guests = host === self ? this.own.guests : (this.#lists.get(host) ?? [])
+      return guests.filter(isLive).map((guest) => ({ ...guest, host }))
+    })
+  }
+
+  /** The keys that this node admits besides the validators. */
+  admitted(): Set<PublicKey> {
+    const keys = new Set(this.list().map(({ key }) => key))
+    const [inviter, { seq, timeMs }] = [this.#inviter, this.#options.ledgers.tipLink().header]
+    if (inviter !== null && seq < inviter.untilSeq && timeMs < inviter.untilMs) keys.add(inviter.key)
+    return keys
+  }
+
+  hasRoomFor(key: PublicKey): boolean {
+    return this.#observers.length < OBSERVERS_MAX || this.#observers.includes(key)
+  }
+
+  /** Makes a node this one's guest, or ends that. Returns false if nothing changes. */
+  async setObserver(key: PublicKey, isGuest: boolean): Promise<boolean> {
+    if (this.#observers.includes(key) === isGuest) return false
+    this.#observers = isGuest ? [...this.#observers, key] : this.#observers.filter((each) => each !== key)
+    await writeStored(this.#options.ledgers, META.own, this.#observers)
+    return true
+  }
+
+  /** Takes a peer's list. Returns false if the two nodes know different validators, so that it must be asked again. */
+  async take(host: PublicKey, { guests, seq, since }: GuestList): Promise<boolean> {
+    const { ledgers, chain } = this.#options
+    if (!chain.isValidator(host)) return true
+    // A guest on this list may have become a validator since, and have been removed.
+    if (seq < chain.dates.validatorsSince) return false
+    // A guest that is missing may have become a validator in a ledger that this node lacks.
+    const isAhead = since > ledgers.tipLink().header.seq
+    const named = new Set(guests.map(({ key }) => key))
+    const kept = isAhead ? (this.#lists.get(host) ?? []).filter(({ key }) => !named.has(key)) : []
+    await this.#store(host, [...guests, ...kept].slice(0, GUESTS_MAX))
+    return !isAhead
+  }
+
+  async ledgerClosed({ config }: Pick<Ledger, 'config'>): Promise<void> {
+    if (config !== null) await this.#prune()
+  }
+
+  /**
+   * A guest who becomes a validator leaves all lists, so that its removal shuts it out. A node that has skipped ledgers
+   * after a long absence may have seen neither change.
+   */
+  async #prune(): Promise<void> {
+    const { ledgers, chain } = this.#options
+    const [before, now] = [(await readStored(ledgers, META.pruned, v.number())) ?? 0, chain.dates.validatorsSince]
+    const isGone = (key: PublicKey): boolean => chain.isValidator(key) || chain.dates.removedAt(key) > before
+    for (const key of this.#observers.filter(isGone)) await this.setObserver(key, false)
+    for (const host of this.#lists.keys()) {
+      const guests = (this.#lists.get(host) ?? []).filter(({ key }) => !isGone(key))
+      await this.#store(host, chain.isValidator(host) ? guests : [])
+    }
+    if (now !== before) await writeStored(ledgers, META.pruned, now)
+  }
+
+  async #store(host: PublicKey, all: Guest[]): Promise<void> {
+    const { ledgers, chain } = this.#options
+    const guests = all.filter(({ key }) => !chain.isValidator(key))
+    if (JSON.stringify(guests) === JSON.stringify(this.#lists.get(host) ?? [])) return
+    this.#lists.set(host, guests)
+    await writeStored(ledgers, META.of(host), guests)
+  }
+}

@@ -1,0 +1,155 @@
+import type { Logger } from 'pino'
+import { messageOf } from '../../base/thrown.js'
+import { CodecError, checkInteger, decodeCanonical, encodeGenesis, LIMITS } from '../../codec/index.js'
+import * as pb from '../../codec/pb/join.js'
+import type { NodeConfig } from '../../config/index.js'
+import { type LedgerStore, LINK_RECORD_BYTES } from '../../ledger/index.js'
+import type { Genesis, PublicKey } from '../../model/index.js'
+import { type Network, RequestError } from '../../network/index.js'
+import { encodeManifest, MANIFEST_BYTES_MAX } from '../../program/manifest.js'
+import { readManifest, readPiece } from '../../program/published.js'
+import { NodeError } from '../../replication/errors.js'
+import { JOIN_SERVICES } from '../../replication/fetch/services.js'
+import { readRequest } from '../../replication/read-request.js'
+
+const REQUEST_BYTES = 2048
+/** One request names at most this many files, whose paths take at most this many bytes. */
+export const BATCH = { files: 128, pathBytes: 32 * 1024 }
+const FILE_REQUEST_BYTES = REQUEST_BYTES + BATCH.pathBytes
+/** Building a manifest reads all of bin/. */
+const MANIFEST_KEPT_MS = 10_000
+/** A new node fetches files sequentially, and needs less than 100 MB/s. */
+const CONTRACT_RATE = { perSecond: 200, burst: 400 }
+const WITHHELD_SHOWN = 5
+const START_RATE = { perSecond: 1, burst: 5 }
+
+/** Encodes the invitation for nodes that want to join. */
+export function invitationOf(genesis: Genesis, seq: number): Uint8Array {
+  return pb.Invitation.encode({ genesis: Uint8Array.from(encodeGenesis(genesis)), seq })
+}
+
+/** Serves the contract's files and the starting ledger to new nodes. */
+export async function serveJoining(
+  network: Network,
+  config: NodeConfig,
+  ledgers: LedgerStore,
+  log: Logger
+): Promise<void> {
+  await serveFiles(network, JOIN_SERVICES.contract, new ContractService(config, log))
+  const limits = {
+    maxRequestBytes: REQUEST_BYTES,
+    maxResponseBytes: LINK_RECORD_BYTES,
+    rateLimit: START_RATE,
+    parallel: { perPeer: 1, observers: 4 }
+  }
+  await network.handle(JOIN_SERVICES.start, 1, limits, (request) => serveStart(ledgers, request))
+}
+
+/** `program` is the unchecked field of the request. A NodeError or CodecError refuses the request. */
+export interface FileService {
+  manifest(program: Uint8Array, peer: PublicKey): Promise<Uint8Array>
+  piece(program: Uint8Array, paths: string[], offset: number): Promise<Uint8Array>
+}
+
+export async function serveFiles(network: Network, name: string, service: FileService): Promise<void> {
+  const limits = {
+    maxRequestBytes: FILE_REQUEST_BYTES,
+    maxResponseBytes: MANIFEST_BYTES_MAX,
+    rateLimit: CONTRACT_RATE,
+    parallel: { perPeer: 4, observers: 16 }
+  }
+  await network.handle(name, 1, limits, async (request, peer) => {
+    try {
+      const { program, path, offset, more } = decodeCanonical(pb.ContractRequest, request, {
+        maxBytes: FILE_REQUEST_BYTES,
+        name: 'contract request',
+        limits: { more: BATCH.files - 1 }
+      })
+      if (path === '') return await service.manifest(program, peer)
+      checkInteger(offset, 0, more.length === 0 ? Number.MAX_SAFE_INTEGER : 0, 'contract request: offset')
+      const content = await service.piece(program, [path, ...more], offset)
+      return pb.ContractPiece.encode({ content: Uint8Array.from(content) })
+    } catch (error) {
+      if (error instanceof NodeError || error instanceof CodecError) throw new RequestError('refused', error.message)
+      throw error
+    }
+  })
+}
+
+class ContractService implements FileService {
+  readonly #config: NodeConfig
+  readonly #log: Logger
+  #manifest: Promise<Uint8Array> | null = null
+  /** Any peer can ask again and again, and must not fill the log that way. */
+  #lastWithheld = ''
+
+  constructor(config: NodeConfig, log: Logger) {
+    this.#config = config
+    this.#log = log
+  }
+
+  piece(_: Uint8Array, paths: string[], offset: number): Promise<Uint8Array> {
+    return readPiece(this.#config, paths, offset)
+  }
+
+  async #read(): Promise<Uint8Array> {
+    const withheld: string[] = []
+    const manifest = await readManifest(this.#config, (words) => withheld.push(words))
+    const words = withheld.sort().slice(0, WITHHELD_SHOWN).join('; ')
+    if (words !== '' && words !== this.#lastWithheld) this.#log.warn(`new nodes do not get all of bin/: ${words}`)
+    this.#lastWithheld = words
+    return encodeManifest(manifest)
+  }
+
+  manifest(): Promise<Uint8Array> {
+    if (this.#manifest !== null) return this.#manifest
+    const reading = this.#read()
+    this.#manifest = reading
+    const forget = (): void => {
+      if (this.#manifest === reading) this.#manifest = null
+    }
+    reading.then(
+      () => setTimeout(forget, MANIFEST_KEPT_MS).unref(),
+      (error: unknown) => {
+        this.#log.warn(`the contract cannot be handed to new nodes: ${messageOf(error)}`)
+        forget()
+      }
+    )
+    return reading
+  }
+}
+
+/** Yields the milestones before the base, and then the base. Yields nothing if the new node starts from the genesis. */
+async function* serveStart(ledgers: LedgerStore, request: Uint8Array): AsyncGenerator<Uint8Array> {
+  const { ledgers: wanted } = readRequest(() =>
+    decodeCanonical(pb.StartRequest, request, { maxBytes: REQUEST_BYTES, name: 'start request' })
+  )
+  const { seq: tip } = ledgers.tip()
+  const base = chooseBase(ledgers.first(), tip, wanted)
+  if (base < 1) return
+  for await (const seq of ledgers.milestoneSeqs()) {
+    if (seq >= base) break
+    const record = await ledgers.linkRecord(seq)
+    if (record !== null) yield record
+  }
+  const record = await ledgers.linkRecord(base)
+  if (record === null) throw new RequestError('refused', `ledger ${base} is not kept any more: ask again`)
+  yield record
+}
+
+/**
+ * Chooses the ledger after which a new node begins. It is never among the last 64, which a validator must know before
+ * it votes. A network that needs this vote would close no further ledgers.
+ *
+ * @param first the oldest ledger that is kept whole
+ * @returns 0 to begin at the genesis
+ */
+export function chooseBase(first: number, tip: number, wanted: number): number {
+  const latest = tip - LIMITS.forwardLedgers
+  if (first === 1) return Math.max(0, Math.min(latest, tip - wanted))
+  if (first - 1 > latest)
+    throw new RequestError('refused', 'this node has too few ledgers itself yet: ask again, or another')
+  // Only the newer half is offered, because the oldest ledgers may be pruned before they are fetched.
+  const oldest = first - 1 + Math.floor((tip - first + 1) / 2)
+  return Math.min(latest, Math.max(oldest, tip - wanted))
+}

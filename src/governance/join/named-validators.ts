@@ -1,0 +1,77 @@
+import type { Logger } from 'pino'
+import * as v from 'valibot'
+import type { LedgerStore } from '../../ledger/index.js'
+import { parseNetworkId, prefixOf } from '../../model/network-id.js'
+import type { LedgerFollower } from '../../replication/driver/chain.js'
+import { NodeError } from '../../replication/errors.js'
+import { type MetaStore, readStored, writeStored } from '../../replication/stored-json.js'
+
+/** The full id that a node has joined with, until its ledgers have reached the validators in it. */
+const META = 'unchecked-id'
+
+type Start = Pick<LedgerStore, 'tip' | 'milestoneConfig' | 'getConfig' | 'getGenesis'> & MetaStore
+
+/**
+ * A former quorum can sign a start of its own, but none that leads through the validators of a full id.
+ * It can also offer a start that is too early to tell. The id is then stored, and the running node checks it.
+ *
+ * @returns a note for the operator in that case, or null
+ * @throws NodeError
+ */
+export async function checkNamedValidators(start: Start, id: string | null): Promise<string | null> {
+  const named = parseNetworkId(id)?.named ?? null
+  if (named === null) return null
+  const { since, prefixes } = named
+  if (start.tip().seq < since) {
+    await writeStored(start, META, id)
+    return describeWait(since)
+  }
+  const hash = await start.milestoneConfig(since)
+  const config = hash === null ? start.getGenesis()?.config : await start.getConfig(hash)
+  if (config?.unl.map(prefixOf).toSorted().join() === prefixes.toSorted().join()) return null
+  throw new NodeError(
+    `the offered ledgers have other validators after ledger ${since} than --network names: check that the id is whole, and join anew through another node`
+  )
+}
+
+const describeWait = (since: number): string =>
+  `the node serves no users until its ledgers have passed ledger ${since}, and show the validators that the id names`
+
+/** Keeps users from a joined node whose ledgers may still be a former quorum's invention. */
+export class JoinedId implements LedgerFollower {
+  #serve = async (): Promise<void> => {}
+
+  /** @param id null if there is nothing left to check */
+  private constructor(
+    private readonly ledgers: Start,
+    private id: string | null,
+    private readonly log: Logger
+  ) {}
+
+  /** @throws NodeError if the stored ledgers contradict the id */
+  static async open(ledgers: Start, log: Logger): Promise<JoinedId> {
+    const joined = new JoinedId(ledgers, await readStored(ledgers, META, v.string()), log)
+    await joined.ledgerClosed()
+    return joined
+  }
+
+  /** Calls `serve` now, or as soon as the ledgers have passed the check. */
+  async whenProven(serve: () => Promise<void>): Promise<void> {
+    if (this.id === null) return await serve()
+    this.#serve = serve
+    this.log.info(describeWait(this.#since))
+  }
+
+  /** The founder can invent the ledger that puts the named validators in force, but not the next, which they sign. */
+  async ledgerClosed(): Promise<void> {
+    if (this.id === null || this.ledgers.tip().seq <= this.#since) return
+    await checkNamedValidators(this.ledgers, this.id)
+    await writeStored(this.ledgers, META, null)
+    this.id = null
+    await this.#serve()
+  }
+
+  get #since(): number {
+    return parseNetworkId(this.id)?.named?.since ?? 0
+  }
+}

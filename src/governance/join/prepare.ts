@@ -1,0 +1,321 @@
+import { rename } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { basename, dirname, join, resolve } from 'node:path'
+import type { Logger } from 'pino'
+import { acquireNodeLock } from '../../admin/index.js'
+import { syncFolder, syncUpwards } from '../../base/durable-file.js'
+import { exists, removeAll, withOpen, withTempDir } from '../../base/files.js'
+import { formatCount } from '../../base/format.js'
+import { VERSION } from '../../base/package.js'
+import {
+  CodecError,
+  decodeCanonical,
+  decodeGenesis,
+  findWeakValidator,
+  genesisLedger,
+  networkIdOf
+} from '../../codec/index.js'
+import * as pb from '../../codec/pb/join.js'
+import {
+  agreedKeysOf,
+  ConfigError,
+  checkPorts,
+  contractPaths,
+  createContractDir,
+  describeTaken,
+  loadConfig
+} from '../../config/index.js'
+import { createKeyPair, type KeyPair } from '../../crypto/index.js'
+import { LedgerStore } from '../../ledger/index.js'
+import type { Genesis, Hash, PublicKey } from '../../model/index.js'
+import { bareIdOf } from '../../model/network-id.js'
+import {
+  askForInvitation,
+  createNetwork,
+  MAX_INVITATION_BYTES,
+  type Network,
+  RequestError
+} from '../../network/index.js'
+import { chooseCommand } from '../../program/command.js'
+import { type ContractManifest, manifestHash } from '../../program/manifest.js'
+import { beginJournal } from '../../replication/driver/journal-note.js'
+import { NodeError } from '../../replication/errors.js'
+import { describeNetwork } from '../../replication/genesis.js'
+import { pause } from '../../replication/pause.js'
+import { describeJoinGap } from '../../replication/recovery/gap.js'
+import {
+  type Claim,
+  type ClaimStage,
+  createClaim,
+  encodeClaim,
+  type InvitationSecret,
+  saveClaim,
+  sendClaim
+} from './claims.js'
+import { FileFetch } from './fetch-files.js'
+import { saveInviter } from './guest-lists.js'
+import { checkNamedValidators } from './named-validators.js'
+import { askForSettings } from './settings.js'
+import { takeStart } from './take-start.js'
+
+const INVITATION_TIMEOUT_MS = 15_000
+const HELLO_TIMEOUT_MS = 20_000
+const HELLO_POLL_MS = 20
+
+export interface JoinOptions {
+  /** The directory to be made. */
+  dir: string
+  /** Multiaddr of one node of the network. */
+  address: string
+  /** The expected network id, full or bare, or null to accept any network. */
+  network: string | null
+  /** The hashes of the recoveries that the operator accepts. */
+  recoveries?: Hash[] | undefined
+  /** Unless the invitation is for an observer, the node asks to become a validator once it has caught up. */
+  invitation?: (InvitationSecret & { networkId: Hash; isForObserver?: boolean }) | undefined
+  /** Ledgers before the last one that are fetched in full; Infinity for all. */
+  ledgers: number
+  /** Further keys of hp.cfg. */
+  config: Record<string, unknown>
+  /** Is shown the settings of the program in force before any file is fetched. Returns further keys of hp.cfg, or throws. */
+  decide?: (settings: string[]) => Record<string, unknown>
+  /** True if the node starts right afterwards, so that its ports must be free. */
+  willStart?: boolean
+  log: Logger
+  signal: AbortSignal
+  /** One sentence for each step. */
+  onStep: (what: string) => void
+}
+
+export interface Joined {
+  publicKey: PublicKey
+  networkId: Hash
+  contractId: string
+  /** The contract's hash, which is equal on all nodes that run the same contract. */
+  contractHash: Hash
+  contract: ContractManifest
+  /** The ledger to begin after; 0 for the genesis. */
+  base: number
+  /** The inviting node admits no strangers, so the new one does not either. */
+  isClosed: boolean
+  warnings: string[]
+}
+
+/**
+ * Creates a new node's directory from what one peer provides: genesis, config, contract and starting ledger. The
+ * ledger's certificates are verified from the genesis on. A failure leaves nothing behind.
+ *
+ * @throws NodeError, NetworkError, LedgerStoreError or ConfigError, with a message for the operator
+ */
+export async function prepareJoin(options: JoinOptions): Promise<Joined> {
+  const dir = resolve(options.dir)
+  if (await exists(dir)) throw new NodeError(await describeTaken(dir))
+  // All attempts use the same name, so each clears what a killed attempt left. The lock excludes concurrent attempts.
+  const place = join(dirname(dir), `.${basename(dir)}.joining`)
+  const lock = await acquireNodeLock(place, 'command')
+  try {
+    const draft = join(place, 'node')
+    await removeAll(draft)
+    const joined = await prepareIn(draft, options)
+    await syncFolder(draft)
+    await rename(draft, dir)
+    await syncUpwards(dirname(dir))
+    return joined
+  } finally {
+    await removeAll(place)
+    await lock.release()
+  }
+}
+
+async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
+  const { address, invitation, signal, onStep } = options
+  const keyPair = createKeyPair()
+  const claim = invitation && createClaim(invitation, invitation.networkId, keyPair.publicKey)
+  const asking = { keyPair, claim: claim && encodeClaim(claim, 'check'), timeoutMs: INVITATION_TIMEOUT_MS, signal }
+  const invited = await askForInvitation(address, asking)
+  const genesis = readInvitation(invited.invitation, address)
+  const networkId = networkIdOf(genesis)
+  if (options.network !== null && bareIdOf(options.network) !== networkId) {
+    throw new NodeError(
+      `${address} belongs to network ${networkId}, not to ${bareIdOf(options.network)}: is it the right node, and the right --network?`
+    )
+  }
+  onStep(`network ${networkId}, contract id ${JSON.stringify(genesis.contractId)}`)
+  // This peer store is temporary, because the node discovers its peers again when it runs.
+  return await withTempDir(join(tmpdir(), 'hp-p2p-join-'), async (peerStore) => {
+    const branch = new AbortController()
+    const network = await connect(peerStore, keyPair, genesis, options, (peer, words) => {
+      if (peer === invited.peer) branch.abort(new NodeError(words))
+    })
+    try {
+      await waitForPeer(network, invited.peer, AbortSignal.any([signal, branch.signal]))
+      const { peer, isClosed } = invited
+      const fetched = await fetchAll({ network, peer, isClosed, dir, genesis, keyPair, claim }, options)
+      return { publicKey: keyPair.publicKey, networkId, contractId: genesis.contractId, isClosed, ...fetched }
+    } finally {
+      await network.stop()
+    }
+  })
+}
+
+interface Parts {
+  network: Network
+  peer: PublicKey
+  isClosed: boolean
+  dir: string
+  genesis: Genesis
+  keyPair: KeyPair
+  claim: Claim | undefined
+}
+
+async function fetchAll(
+  parts: Parts,
+  options: JoinOptions
+): Promise<Pick<Joined, 'contract' | 'contractHash' | 'base' | 'warnings'>> {
+  const { network, peer, dir, genesis, keyPair } = parts
+  await presentClaim(parts, 'check', options.signal)
+  // Nothing proves the manifest, so it must come from the peer that the operator named. Its hashes prove the files.
+  const contract = await new FileFetch({ ...options, network, sources: () => [peer] }).manifest()
+  const contractHash = manifestHash(contract)
+  const granted = options.decide?.(await askForSettings(network, peer, options.signal))
+  // The agreed keys name the program of a `hotpocket` network, and replace this command.
+  const { command, warnings } =
+    genesis.config.interface === 'hotpocket'
+      ? { command: contract.binary, warnings: [] }
+      : await chooseCommand(contract)
+  await createContractDir(dir, {
+    keys: keyPair,
+    unl: genesis.config.unl,
+    binary: command,
+    binargs: contract.args,
+    extra: {
+      contractid: genesis.contractId,
+      ...agreedKeysOf(genesis.config),
+      ...(contract.settings && { binsettings: contract.settings }),
+      ...granted,
+      ...options.config,
+      ...(parts.isClosed && { restrict: true }),
+      ...(options.recoveries !== undefined && { recoveries: options.recoveries }),
+      peers: [options.address]
+    }
+  })
+  if (options.willStart) await requireFreePorts(dir)
+  await new FileFetch({ ...options, network, sources: () => [peer, ...network.connected()] }).files(contract.files, dir)
+  options.onStep(`contract ${contractHash}: ${describeContract(contract)}`)
+  const base = await storeStart(parts, options)
+  // The invitation is taken last, so that a failed attempt does not use it up.
+  await presentClaim(parts, 'take', options.signal)
+  return { contract, contractHash, base, warnings }
+}
+
+/** The error names the options of `join`, because a failed attempt leaves no hp.cfg to edit. */
+async function requireFreePorts(dir: string): Promise<void> {
+  try {
+    await checkPorts(await loadConfig(dir, { checkFiles: false }))
+  } catch (error) {
+    if (!(error instanceof ConfigError) || error.problems.some(({ code }) => code !== 'port-taken')) throw error
+    const flags = error.problems.map(({ key }) => `--${key} <free port>`).join(' ')
+    throw new NodeError(`another program uses a port that this node needs: repeat the command with ${flags}`)
+  }
+}
+
+async function presentClaim({ network, peer, claim }: Parts, stage: ClaimStage, signal: AbortSignal): Promise<void> {
+  try {
+    if (claim !== undefined) await sendClaim(network, peer, claim, stage, signal)
+  } catch (error) {
+    signal.throwIfAborted()
+    if (!(error instanceof RequestError)) throw error
+    if (error.code === 'timeout')
+      throw new NodeError(`the inviting node does not answer (${error.message}): check it, and repeat the command`)
+    throw new NodeError(`the invitation is not accepted (${error.message}): \`hp-p2p invite\` makes a new one`)
+  }
+}
+
+/** Decodes the genesis in the invitation from `address`. @throws NodeError */
+export function readInvitation(bytes: Uint8Array, address: string): Genesis {
+  try {
+    const message = decodeCanonical(pb.Invitation, bytes, { maxBytes: MAX_INVITATION_BYTES, name: 'invitation' })
+    const genesis = decodeGenesis(message.genesis)
+    const weak = findWeakValidator(genesis.config)
+    if (weak === null) return genesis
+    throw new NodeError(
+      `${address} tells of a network that nobody can join safely: it began with the validator ${weak.key}, whose key ${weak.fault}; its operators must begin another one without it`
+    )
+  } catch (error) {
+    if (!(error instanceof CodecError)) throw error
+    throw new NodeError(`${address} tells of a network that this program cannot read: ${error.message}`)
+  }
+}
+
+/**
+ * Starts a network that begins with the given address, and does not listen.
+ *
+ * @param onOtherBranch a peer accepts other recoveries than this operator
+ */
+function connect(
+  dataDir: string,
+  keyPair: KeyPair,
+  genesis: Genesis,
+  { address, log, recoveries: accepted = [] }: JoinOptions,
+  onOtherBranch: (peer: PublicKey, words: string) => void
+): Promise<Network> {
+  const zero = genesisLedger(genesis)
+  const standing = { seq: 0, recoveries: accepted.map((hash) => ({ hash, seq: 0 })) }
+  return createNetwork({
+    keyPair,
+    networkId: zero.header.networkId,
+    node: {
+      validators: () => genesis.config.unl,
+      describe: () => ({ ...describeNetwork(genesis), role: 'observer', ...standing, lcl: zero.hash }),
+      judgeBranch: (theirs) => {
+        const words = describeJoinGap(theirs, accepted)
+        if (words !== null) onOtherBranch(theirs.publicKey, words)
+        return words === null ? null : 'this joining node accepts other recoveries than you'
+      }
+    },
+    listen: { host: '127.0.0.1', wsPort: null, tcpPort: null },
+    peers: [address],
+    dataDir,
+    agentVersion: `hp-p2p/${VERSION}`,
+    log
+  })
+}
+
+async function waitForPeer(network: Network, peer: PublicKey, signal: AbortSignal): Promise<void> {
+  const endMs = performance.now() + HELLO_TIMEOUT_MS
+  for (;;) {
+    await pause(HELLO_POLL_MS, signal)
+    signal.throwIfAborted()
+    if (network.connected().includes(peer)) return
+    const why = network.peers().find(({ publicKey }) => publicKey === peer)?.lastError ?? 'no answer'
+    if (why.startsWith('refused by the peer')) {
+      throw new NodeError(`that node refuses the new node: ${why}. The new node's key was ${network.publicKey}.`)
+    }
+    if (performance.now() > endMs)
+      throw new NodeError(`the node was reached and did not complete the handshake: ${why}`)
+  }
+}
+
+function describeContract({ binary, args, files }: ContractManifest): string {
+  const bytes = files.reduce((sum, { bytes: size }) => sum + size, 0)
+  return `${[binary, ...args].join(' ')}, ${formatCount(files.length, 'file')} in bin/, ${bytes} bytes`
+}
+
+/** Fetches the starting ledger, verifies it from the genesis on, and stores it. */
+async function storeStart(parts: Parts, options: JoinOptions): Promise<number> {
+  const { ledgers, recoveries, log, signal, onStep } = options
+  const { dir, genesis } = parts
+  return await withOpen(LedgerStore.open(contractPaths(dir).ledgers, { log, recoveries }), async (store) => {
+    await store.putGenesis(genesis)
+    if (parts.claim !== undefined && !options.invitation?.isForObserver) await saveClaim(store, parts.claim)
+    if (parts.isClosed) await saveInviter(store, parts.peer, parts.network.peer(parts.peer).seq ?? 0)
+    await beginJournal(store, contractPaths(dir).journal, parts.keyPair.publicKey)
+    const start = await takeStart(store, { ...parts, ledgers, log, signal })
+    const note = await checkNamedValidators(store, options.network)
+    if (note !== null) onStep(note)
+    if (start === null) return 0
+    const { seq } = store.tip()
+    onStep(`ledger ${seq} is proven, with ${formatCount(start.milestones.length, 'change')} of the config before it`)
+    return seq
+  })
+}

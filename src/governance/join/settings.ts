@@ -1,0 +1,33 @@
+/** Both sides of the protocol `settings`, by which a joining node's operator learns what the running program asks for. */
+import { messageOf } from '../../base/thrown.js'
+import { decodeCanonical } from '../../codec/index.js'
+import * as pb from '../../codec/pb/join.js'
+import { SETTINGS_MAX } from '../../config/index.js'
+import type { PublicKey } from '../../model/index.js'
+import type { Network } from '../../network/index.js'
+import { checkSettings } from '../../program/manifest.js'
+import { NodeError } from '../../replication/errors.js'
+import { JOIN_SERVICES } from '../../replication/fetch/services.js'
+
+/** This holds the most paths of the greatest length. */
+const ANSWER_BYTES = 2 * 1024 * 1024
+const LIMITS = { maxRequestBytes: 16, maxResponseBytes: ANSWER_BYTES, rateLimit: { perSecond: 1, burst: 5 } }
+
+export async function serveSettings(network: Network, current: () => string[]): Promise<void> {
+  await network.handle(JOIN_SERVICES.settings, 1, LIMITS, async () =>
+    pb.ProgramSettings.encode({ settings: current() })
+  )
+}
+
+/** @throws NodeError */
+export async function askForSettings(network: Network, peer: PublicKey, signal: AbortSignal): Promise<string[]> {
+  try {
+    const options = { signal, maxResponseBytes: ANSWER_BYTES }
+    const answer = await network.request(peer, JOIN_SERVICES.settings, new Uint8Array(), options)
+    const format = { maxBytes: ANSWER_BYTES, name: 'settings', limits: { settings: SETTINGS_MAX } }
+    return checkSettings(decodeCanonical(pb.ProgramSettings, answer, format).settings)
+  } catch (error) {
+    signal.throwIfAborted()
+    throw new NodeError(`the node did not say what its program needs: ${messageOf(error)}`)
+  }
+}

@@ -1,0 +1,51 @@
+import type { Logger } from 'pino'
+import { decodeLinkRecord, KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
+import type { PublicKey } from '../../model/index.js'
+import type { Network } from '../../network/index.js'
+import { NodeError } from '../../replication/errors.js'
+import { Fetch } from '../../replication/fetch/fetch.js'
+import type { Turn } from '../../replication/fetch/race.js'
+import { type FetchedStart, fetchStart } from '../../replication/history/start-records.js'
+
+export interface TakeStartOptions {
+  network: Network
+  /** The peer that the operator named. */
+  peer: PublicKey
+  /** Ledgers before the last one that are wanted in full. */
+  ledgers: number
+  log: Logger
+  signal: AbortSignal
+}
+
+/**
+ * Gives an empty store a proven start. Another peer may replace the named one, unless it offers less history than is
+ * wanted. Returns null if the node starts from the genesis.
+ *
+ * @throws NodeError or LedgerStoreError
+ */
+export async function takeStart(store: LedgerStore, options: TakeStartOptions): Promise<FetchedStart | null> {
+  const { network, peer, ledgers, log, signal } = options
+  let taken: FetchedStart | null = null
+  const ask = async (turn: Turn): Promise<{ start: FetchedStart | null } | null> => {
+    const start = await fetchStart(network, turn, ledgers)
+    if (turn.source === peer) return { start }
+    // The margin allows for ledgers that have closed since the named peer's last status.
+    const latest = (network.peer(peer).seq ?? 0) - ledgers + KEPT_MIN
+    if (start === null) return latest <= KEPT_MIN ? { start } : null
+    return decodeLinkRecord(start.base).header.seq <= latest ? { start } : null
+  }
+  const use = async ({ start }: { start: FetchedStart | null }, source: PublicKey): Promise<boolean> => {
+    try {
+      if (start !== null) await store.startFrom(start)
+      taken = start
+      return true
+    } catch (error) {
+      if (source !== peer && error instanceof LedgerStoreError && error.code === 'not-proven') return false
+      throw error
+    }
+  }
+  const fetch = new Fetch({ sources: () => [peer, ...network.connected()], log })
+  if (await fetch.getAndUse('the start', ask, use, signal)) return taken
+  signal.throwIfAborted()
+  throw fetch.failure?.error ?? new NodeError('the node did not hand over its ledgers: try again')
+}

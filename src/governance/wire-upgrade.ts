@@ -1,0 +1,117 @@
+import type { Logger } from 'pino'
+import { abbreviate } from '../base/format.js'
+import type { ConfigApproval, Ledger, PublicKey } from '../model/index.js'
+import { WIRE, wireOf, YOUNG_LEDGERS } from '../model/wire.js'
+import type { Network } from '../network/index.js'
+import type { Chain, LedgerFollower } from '../replication/driver/chain.js'
+import { NodeError } from '../replication/errors.js'
+import type { ApprovalSource } from './approvals.js'
+
+type WireNetwork = Pick<Network, 'peer' | 'dropOutdated'>
+
+/** Moves the network to the newest wire version that every validator speaks. */
+export class WireUpgrade implements LedgerFollower, ApprovalSource {
+  readonly #chain: Pick<Chain, 'agreed' | 'isValidator'>
+  readonly #self: PublicKey
+  readonly #log: Logger
+  #network: WireNetwork | null = null
+  #version: number
+  /** The last ledger. */
+  #seq: number
+  /** The version that this validator approves, or 0. */
+  #approved = 0
+
+  constructor(chain: Pick<Chain, 'agreed' | 'isValidator'>, self: PublicKey, log: Logger, seq = 0) {
+    this.#seq = seq
+    this.#chain = chain
+    this.#self = self
+    this.#log = log
+    this.#version = this.#readVersion()
+  }
+
+  /** The network is built later, because it asks this part which peers to accept. */
+  connect(network: WireNetwork): void {
+    this.#network = network
+  }
+
+  /** The oldest wire version that the network's state allows a peer. */
+  oldestFor(peer: PublicKey): number {
+    if (this.#chain.isValidator(peer)) return this.#version
+    return Math.max(this.#version, this.#approved)
+  }
+
+  approvals(others: readonly ConfigApproval[]): ConfigApproval[] {
+    if (this.#version >= WIRE.newest) return []
+    const before = this.#approved
+    const common = Math.min(WIRE.newest, ...this.#listValidators(others).map((key) => this.#versionOf(key)))
+    const isPossible = this.#chain.isValidator(this.#self) && common > this.#version
+    this.#approved = isPossible ? common : 0
+    // An older observer must part before the ledger that it could not follow, or it would not learn the reason.
+    if (this.#approved > before) this.#network?.dropOutdated()
+    return isPossible ? [{ kind: 'wire', version: common }] : []
+  }
+
+  /** The only validator of a new network agrees on the wire version at its start, however long a round is. */
+  hasten(own: readonly ConfigApproval[], driver: { inputsWaiting(): void }): void {
+    if (own.some(({ kind }) => kind === 'wire')) driver.inputsWaiting()
+  }
+
+  /** True in a new network whose next ledgers will reach `version`, since all its validators are here and speak it. */
+  willReachSoon(version: number): boolean {
+    return this.#seq < YOUNG_LEDGERS && this.#chain.agreed.unl.every((key) => this.#versionOf(key) >= version)
+  }
+
+  /** Like `willReachSoon`, but the validators may still be meeting. */
+  mayReachSoon(version: number): boolean {
+    const versions = this.#chain.agreed.unl.map((key) => this.#versionOf(key))
+    return this.#seq < YOUNG_LEDGERS && versions.every((own) => own === 0 || own >= version)
+  }
+
+  ledgerClosed({ config, header }: Ledger): void {
+    this.#seq = header.seq
+    if (config === null || wireOf(config) === this.#version) return
+    this.#version = this.#readVersion()
+    this.#log.info(`ledger ${header.seq} moves the network to wire version ${this.#version}`)
+    this.#network?.dropOutdated()
+  }
+
+  /** Names the validators that keep the network on an old version. Returns null if there are none. */
+  describeDelay(approvals: readonly ConfigApproval[]): string | null {
+    if (this.#version >= WIRE.newest) return null
+    const next = Math.max(WIRE.oldestPeer, this.#version + 1)
+    const lagging = this.#listValidators(approvals).filter((key) => this.#versionOf(key) < next)
+    if (lagging.length === 0) return null
+    const names = lagging.map((key) => {
+      const version = this.#versionOf(key)
+      return `${abbreviate(key)} (${version === 0 ? 'not connected' : `speaks ${version}`})`
+    })
+    // The voting rules that keep ledgers closing need no new version, but every validator must follow them.
+    const hasOldRules = lagging.some((key) => this.#versionOf(key) > 0)
+    const risk = hasOldRules ? '; one lying validator can halt a network in which older releases vote' : ''
+    return `the network stays at wire version ${this.#version}, ${this.#describeLoss()}, until all validators speak ${next}: update, start or remove ${names.join(', ')}${risk}`
+  }
+
+  /** Says what the network lacks until its next version. */
+  #describeLoss(): string {
+    if (this.#version >= WIRE.requestBatches) return 'with the rules of release 0.3'
+    return this.#version < WIRE.programs ? 'without signed inputs and deploy' : 'without signed requests and events'
+  }
+
+  /** Validators whose addition is approved count too, because one ledger could add them and shut them out. */
+  #listValidators(approvals: readonly ConfigApproval[]): PublicKey[] {
+    const coming = approvals.flatMap((approval) => (approval.kind === 'add-validator' ? [approval.key] : []))
+    return [...this.#chain.agreed.unl, ...coming]
+  }
+
+  #versionOf(key: PublicKey): number {
+    return key === this.#self ? WIRE.newest : (this.#network?.peer(key).wireVersion ?? 0)
+  }
+
+  #readVersion(): number {
+    const version = wireOf(this.#chain.agreed)
+    if (version <= WIRE.newest) return version
+    throw new NodeError(
+      `the network is at wire version ${version}, and this release speaks ${WIRE.newest}: update hp-p2p`
+    )
+  }
+}

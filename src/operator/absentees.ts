@@ -1,0 +1,130 @@
+/** Names the validators that do not vote, each with its remedy. All words are this node's own; none come from a peer. */
+import type { Absentee } from '../admin/index.js'
+import { explainAbstention, isAbstentionCause } from '../consensus/abstention.js'
+import type { Handicap } from '../network/index.js'
+import { type Obstacle, Voters, type VotersView } from './voters.js'
+
+/** `forget-votes` ends these. */
+const FORGETFUL: readonly Handicap[] = ['journal-lost', 'ledgers-lost', 'parent-replaced']
+
+const ASK_IT = '`hp-p2p doctor` on that node'
+
+/** What the network can do without the absent validators. */
+type Outlook = 'closes' | 'stands' | 'stands-until-votes-are-forgotten'
+
+/** @param isStill no ledger has closed for a long time */
+export function findAbsentees(node: VotersView, isStill: boolean): Absentee[] {
+  const { unl } = node.chain.agreed
+  const size = { validators: unl.length, quorum: node.driver.quorum }
+  const voters = new Voters(node, isStill)
+  const absent = unl.flatMap((publicKey) => {
+    const obstacle = voters.findObstacle(publicKey, size)
+    return obstacle === null ? [] : [{ publicKey, obstacle }]
+  })
+  const spare = size.validators - size.quorum
+  const forgetful = absent.filter(({ obstacle }) => isForgetful(obstacle))
+  let outlook: Outlook = absent.length > spare ? 'stands' : 'closes'
+  // Forgetting votes risks a fork, so it is advised only when no other validator's return would help.
+  if (isStill && forgetful.length > spare) outlook = 'stands-until-votes-are-forgotten'
+  return absent.map(({ publicKey, obstacle }) => ({
+    publicKey,
+    cause: nameCause(obstacle),
+    found: describeObstacle(obstacle),
+    remedy: adviseOn(obstacle, outlook)
+  }))
+}
+
+function isForgetful(obstacle: Obstacle): boolean {
+  return obstacle.cause === 'handicap' && FORGETFUL.includes(obstacle.handicap)
+}
+
+function nameCause(obstacle: Obstacle): Absentee['cause'] {
+  if (obstacle.cause === 'cut-off') return 'unreachable'
+  if (obstacle.cause === 'unheard') return 'silent'
+  if (obstacle.cause !== 'handicap') return obstacle.cause
+  return isAbstentionCause(obstacle.handicap) || obstacle.handicap === 'other' ? 'silent' : 'lagging'
+}
+
+/** Completes a sentence that begins with the node's name. */
+export function describeObstacle(obstacle: Obstacle): string {
+  switch (obstacle.cause) {
+    case 'down':
+      return 'is not connected to this node'
+    case 'unreachable':
+      return 'is not connected to this node, though other validators reach it'
+    case 'cut-off':
+      return 'is connected to this node, but reaches too few of the other validators'
+    case 'banned':
+      return 'is banned on this node'
+    case 'refused': {
+      const refusal = obstacle.by === 'us' ? 'this node refuses it' : 'it refuses this node'
+      return `runs, but ${refusal}${obstacle.isOverRecovery ? ' because of a recovery' : ''}`
+    }
+    case 'frozen':
+      return 'is connected, but has stopped answering'
+    case 'too-old':
+      return `is too old: it speaks wire version ${obstacle.speaks}, and the network needs ${obstacle.needed}`
+    case 'lagging':
+      return `is not in sync yet${obstacle.seq === null ? '' : `: it is at ledger ${obstacle.seq} of ${obstacle.tip}`}`
+    case 'unheard':
+      return 'is connected, but sends no votes'
+    case 'handicap':
+      return describeHandicap(obstacle.handicap)
+  }
+}
+
+function describeHandicap(handicap: Handicap): string {
+  if (isAbstentionCause(handicap)) return `abstains: ${explainAbstention(handicap)}`
+  return {
+    'no-state': 'lacks the agreed state',
+    'no-program': 'lacks the deployed program',
+    backlog: 'is far behind with its executions',
+    other: 'does not vote, for a reason that only a newer release knows'
+  }[handicap]
+}
+
+function adviseOn(obstacle: Obstacle, outlook: Outlook): string {
+  switch (obstacle.cause) {
+    case 'down': {
+      const ifGone =
+        outlook === 'closes'
+          ? '`hp-p2p unl remove` it'
+          : '`hp-p2p restore` its backup, or as a last resort `hp-p2p recover` the network'
+      return `start it with \`hp-p2p run\`; if it runs, check its address and firewall; if it is gone for good, ${ifGone}`
+    }
+    case 'unreachable':
+      return 'if it still runs, check firewalls and `restrict` between the two nodes; `hp-p2p peers connect` tries an address'
+    case 'cut-off':
+      return `check firewalls between the validators; ${ASK_IT} names the validators that it cannot reach`
+    case 'banned':
+      return '`hp-p2p peers` shows why, and `hp-p2p peers unban` lets it in again'
+    case 'refused': {
+      if (!obstacle.isOverRecovery) return '`hp-p2p peers` shows the reason'
+      const refused = obstacle.by === 'us' ? 'that' : 'this'
+      return `if the operators confirm the recovery, stop ${refused} node and run on it the \`hp-p2p recover --accept\` command that \`hp-p2p peers\` shows`
+    }
+    case 'frozen':
+      return 'check its machine and its link, and restart it if it hangs'
+    case 'too-old':
+      return 'install the current release of hp-p2p on it, and start it again'
+    case 'lagging':
+      return `wait while it catches up; if it does not, run ${ASK_IT}`
+    case 'unheard':
+      return `run ${ASK_IT}, and read its log`
+    case 'handicap':
+      return adviseOnHandicap(obstacle.handicap, outlook)
+  }
+}
+
+function adviseOnHandicap(handicap: Handicap, outlook: Outlook): string {
+  if (FORGETFUL.includes(handicap)) {
+    if (outlook === 'closes') return 'wait, and keep the other validators running: it votes again within about a minute'
+    if (outlook === 'stands')
+      return 'it votes again after ledgers have closed without it: bring back the other validators'
+    return 'too few validators remember their votes: once no node has newer ledgers, stop the validators that abstain, run `hp-p2p forget-votes` on each, and start them'
+  }
+  if (isAbstentionCause(handicap))
+    return 'it repairs the ledger from peers; if no peer has that ledger, stop the node and give it an export with `hp-p2p ledger import`'
+  if (handicap === 'backlog') return 'wait; if it stays behind, it needs a faster machine'
+  return handicap === 'other' ? `run ${ASK_IT}` : `it fetches that from peers; if this lasts, ${ASK_IT} says why`
+}

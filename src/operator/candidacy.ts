@@ -1,0 +1,42 @@
+/** The invited node's side: it tells the validators that it is ready, until it is one of them. */
+
+import { loadClaim, saveClaim, sendClaim } from '../governance/join/claims.js'
+import type { PublicKey } from '../model/index.js'
+import { USUAL_BACKLOG } from '../replication/execution/backlog.js'
+import { pause } from '../replication/pause.js'
+import type { NodeView } from './node-view.js'
+
+const INTERVAL_MS = 1000
+
+/** Resolves at once on a node without an invitation. */
+export async function seekAdmission(node: NodeView, isSynced: () => boolean): Promise<void> {
+  const { ledgers, chain, network, peers, publicKey, signal, log } = node
+  const claim = await loadClaim(ledgers)
+  if (claim === null) return
+  const asking = new Set<PublicKey>()
+  while (!signal.aborted && !chain.isValidator(publicKey) && Date.now() < claim.expiresMs) {
+    const isReady = isSynced() && couldVote(node)
+    for (const peer of isReady ? peers.validators().filter((key) => !asking.has(key)) : []) {
+      asking.add(peer)
+      void sendClaim(network, peer, claim, 'ready', signal)
+        .catch((error: unknown) => log.debug({ err: error, peer }, 'a validator has not taken the invitation'))
+        .finally(() => asking.delete(peer))
+    }
+    await pause(INTERVAL_MS, signal)
+  }
+  if (signal.aborted) return
+  const outcome = node.config.network.restrict
+    ? `the closed network shuts this node out until a validator runs \`hp-p2p peers admit <dir> ${publicKey}\`. It then`
+    : 'this node'
+  if (!chain.isValidator(publicKey))
+    log.warn(
+      `the invitation has expired: ${outcome} stays an observer until a quorum of validators runs \`hp-p2p unl add <dir> ${publicKey}\``
+    )
+  await saveClaim(ledgers, null)
+}
+
+/** A node whose contract fails, perhaps for lack of an interpreter, would void the executions of a small network. */
+function couldVote({ executor, backlog, programs, stateRepair }: NodeView): boolean {
+  const isBusy = backlog.size > USUAL_BACKLOG || programs.problem !== null || stateRepair.copy?.running === true
+  return !isBusy && executor.isInAgreement
+}

@@ -1,0 +1,113 @@
+/** Shows programs to operators, and checks a program before this validator approves it. */
+import { access } from 'node:fs/promises'
+import { join } from 'node:path'
+import { AdminError, type DeploymentsView, type ProgramView } from '../admin/index.js'
+import { shellWord } from '../base/shell-word.js'
+import { errorCodeOf, messageOf } from '../base/thrown.js'
+import { contractPaths, findOriginalRoot, findUnmetNeeds, formatNeeds, grantsOf } from '../config/index.js'
+import { ORIGINAL_PROGRAM } from '../consensus/approvals.js'
+import { resolveBinary } from '../contract/binary.js'
+import { CONTRACT_PATH } from '../contract/process/command.js'
+import { readDeployments } from '../governance/deploy/history.js'
+import type { Hash } from '../model/index.js'
+import { WIRE, wireOf } from '../model/wire.js'
+import { findDeployedBinary } from '../program/command.js'
+import { checkReplaceable } from '../program/folders.js'
+import { describeTooNew } from '../program/manifest.js'
+import { commandOf, readManifest } from '../program/published.js'
+import { NodeError } from '../replication/errors.js'
+import type { NodeView } from './node-view.js'
+
+const SELF_UPGRADING =
+  'a hotpocket contract is part of the agreed state and replaces itself: send it the new version as an input, and let it write the files, and bin_path in patch.cfg'
+
+function findRefusal({ chain, wire, approvals }: NodeView): string | null {
+  if (chain.agreed.interface === 'hotpocket') return SELF_UPGRADING
+  if (wireOf(chain.agreed) >= WIRE.programs) return null
+  return (
+    wire.describeDelay(approvals.own) ?? `the validators have yet to agree on wire version ${WIRE.programs}: try again`
+  )
+}
+
+export async function viewDeployments(node: NodeView): Promise<DeploymentsView> {
+  return {
+    deployments: await readDeployments(node.ledgers),
+    refusal: findRefusal(node),
+    wireVersion: wireOf(node.chain.agreed),
+    grants: grantsOf(node.config.contract)
+  }
+}
+
+export function describeProgram(node: NodeView, hash: Hash, signal: AbortSignal): Promise<ProgramView> {
+  const reading = hash === ORIGINAL_PROGRAM ? readManifest(node.config) : node.programs.fetcher.manifest(hash, signal)
+  return reading.catch(refuse)
+}
+
+/** Fetches a program before its approval. The quorum that puts it in force can therefore run it and hand it on. */
+export async function prepareApproval(node: NodeView, hash: Hash): Promise<void> {
+  const refusal = findRefusal(node)
+  if (refusal !== null) throw new AdminError('bad-request', refusal)
+  const { programs, config, signal } = node
+  await checkBin(config.dir)
+  if (hash === ORIGINAL_PROGRAM) {
+    await requireOriginal(config.dir)
+    return await checkReadsState(node, hash)
+  }
+  const manifest = await programs.fetcher.program(hash, signal).catch(refuse)
+  const tooNew = describeTooNew(manifest, wireOf(node.chain.agreed))
+  if (tooNew !== null) throw new AdminError('bad-request', tooNew)
+  const command = await findDeployedBinary(manifest, commandOf(config).binary)
+  try {
+    resolveBinary(command.startsWith('state/') ? config.dir : programs.store.rootOf(hash), command, CONTRACT_PATH)
+  } catch {
+    throw new AdminError('bad-request', `the program starts with ${command}, which this node cannot run: install it`)
+  }
+  await checkReadsState(node, hash)
+}
+
+async function checkReadsState({ chain, programs }: NodeView, hash: Hash): Promise<void> {
+  // Naming the program in force takes an approval back, which must always be possible.
+  if (hash === (chain.agreed.program ?? ORIGINAL_PROGRAM)) return
+  await programs.faults.examine(hash)
+  const refusal = programs.faults.findRefusal(hash)
+  if (refusal !== null) throw new AdminError('bad-request', refusal)
+}
+
+/** Says what the running program asks for and this node does not grant, or returns null. */
+export function describeUnmetNeeds({ programs, config: { contract } }: NodeView): string | null {
+  const grants = grantsOf(contract)
+  const unmet = findUnmetNeeds(programs.settingsOr(contract.settings), grants)
+  if (unmet.length === 0) return null
+  return `the program asks for more than this node grants, and may fail here: to grant it, set ${formatNeeds(unmet, grants)} in hp.cfg and restart the node`
+}
+
+/** Says how a failing program is replaced. An edit of bin/ reaches one node, and a start undoes it in a deployed program. */
+export function adviseOnProgram({ chain: { agreed }, config }: NodeView): string {
+  if (agreed.interface === 'hotpocket')
+    return 'the program lies in the agreed state, and only it can replace itself: send it a corrected version, if it accepts updates'
+  const deploy = `hp-p2p deploy ${shellWord(config.dir)}`
+  if (agreed.program !== undefined) return `deploy a corrected program, or go back with \`${deploy} previous\``
+  if (agreed.unl.length > 1) return `fix the program, and put it on all nodes with \`${deploy} <program>\``
+  return `fix the program in bin/, or replace it with \`${deploy} <program>\``
+}
+
+/** A node that cannot install the program in force executes nothing, so a quorum of such nodes would halt the contract. */
+async function checkBin(dir: string): Promise<void> {
+  await checkReplaceable(contractPaths(dir).bin).catch((error: unknown) => {
+    // A switch that is under way removes files.
+    if (errorCodeOf(error) === 'ENOENT') return
+    const remedy = "let the node's user read and write all of it"
+    throw new AdminError('bad-request', `this node cannot replace its bin/ (${messageOf(error)}): ${remedy}`)
+  })
+}
+
+async function requireOriginal(dir: string): Promise<void> {
+  const saved = join(await findOriginalRoot(dir), 'bin')
+  await access(saved).catch(() => {
+    throw new AdminError('bad-request', `the original program is gone from ${saved}: put it back, or deploy its files`)
+  })
+}
+
+function refuse(error: unknown): never {
+  throw error instanceof NodeError ? new AdminError('not-found', error.message) : error
+}

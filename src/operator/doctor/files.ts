@@ -1,0 +1,86 @@
+import { readlink, stat } from 'node:fs/promises'
+import { join, relative } from 'node:path'
+import type { DoctorCheck } from '../../admin/index.js'
+import { listIfThere } from '../../base/files.js'
+import { formatBytes, formatCount } from '../../base/format.js'
+import { SET_ASIDE_FOLDER } from '../../base/set-aside.js'
+import { shellWord } from '../../base/shell-word.js'
+import { errorCodeOf, messageOf } from '../../base/thrown.js'
+import { contractPaths, type NodeConfig } from '../../config/index.js'
+import type { Hash, PublicKey } from '../../model/index.js'
+import { inspectJournalFile, JournalError } from '../../replication/driver/journal.js'
+import { FILE_SYSTEM_ADVICE, LINKED_STATE } from '../../state/index.js'
+import { adviseOnFiles, check } from './check.js'
+
+/** Checks the journal of this validator's signed messages. */
+export async function examineJournal(dir: string, networkId: Hash, key: PublicKey): Promise<DoctorCheck> {
+  const name = 'journal'
+  try {
+    const { records, bytes } = await inspectJournalFile(contractPaths(dir).journal, networkId, key)
+    return check(name, 'ok', `${formatCount(records, 'record')}, ${formatBytes(bytes)}`)
+  } catch (error) {
+    // The error's message already names the remedy.
+    if (error instanceof JournalError) return check(name, 'problem', error.message)
+    if (errorCodeOf(error) !== 'ENOENT')
+      return check(name, 'problem', messageOf(error), adviseOnFiles(error, contractPaths(dir).hist))
+    const advice =
+      'no action is needed: a validator that starts without a journal may abstain for a while, and then votes again'
+    return check(name, 'note', 'there is none yet', advice)
+  }
+}
+
+/** Reports valid but doubtful settings in hp.cfg. */
+export function examineWarnings({ warnings }: Pick<NodeConfig, 'warnings'>): DoctorCheck[] {
+  // The mode of the file has a check of its own.
+  const others = warnings.filter((warning) => !warning.startsWith('others can read'))
+  return others.map((warning) => check('hp.cfg', 'note', warning))
+}
+
+/** @param shortcomings describes the features of a state that this file system lacks, or is null */
+export function examineFileSystem(shortcomings: string | null): DoctorCheck[] {
+  return shortcomings === null ? [] : [check('file system', 'warning', shortcomings, FILE_SYSTEM_ADVICE)]
+}
+
+/** Reports the data that repairs have kept. */
+export async function examineSetAside(dir: string): Promise<DoctorCheck[]> {
+  const folder = join(contractPaths(dir).hist, SET_ASIDE_FOLDER)
+  // Another check reports a directory that cannot be read.
+  const names = await listIfThere(folder).catch(() => [])
+  if (names.length === 0) return []
+  const found = `${folder} holds old data from ${formatCount(names.length, 'repair')}`
+  const advice =
+    'unless a full disk or a power cut explains it, check the disk for faults; delete the folder once `hp-p2p ledger verify` passes'
+  return [check('repairs', 'note', found, advice)]
+}
+
+/** Others must not read the secret key. */
+export async function examineSecret(dir: string): Promise<DoctorCheck> {
+  const { config } = contractPaths(dir)
+  const { mode } = await stat(config)
+  if ((mode & 0o077) === 0) return check('secret key', 'ok', 'only its owner can read it')
+  return check('secret key', 'warning', `others can read ${config}`, `\`chmod 600 ${shellWord(config)}\``)
+}
+
+/**
+ * Reports links in the contract directory. The sandbox makes that directory read-only, because a contract could replace
+ * them.
+ */
+export async function examineLinks(dir: string): Promise<DoctorCheck[]> {
+  const { dir: top, bin, cfg, hist, log, state } = contractPaths(dir)
+  const isLink = async (path: string) => (await readlink(path).catch(() => null)) !== null
+  if (await isLink(state)) return [check('directory', 'problem', `state ${LINKED_STATE}`)]
+  const places = [bin, cfg, hist, log]
+  const areLinks = await Promise.all(places.map(isLink))
+  const links = places.filter((_, index) => areLinks[index]).map((path) => relative(top, path))
+  if (links.length === 0) return []
+  const found = `symlinks: ${links.join(', ')}; because of them, a sandboxed contract cannot create files next to state/`
+  const hidden = links.includes('bin') ? '; it sees the target of bin only if `sandboxpaths` names that' : ''
+  return [
+    check(
+      'directory',
+      'note',
+      found + hidden,
+      'if the contract needs that, replace the symlinks with mounts (`mount --bind`)'
+    )
+  ]
+}

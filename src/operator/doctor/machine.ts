@@ -1,0 +1,111 @@
+/** What a node needs of its machine. */
+
+import { randomBytes } from 'node:crypto'
+import { open, unlink } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { DoctorCheck } from '../../admin/index.js'
+import { withOpen } from '../../base/files.js'
+import { formatBytes } from '../../base/format.js'
+import { openFilesMax } from '../../base/rates/open-files.js'
+import { messageOf } from '../../base/thrown.js'
+import { measureDisk } from '../../system/disk-room.js'
+import { adviseOnFiles, check } from './check.js'
+
+const MIB = 1024 * 1024
+const SPACE_LITTLE = 1024 * MIB
+const SPACE_NONE = 64 * MIB
+const INODES_LITTLE = 10_000
+const INODES_NONE = 100
+const SYNCS = 15
+/** Each ledger waits for several consecutive syncs. */
+const SYNC_SLOW_MS = 15
+const SYNC_TOO_SLOW_MS = 100
+const SYNC_TOTAL_MS = 3000
+const FILES_LITTLE = 4096
+const SYSTEMS: Partial<Record<NodeJS.Platform, string>> = { linux: 'Linux', darwin: 'macOS' }
+const OLDEST_NODE = { major: 20, minor: 19 }
+
+/** @param dataDir the folder in which the node keeps its data */
+export async function examineMachine(dataDir: string, { quick = false } = {}): Promise<DoctorCheck[]> {
+  return [examineRuntime(), examineFiles(), ...examineSpace(dataDir), ...(quick ? [] : [await examineSync(dataDir)])]
+}
+
+function examineRuntime(): DoctorCheck {
+  const { version } = process
+  const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
+  const isOld = major < OLDEST_NODE.major || (major === OLDEST_NODE.major && minor < OLDEST_NODE.minor)
+  const wanted = `${OLDEST_NODE.major}.${OLDEST_NODE.minor}`
+  if (isOld) return check('Node.js', 'problem', version, `install Node.js ${wanted} or later`)
+  const system = SYSTEMS[process.platform]
+  if (system !== undefined) return check('Node.js', 'ok', `${version} on ${system} ${process.arch}`)
+  return check('Node.js', 'problem', `${version} on ${process.platform}`, 'run nodes on Linux or macOS')
+}
+
+/** Checks this process's limit, which is the node's limit if the node is running. */
+function examineFiles(): DoctorCheck {
+  const most = openFilesMax()
+  const found = most === Number.POSITIVE_INFINITY ? 'no limit' : `${most} at most`
+  if (most >= FILES_LITTLE) return check('open files', 'ok', found)
+  const advice = `allow ${FILES_LITTLE} or more before the node starts: \`ulimit -n 65536\`, LimitNOFILE= of a systemd unit`
+  return check('open files', 'warning', `${found}: too few for many users and peers`, advice)
+}
+
+function examineSpace(folder: string): DoctorCheck[] {
+  try {
+    const { freeBytes, totalBytes, freeInodes, inodes } = measureDisk(folder)
+    if (totalBytes === Infinity)
+      return [check('disk space', 'note', 'not known: this file system does not report its size')]
+    return [examineBytes(freeBytes, totalBytes), ...examineInodes(freeInodes, inodes)]
+  } catch (error) {
+    return [check('disk space', 'note', `not known (${messageOf(error)})`)]
+  }
+}
+
+function examineBytes(left: number, all: number): DoctorCheck {
+  const found = `${formatBytes(left)} of ${formatBytes(all)} are free`
+  const advice = 'make room, set `history` to keep fewer ledgers, or move the directory'
+  if (left < SPACE_NONE) return check('disk space', 'problem', found, advice)
+  return left < SPACE_LITTLE ? check('disk space', 'warning', found, advice) : check('disk space', 'ok', found)
+}
+
+/** Reports nothing if enough inodes are free, or if the file system allocates them on demand. */
+function examineInodes(left: number, all: number): DoctorCheck[] {
+  if (all === 0 || left >= INODES_LITTLE) return []
+  const found = `${left} of ${all} are free: each file takes one, and the node keeps two of each file of the state`
+  const advice = 'remove files, or move the directory to a file system with more inodes'
+  return [check('inodes', left < INODES_NONE ? 'problem' : 'warning', found, advice)]
+}
+
+/** Measures how long a small synced write takes, because every vote waits for a sync. */
+async function examineSync(folder: string): Promise<DoctorCheck> {
+  const name = 'disk speed'
+  try {
+    const times = await timeSyncs(folder)
+    const median = times[Math.floor(times.length / 2)] as number
+    const found = `a write is durable after ${median.toFixed(1)} ms (${times.length} tries, ${(times.at(-1) as number).toFixed(1)} ms at most)`
+    if (median < SYNC_SLOW_MS) return check(name, 'ok', found)
+    const advice = 'each ledger waits for several such writes: use an SSD, or a disk with a battery-backed cache'
+    return check(name, median < SYNC_TOO_SLOW_MS ? 'note' : 'warning', found, advice)
+  } catch (error) {
+    const found = `cannot write into ${folder} (${messageOf(error)})`
+    return check(name, 'problem', found, adviseOnFiles(error, folder))
+  }
+}
+
+/** Returns the duration of each sync in ms, ascending. */
+async function timeSyncs(folder: string): Promise<number[]> {
+  const path = join(folder, `.doctor-${randomBytes(8).toString('hex')}`)
+  return await withOpen(open(path, 'wx', 0o600), async (file) => {
+    // The file is unlinked at once, so that even a kill leaves nothing behind.
+    await unlink(path)
+    const times: number[] = []
+    const startMs = performance.now()
+    for (let count = 0; count < SYNCS && performance.now() - startMs < SYNC_TOTAL_MS; count++) {
+      const beforeMs = performance.now()
+      await file.write(randomBytes(1024))
+      await file.datasync()
+      times.push(performance.now() - beforeMs)
+    }
+    return times.sort((a, b) => a - b)
+  })
+}

@@ -1,0 +1,34 @@
+import type { DoctorCheck } from '../../admin/index.js'
+import { messageOf } from '../../base/thrown.js'
+import type { FaultReport } from '../../program/known-faults.js'
+import { checkOriginal } from '../../program/published.js'
+import { describeUnmetNeeds } from '../deploys.js'
+import type { NodeView } from '../node-view.js'
+import { check } from './check.js'
+
+export const toFaultChecks = (reports: FaultReport[]): DoctorCheck[] =>
+  reports.map(({ found, remedy, isDestructive }) =>
+    check('program', isDestructive ? 'problem' : 'warning', found, remedy)
+  )
+
+/** Finds what the program lacks here, and what would keep a new node from getting it. `quick` does not look at bin/. */
+export async function examineProgram(node: NodeView, quick: boolean): Promise<DoctorCheck[]> {
+  const unmet = describeUnmetNeeds(node)
+  const checks = unmet === null ? [] : [check('program', 'warning', unmet)]
+  for (const { found, remedy } of node.executor.lastExecution?.faults ?? [])
+    checks.push(check('program', 'warning', found, remedy))
+  const { faults } = node.programs
+  checks.push(...toFaultChecks(quick ? faults.reports : await faults.settled()))
+  if (quick) return checks
+  const withheld: string[] = []
+  try {
+    await checkOriginal(node.config, (words) => withheld.push(words))
+  } catch (error) {
+    return [...checks, check('program', 'problem', `no node can join through this one: ${messageOf(error)}`)]
+  }
+  // A deployed program replaces the original on every node, whatever that lacks.
+  if (withheld.length === 0 || node.chain.agreed.program !== undefined) return checks
+  const more = withheld.length > 1 ? ` (and ${withheld.length - 1} more)` : ''
+  const found = `new nodes do not get all of bin/: ${withheld.sort()[0]}${more}`
+  return [...checks, check('program', 'note', found, 'if the contract needs that, copy it to each new node')]
+}

@@ -1,0 +1,57 @@
+/** Checks for what harms users or data while the ledgers go on. `status` and the log show their findings too. */
+import type { DoctorCheck } from '../../admin/index.js'
+import { abbreviate } from '../../base/format.js'
+import type { PeerInfo } from '../../network/index.js'
+import { CLOSING_ADVICE, describeExposure } from '../../program/exposure.js'
+import { keepsFullHistory } from '../../replication/history/full-history.js'
+import { findDateFault } from '../certificate-dates.js'
+import type { NodeView } from '../node-view.js'
+import { check } from './check.js'
+
+export function examineCertificate(chain: Buffer | string | undefined): DoctorCheck[] {
+  const fault = chain === undefined ? null : findDateFault(chain)
+  return fault === null
+    ? []
+    : [check('certificate', fault.isInvalid ? 'problem' : 'warning', fault.found, fault.advice)]
+}
+
+type Keeper = Pick<PeerInfo, 'publicKey' | 'inUnl' | 'connected' | 'fullHistory'>
+
+/** Says nothing while it cannot know: an absent validator or a peer of an older release may keep the history too. */
+export function examineHistory(isOwnFull: boolean, peers: Keeper[]): DoctorCheck[] {
+  const others = peers.filter(({ connected, inUnl }) => connected || inUnl)
+  if (others.length === 0 || others.some(({ fullHistory }) => fullHistory === null)) return []
+  const keepers = others.filter(({ fullHistory }) => fullHistory).map(({ publicKey }) => abbreviate(publicKey))
+  if (isOwnFull) keepers.push('this node')
+  if (keepers.length > 1) return []
+  const [only] = keepers
+  const found = `of the connected nodes, ${only === undefined ? 'none' : `only ${only}`} keeps the full history`
+  const advice =
+    only === undefined
+      ? 'keep a backup or `ledger export` that has the old ledgers, if you need them'
+      : 'add a node with `join --history full`, or make backups of the node that has it'
+  return [check('history', 'warning', found, advice)]
+}
+
+export function examineExposure({ config, programs, guests }: NodeView): DoctorCheck[] {
+  const open = guests.openPeers.map((key) => abbreviate(key))
+  if (config.network.restrict && open.length === 0) return []
+  const cause = config.network.restrict ? `strangers may connect to ${open.join(', ')}` : 'the network is open'
+  // An operator who has closed the network wants it closed, whatever the program.
+  const leak = config.network.restrict ? `${cause}, and fetch the ledgers, the state and the program` : null
+  const found = describeExposure(programs.settingsOr(config.contract.settings), cause) ?? leak
+  return found === null ? [] : [check('network', 'warning', found, CLOSING_ADVICE)]
+}
+
+export function examineRisks(node: NodeView): DoctorCheck[] {
+  const { users, config, ledgers, network } = node
+  return [
+    ...examineExposure(node),
+    ...examineCertificate(users.server?.certificate),
+    ...examineHistory(keepsFullHistory(config, ledgers), network.peers())
+  ]
+}
+
+export function describeRisks(node: NodeView): string[] {
+  return examineRisks(node).map(({ found, advice }) => `${found}: ${advice}`)
+}

@@ -1,0 +1,131 @@
+import type { DoctorCheck, DoctorReport, NodeStatus } from '../../admin/index.js'
+import { abbreviate } from '../../base/format.js'
+import { contractPaths } from '../../config/index.js'
+import { DUPLICATE_KEY_ADVICE } from '../../network/index.js'
+import { describeFailures } from '../../replication/execution/failures.js'
+import { FILE_SYSTEM_ADVICE, StateError } from '../../state/index.js'
+import { describeTimeAhead } from '../agreed-time.js'
+import { adviseOnProgram, describeUnmetNeeds } from '../deploys.js'
+import { type NodeView, recoveryWarnings } from '../node-view.js'
+import { describeDiverged, setupWarnings } from '../setup-warnings.js'
+import { check } from './check.js'
+import {
+  examineFileSystem,
+  examineJournal,
+  examineLinks,
+  examineSecret,
+  examineSetAside,
+  examineWarnings
+} from './files.js'
+import { examineLedgers } from './ledgers.js'
+import { examineMachine } from './machine.js'
+import { examineNetwork } from './network.js'
+import { examineProgram } from './program.js'
+import { examineQuorum } from './quorum.js'
+import { examineRisks } from './risks.js'
+import { examineSurroundings } from './sandbox.js'
+
+/** Examines a running node and its machine, and suggests remedies. `quick` omits the checks that load the disk. */
+export async function examineNode(node: NodeView, status: NodeStatus, { quick = false } = {}): Promise<DoctorReport> {
+  const { dir } = node.config
+  return {
+    running: true,
+    checks: [
+      examineSync(status),
+      ...examineQuorum(status),
+      ...recoveryWarnings(node).map((words) => check('recovery', 'problem', words)),
+      examineTime(status),
+      ...setupWarnings(node).map((words) => check('role', 'warning', words)),
+      examineKey(node),
+      ...examineNetwork(node),
+      ...examineRisks(node),
+      examineState(node),
+      examineContract(node),
+      ...(await examineProgram(node, quick)),
+      ...(quick ? [] : [await examineLedgers(node.ledgers), await examineJournal(dir, node.networkId, node.publicKey)]),
+      ...examineSurroundings(node.runner),
+      ...examineWarnings(node.config),
+      await examineSecret(dir),
+      ...(await examineLinks(dir)),
+      ...(await examineSetAside(dir)),
+      ...examineFileSystem(node.state.shortcomings),
+      ...(await examineMachine(contractPaths(dir).hist, { quick }))
+    ]
+  }
+}
+
+const SYNC_ADVICE: Record<NodeStatus['sync'], string | null> = {
+  synced: null,
+  starting: null,
+  stopping: null,
+  'catching-up': 'wait: `hp-p2p status` shows how far it is',
+  'waiting-for-quorum': 'bring back the validators under "not voting", or make this node reach them (see "reachable")',
+  stalled: 'see "not voting"; if no validator is named there, read the log of each validator',
+  diverged: 'see "state"; if this happens again and again, the contract is not deterministic'
+}
+
+function examineSync({ sync, role, seq, version }: NodeStatus): DoctorCheck {
+  const advice = SYNC_ADVICE[sync]
+  const found = `hp-p2p ${version} runs as ${role}, ${sync}, ledger ${seq}`
+  const isBad = sync === 'waiting-for-quorum' || sync === 'stalled' || sync === 'diverged'
+  return check('node', advice === null ? 'ok' : isBad ? 'problem' : 'note', found, advice)
+}
+
+function examineTime({ timeAheadMs }: NodeStatus): DoctorCheck {
+  if (timeAheadMs === 0) return check('agreed time', 'ok', 'in step with the clocks')
+  const advice =
+    'keep all clocks set by NTP; if the contract cannot wait that long, start a new network from this state'
+  return check('agreed time', 'warning', describeTimeAhead(timeAheadMs), advice)
+}
+
+/** Returns the remedy for a state that differs from the agreed state. */
+function adviceOnState({ chain: { agreed }, publicKey, stateRepair }: NodeView): string {
+  const { copyFailure } = stateRepair
+  if (copyFailure instanceof StateError && copyFailure.code === 'not-kept') return FILE_SYSTEM_ADVICE
+  const isOnly = agreed.unl.length === 1 && agreed.unl[0] === publicKey
+  if (!isOnly) return 'the node copies it from peers'
+  const own =
+    agreed.program === undefined
+      ? 'if the program in bin/ was replaced, put the earlier one back and start the node again; else '
+      : ''
+  return `this node is the only validator, so probably no peer has the agreed state: ${own}\`hp-p2p restore\` a backup`
+}
+
+function examineState(node: NodeView): DoctorCheck {
+  const { state } = node
+  const { copy } = node.stateRepair
+  const diverged = describeDiverged(node)
+  if (diverged !== null) return check('state', 'problem', diverged, adviceOnState(node))
+  if (copy?.running) return check('state', 'note', `is being copied from peers: ${copy.progress.phase}`)
+  if (!state.isIntact) {
+    return check(
+      'state',
+      'warning',
+      "the node's copy of the last agreed state is damaged",
+      'check the disk for faults; the node repairs the copy from peers'
+    )
+  }
+  return check('state', 'ok', `root ${abbreviate(state.committedRoot)}`)
+}
+
+function examineKey({ network, publicKey }: NodeView): DoctorCheck {
+  const duplicates = network.duplicateKeys()
+  if (duplicates.includes(publicKey))
+    return check('key', 'problem', 'another node uses the key of this node', DUPLICATE_KEY_ADVICE)
+  const [other] = duplicates
+  if (other === undefined) return check('key', 'ok', 'no key is used by two nodes')
+  return check('key', 'warning', `two nodes use the key ${other} at once`, DUPLICATE_KEY_ADVICE)
+}
+
+function examineContract(node: NodeView): DoctorCheck {
+  const { executor, config } = node
+  const { lastExecution } = executor
+  const failures = executor.failures.streak
+  if (failures !== null) {
+    const found = describeFailures(failures, contractPaths(config.dir).log)
+    return check('contract', 'problem', found, describeUnmetNeeds(node) ?? adviseOnProgram(node))
+  }
+  if (lastExecution === null) return check('contract', 'note', 'it has not run since the node started')
+  const { seq, status, reason } = lastExecution
+  return check('contract', 'ok', `last run for ledger ${seq}: ${status}${reason === null ? '' : ` (${reason})`}`)
+}

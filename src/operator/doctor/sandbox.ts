@@ -1,0 +1,52 @@
+import type { DoctorCheck } from '../../admin/index.js'
+import type { ContractRunner, ProcessBound, SandboxFact } from '../../contract/index.js'
+import { check } from './check.js'
+
+/** Reports how the contract is isolated, and which features the machine lacks. */
+export function examineSurroundings({ sandbox, capabilities, worldLack }: ContractRunner): DoctorCheck[] {
+  const { processBound, portable, lacks } = capabilities
+  const advice = 'update the operating system, or use one whose C library has these functions'
+  return [
+    ...(portable === null
+      ? [examineSandbox(sandbox), examineProcessBound(processBound)]
+      : [examinePortable(portable, sandbox)]),
+    ...(worldLack ? [check('agreed world', 'warning', worldLack.found, worldLack.remedy)] : []),
+    ...lacks.map((lack) => check('C library', 'warning', lack, advice))
+  ]
+}
+
+/** Nothing that the operator could install would bring a sandbox or a control group. */
+function examinePortable(lack: string, { mode }: SandboxFact): DoctorCheck {
+  if (mode === 'on') return check('sandbox', 'problem', lack, 'set `sandbox` to auto, or run the node on Linux')
+  return check('sandbox', 'warning', lack, 'run only contracts that you trust here, and all others on Linux')
+}
+
+function examineSandbox({ mode, active, reason, version, leftOut }: SandboxFact): DoctorCheck {
+  if (leftOut !== undefined)
+    return check('sandbox', 'warning', leftOut.join('; '), 'change `sandboxpaths` in hp.cfg, and restart the node')
+  if (active) return check('sandbox', 'ok', `bubblewrap ${version ?? ''}`.trim())
+  if (mode === 'off') {
+    const advice = 'set `sandbox` to auto, unless the contract is as trusted as the node'
+    return check(
+      'sandbox',
+      'warning',
+      'it is off: the contract can read every file that the node can, including the secret key',
+      advice
+    )
+  }
+  const advice = 'install bubblewrap (bwrap) and allow user namespaces'
+  return check('sandbox', mode === 'on' ? 'problem' : 'warning', `none: ${reason ?? 'it does not work here'}`, advice)
+}
+
+/** Reports which mechanism bounds a fork bomb. */
+function examineProcessBound(bound: ProcessBound): DoctorCheck {
+  if (bound === 'cgroup')
+    return check('processes', 'ok', 'a control group limits how many processes the contract can start')
+  if (bound === 'rlimit')
+    return check('processes', 'ok', 'RLIMIT_NPROC limits how many processes the contract can start')
+  const found =
+    'a contract that starts processes very fast can overload this machine: the kernel does not enforce `contractprocesses` here, and the node checks it only every 50 ms'
+  const group = 'run the node in a systemd unit with Delegate=yes, as cfg/hp-p2p@.service does'
+  const advice = process.getuid?.() === 0 ? group : `install bubblewrap, or ${group}`
+  return check('processes', 'warning', found, advice)
+}

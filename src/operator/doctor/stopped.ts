@@ -1,0 +1,187 @@
+import { mkdtemp, readFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { AdminError, type DoctorCheck, type DoctorReport, withCommandLock } from '../../admin/index.js'
+import { withLedgerStore } from '../../backup/stores.js'
+import { exists, isReachable, removeAll } from '../../base/files.js'
+import { isDiskFull, messageOf } from '../../base/thrown.js'
+import { networkIdOf } from '../../codec/index.js'
+import { ConfigError, checkPorts, contractPaths, loadConfig, type NodeConfig } from '../../config/index.js'
+import { examineBin } from '../../governance/deploy/fault-watch.js'
+import { type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
+import type { ConsensusConfig, Hash } from '../../model/index.js'
+import { createRunner } from '../../replication/disk.js'
+import { describeLacks, findLacks } from '../../state/index.js'
+import { adviseOnFiles, check } from './check.js'
+import {
+  examineFileSystem,
+  examineJournal,
+  examineLinks,
+  examineSecret,
+  examineSetAside,
+  examineWarnings
+} from './files.js'
+import { examineLedgers } from './ledgers.js'
+import { examineMachine } from './machine.js'
+import { toFaultChecks } from './program.js'
+import { examineCertificate } from './risks.js'
+import { examineSurroundings } from './sandbox.js'
+
+const log = pino({ level: 'silent' })
+
+/** What the ledgers tell. `program` is the deployed program in force. */
+interface Stored {
+  networkId?: string
+  program?: Hash | undefined
+}
+
+/** Looks at a contract directory whose node does not answer, and at the machine. */
+export async function examineDirectory(dir: string): Promise<DoctorReport> {
+  const checks: DoctorCheck[] = []
+  const config = await examineConfig(dir, checks)
+  const { running, program } = await examineLocked(dir, config, checks)
+  checks.push(...toFaultChecks(await examineBin(dir, program)))
+  checks.push(await examineSecret(dir), ...(await examineLinks(dir)), ...(await examineSetAside(dir)))
+  const { hist } = contractPaths(dir)
+  const dataDir = (await isReachable(hist)) ? hist : dir
+  checks.push(...(await tryFileSystem(dataDir)), ...(await examineMachine(dataDir)))
+  return { running, checks }
+}
+
+async function tryFileSystem(dataDir: string): Promise<DoctorCheck[]> {
+  const trial = await mkdtemp(join(dataDir, '.doctor-')).catch(() => null)
+  // Another check reports why the directory is not writable.
+  if (trial === null) return []
+  try {
+    return examineFileSystem(describeLacks(dataDir, await findLacks(trial)))
+  } finally {
+    await removeAll(trial)
+  }
+}
+
+function toChecks(name: string, error: unknown): DoctorCheck[] {
+  if (!(error instanceof ConfigError)) throw error
+  return error.problems.map(({ message }) => check(name, 'problem', message.replace(/^hp\.cfg: /, '')))
+}
+
+async function examineConfig(dir: string, checks: DoctorCheck[]): Promise<NodeConfig | null> {
+  try {
+    const config = await loadConfig(dir)
+    checks.push(check('hp.cfg', 'ok', 'it is valid'))
+    checks.push(...examineWarnings(config))
+    if (config.users.tls !== null) checks.push(...examineCertificate(await readFile(config.users.tls.certPath)))
+    return config
+  } catch (error) {
+    checks.push(...toChecks('hp.cfg', error))
+    return null
+  }
+}
+
+/** Runs the checks that need the directory's lock. `running` is true if a node holds the lock. */
+async function examineLocked(
+  dir: string,
+  config: NodeConfig | null,
+  checks: DoctorCheck[]
+): Promise<Stored & { running: boolean }> {
+  try {
+    return await withCommandLock(dir, async () => {
+      checks.unshift(
+        check('node', 'note', 'it does not run', 'start it with `hp-p2p run`; `doctor` checks more on a running node')
+      )
+      return { ...(await examineStores(dir, config, checks)), running: false }
+    })
+  } catch (error) {
+    if (isDiskFull(error)) {
+      checks.unshift(check('node', 'problem', `it cannot start (${messageOf(error)})`, adviseOnFiles(error, dir)))
+      return { running: false }
+    }
+    if (!(error instanceof AdminError)) throw error
+    const isRunning = error.code === 'already-running'
+    const found = isRunning ? 'it runs and does not answer' : error.message
+    const advice = isRunning ? 'it may be starting: try again, and read its log if it still does not answer' : null
+    checks.unshift(check('node', 'problem', found, advice))
+    return { running: isRunning }
+  }
+}
+
+async function examineStores(dir: string, config: NodeConfig | null, checks: DoctorCheck[]): Promise<Stored> {
+  if (config !== null) await examinePorts(config, checks)
+  const stored = await examineStore(dir, config, checks)
+  if (config === null) return stored
+  if (stored.networkId !== undefined) checks.push(await examineJournal(dir, stored.networkId, config.keys.publicKey))
+  checks.push(...(await trySandbox(config)))
+  return stored
+}
+
+async function examinePorts(config: NodeConfig, checks: DoctorCheck[]): Promise<void> {
+  try {
+    await checkPorts(config)
+    checks.push(check('ports', 'ok', 'the ports in hp.cfg are free'))
+  } catch (error) {
+    checks.push(...toChecks('ports', error))
+  }
+}
+
+/** An empty or unreadable store tells nothing. */
+async function examineStore(dir: string, config: NodeConfig | null, checks: DoctorCheck[]): Promise<Stored> {
+  const { ledgers } = contractPaths(dir)
+  // Opening a store that cannot be examined says what is wrong with it.
+  if (!(await exists(ledgers).catch(() => true))) {
+    checks.push(check('ledgers', 'note', 'there are none yet: they come with the first start'))
+    return {}
+  }
+  try {
+    return await withLedgerStore(dir, async (store) => {
+      const genesis = store.getGenesis()
+      if (genesis === null) {
+        checks.push(check('ledgers', 'note', 'there are none yet'))
+        return {}
+      }
+      const chain = await examineChain(store)
+      const agreed = await store.configAt(store.tip().seq + 1)
+      checks.push(chain, ...examineRole(agreed, config))
+      return { networkId: networkIdOf(genesis), program: agreed?.program }
+    })
+  } catch (error) {
+    if (!(error instanceof LedgerStoreError)) throw error
+    checks.push(check('ledgers', 'problem', error.message, adviseOnFiles(error, ledgers)))
+    return {}
+  }
+}
+
+/** hp.cfg lists the accepted recoveries. Without that list a chain with a recovery cannot be judged. */
+async function examineChain(store: LedgerStore): Promise<DoctorCheck> {
+  try {
+    return await examineLedgers(store)
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error
+  }
+  return check(
+    'ledgers',
+    'note',
+    'they cannot be verified without a valid hp.cfg',
+    'correct hp.cfg, and run `doctor` again'
+  )
+}
+
+/** The ledgers decide the role, because `unl` in hp.cfg is only the initial UNL. */
+function examineRole(agreed: ConsensusConfig | null, config: NodeConfig | null): DoctorCheck[] {
+  if (agreed === null || config === null) return []
+  const isMember = agreed.unl.includes(config.keys.publicKey)
+  return [check('role', 'ok', isMember ? `validator, one of ${agreed.unl.length}` : 'observer: it does not vote')]
+}
+
+/** Probes the sandbox without starting the contract. */
+async function trySandbox(config: NodeConfig): Promise<DoctorCheck[]> {
+  const logDir = await mkdtemp(join(tmpdir(), 'hp-doctor-'))
+  const runner = createRunner(config, log, { logDir })
+  try {
+    // The runner's `sandbox` property reports the failure.
+    await runner.start().catch(() => {})
+    return examineSurroundings(runner)
+  } finally {
+    await runner.stop()
+    await removeAll(logDir)
+  }
+}

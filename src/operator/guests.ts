@@ -1,0 +1,58 @@
+/** Shows the guests of a closed network, and takes the operator's changes to them. */
+import { AdminError, type GuestRow } from '../admin/index.js'
+import { findKeyFault } from '../crypto/index.js'
+import { OBSERVERS_MAX } from '../governance/join/guest-lists.js'
+import type { PublicKey } from '../model/index.js'
+import type { NodeView } from './node-view.js'
+
+export function viewGuests({ guests, invitations, network, publicKey }: NodeView): GuestRow[] {
+  const connected = new Set(network.connected())
+  const visitors = invitations.visitors().map((visitor) => ({ ...visitor, host: publicKey }))
+  return [...guests.lists.list(), ...visitors].map(({ key, host, untilMs }) => ({
+    publicKey: key,
+    host,
+    untilMs: untilMs === 0 ? null : untilMs,
+    connected: connected.has(key)
+  }))
+}
+
+/** Names the guests that have no other host than this validator. */
+export function describeLostGuests({ config, guests }: NodeView, validator: PublicKey): string[] {
+  const all = config.network.restrict ? guests.lists.list() : []
+  const lost = all.filter(({ key }) => all.every((other) => other.key !== key || other.host === validator))
+  return lost.map(
+    ({ key }) => `the removal shuts out its guest ${key}: another validator can keep it by \`hp-p2p peers admit\``
+  )
+}
+
+export async function admitGuest(node: NodeView, publicKey: PublicKey): Promise<{ publicKey: PublicKey }> {
+  const fault = findKeyFault(publicKey)
+  if (fault !== null) throw new AdminError('bad-request', `that key cannot be a node's: it ${fault}`)
+  if (!node.driver.isValidator) throw new AdminError('refused', 'this node is an observer: only validators have guests')
+  if (node.chain.isValidator(publicKey)) throw new AdminError('refused', 'that node is a validator, and needs no host')
+  if (!node.guests.lists.hasRoomFor(publicKey))
+    throw new AdminError('refused', `this node has ${OBSERVERS_MAX} guests: \`hp-p2p peers expel\` one first`)
+  await node.guests.setObserver(publicKey, true)
+  node.log.info({ peer: publicKey }, `the operator has admitted node ${publicKey}`)
+  return { publicKey }
+}
+
+/** Fails if the node can still connect, so that no script takes it for shut out. */
+export async function expelGuest(node: NodeView, publicKey: PublicKey): Promise<{ publicKey: PublicKey }> {
+  const revoked = await node.invitations.revoke(publicKey)
+  const wasGuest = (await node.guests.setObserver(publicKey, false)) || revoked > 0
+  if (wasGuest) node.log.info({ peer: publicKey }, `the operator has expelled node ${publicKey}`)
+  const way = findWayIn(node, publicKey)
+  if (way !== null)
+    throw new AdminError('refused', `${wasGuest ? 'that node is no guest here any more, but ' : ''}${way}`)
+  if (!wasGuest) throw new AdminError('not-found', 'that node is no guest: `hp-p2p peers guests` lists them')
+  return { publicKey }
+}
+
+function findWayIn({ config, chain, guests }: NodeView, key: PublicKey): string | null {
+  if (chain.isValidator(key)) return 'it is a validator: `hp-p2p unl remove` it'
+  if (!config.network.restrict) return 'this node admits everybody: set "restrict": true in hp.cfg on all nodes'
+  if (config.network.observers.includes(key)) return 'hp.cfg lists it in "observers": take it out, and restart the node'
+  const hosts = guests.lists.list().flatMap((guest) => (guest.key === key ? guest.host : []))
+  return hosts.length === 0 ? null : `it is the guest of validator ${hosts.join(', ')}, whose operator must expel it`
+}

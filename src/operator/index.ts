@@ -1,0 +1,60 @@
+import { type AdminSource, createAdminServer, type NodeLock } from '../admin/index.js'
+import type { Lifecycle } from '../replication/lifecycle.js'
+import { TimeWatch } from './agreed-time.js'
+import { seekAdmission } from './candidacy.js'
+import { describeRisks } from './doctor/risks.js'
+import type { Monitoring } from './monitoring/index.js'
+import type { NodeView } from './node-view.js'
+import { logStart } from './setup-warnings.js'
+import { StandstillWatch } from './standstill.js'
+import { createAdminSource } from './status.js'
+
+const WATCH_MS = 1000
+const RISKS_MS = 60_000
+
+/** Opens the admin socket, and starts the watches that warn the operator in the log. */
+export async function serveOperator(node: NodeView, lock: NodeLock, lifecycle: Lifecycle): Promise<AdminSource> {
+  const { config, log, signal } = node
+  lifecycle.directory.watch((problem) => lifecycle.fail(problem))
+  const watches = [new StandstillWatch(node, log), new TimeWatch(node, log), node.handicaps]
+  const timer = setInterval(() => {
+    for (const watch of watches) watch.look()
+  }, WATCH_MS)
+  signal.addEventListener('abort', () => {
+    clearInterval(timer)
+    lifecycle.directory.stop()
+  })
+  const source = createAdminSource(node)
+  await offerMonitoring(node, source, lifecycle)
+  const server = await createAdminServer({ dir: config.dir, source, log: log.child({ part: 'admin' }), lock })
+  lifecycle.onStop('admin server', () => server.stop())
+  seekAdmission(node, () => source.status().sync === 'synced').catch((error: unknown) => lifecycle.fail(error))
+  logStart(node)
+  logRisks(node)
+  return source
+}
+
+/** Logs each risk once, when it appears. */
+function logRisks(node: NodeView): void {
+  let known: string[] = []
+  const look = (): void => {
+    const risks = describeRisks(node)
+    for (const risk of risks) if (!known.includes(risk)) node.log.warn(risk)
+    known = risks
+  }
+  look()
+  const timer = setInterval(look, RISKS_MS)
+  node.signal.addEventListener('abort', () => clearInterval(timer))
+}
+
+/** A node without `adminport` neither loads nor runs any monitoring until its operator asks for the console. */
+async function offerMonitoring(node: NodeView, source: AdminSource, lifecycle: Lifecycle): Promise<void> {
+  let monitoring: Promise<Monitoring> | undefined
+  const start = (): Promise<Monitoring> => {
+    monitoring ??= import('./monitoring/index.js').then((loaded) => loaded.Monitoring.start(node, source))
+    return monitoring
+  }
+  if (node.config.admin !== undefined) await start()
+  source.consoleLink = async (port) => (await start()).createLink(port)
+  lifecycle.onStop('console', () => monitoring?.then((started) => started.stop()))
+}

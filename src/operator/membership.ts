@@ -1,0 +1,163 @@
+/** Shows the agreed config to operators, and takes their approvals to change it. */
+
+import {
+  AdminError,
+  type ApprovalRequest,
+  type ApprovalResult,
+  type ConfigView,
+  type InvitationRequest,
+  type PendingChangeView,
+  type UnlRow,
+  type UnlView
+} from '../admin/index.js'
+import { CodecError, configHashOf, LIMITS } from '../codec/index.js'
+import { isFulfilled } from '../consensus/approvals.js'
+import { findKeyFault } from '../crypto/index.js'
+import type { PendingChange } from '../governance/approvals.js'
+import { targetOfApproval } from '../model/approval-target.js'
+import type { ConfigApproval, PublicKey } from '../model/index.js'
+import { prepareApproval } from './deploys.js'
+import { describeLostGuests } from './guests.js'
+import { type NodeView, quorumStatus } from './node-view.js'
+import { findDanger } from './quorum-guard.js'
+
+function roleOf(node: NodeView): 'validator' | 'observer' {
+  return node.driver.isValidator ? 'validator' : 'observer'
+}
+
+function viewChange(node: NodeView, change: PendingChange): PendingChangeView {
+  const missing = node.chain.agreed.unl.filter((key) => !change.supporters.includes(key))
+  return { ...change, missing, needed: node.driver.quorum }
+}
+
+/** Lists the pending changes with their supporters. */
+export function pendingChanges(node: NodeView): PendingChangeView[] {
+  return node.approvals.pending(node.chain.agreed, node.publicKey).map((change) => viewChange(node, change))
+}
+
+export function viewConfig(node: NodeView): ConfigView {
+  const { agreed } = node.chain
+  return {
+    role: roleOf(node),
+    agreed,
+    hash: configHashOf(agreed),
+    quorum: quorumStatus(node),
+    pending: pendingChanges(node)
+  }
+}
+
+export function viewUnl(node: NodeView): UnlView {
+  const { publicKey } = node
+  const { agreed } = node.chain
+  const pending = pendingChanges(node).filter(({ wish: approval }) => 'key' in approval)
+  const connected = node.network.connected().filter((key) => !agreed.unl.includes(key))
+  const approved = pending
+    .map(({ wish: approval }) => targetOfApproval(approval))
+    .filter((key) => !agreed.unl.includes(key))
+  const self = agreed.unl.includes(publicKey) ? [] : [publicKey]
+  const observers = [...new Set([...self, ...connected, ...approved])].sort()
+  return {
+    role: roleOf(node),
+    threshold: agreed.threshold,
+    quorum: quorumStatus(node),
+    validators: agreed.unl.map((key) => viewMember(node, key, pending)),
+    observers: observers.map((key) => viewMember(node, key, pending)),
+    pending
+  }
+}
+
+function viewMember(node: NodeView, key: PublicKey, pending: PendingChangeView[]): UnlRow {
+  const self = key === node.publicKey
+  const peer = node.network.peer(key)
+  const seq = self ? node.ledgers.tip().seq : peer.seq
+  const change = pending.find(({ wish: approval }) => targetOfApproval(approval) === key)
+  return {
+    publicKey: key,
+    role: node.chain.agreed.unl.includes(key) ? 'validator' : 'observer',
+    self,
+    connected: self || peer.connected,
+    synced: self ? !node.catchUp.active && node.executor.diverged === null : isSynced(node, key),
+    seq,
+    change: change === undefined ? null : change.wish.kind === 'add-validator' ? 'add' : 'remove'
+  }
+}
+
+function isSynced(node: NodeView, key: PublicKey): boolean | null {
+  const { seq } = node.network.peer(key)
+  return seq === null ? null : seq >= node.closes.oldestSynced(node.driver.tip.seq)
+}
+
+/** Records or withdraws the operator's approval. Throws AdminError 'refused' with the reason. */
+export async function approve(
+  node: NodeView,
+  { wish: wanted, force = false }: ApprovalRequest
+): Promise<ApprovalResult> {
+  const notes: string[] = []
+  if (!isFulfilled(wanted, node.chain.agreed)) {
+    if (!node.driver.isValidator) return { outcome: 'not-counted', change: null, notes }
+    checkPossible(node, wanted)
+    if (wanted.kind === 'program') {
+      await node.programs.markUsed(wanted.hash)
+      await prepareApproval(node, wanted.hash)
+      await node.programs.keepForReturn(node.chain.agreed.program)
+      await node.trials.noteApproval()
+    }
+    const next = node.approvals.preview(wanted, node.chain.agreed)
+    const danger = wanted.kind === 'program' ? null : findDanger(node, wanted, next)
+    if (danger !== null && !force) throw new AdminError('refused', danger)
+    if (danger !== null) notes.push(danger)
+    if (wanted.kind === 'remove-validator') notes.push(...describeLostGuests(node, wanted.key))
+  }
+  // The approval that this one replaces may stand in a signed proposal, and still come into force.
+  const replaced = node.approvals.program
+  if (wanted.kind === 'program' && replaced !== undefined) await node.programs.markUsed(replaced)
+  try {
+    const revoked = wanted.kind === 'remove-validator' ? await node.invitations.revoke(wanted.key) : 0
+    const added = await node.approvals.add(wanted, node.chain.agreed, force)
+    const outcome = added === 'in-force' && revoked > 0 ? 'taken-back' : added
+    if (wanted.kind === 'program') {
+      await node.programs.prune()
+      node.driver.inputsWaiting()
+    }
+    node.log.info({ wish: wanted, force }, `the operator has approved a change: ${outcome.replace('-', ' ')}`)
+    const change = node.approvals.pending(node.chain.agreed, node.publicKey).find((known) => isSame(known.wish, wanted))
+    return { outcome, change: change === undefined ? null : viewChange(node, change), notes }
+  } catch (error) {
+    if (error instanceof CodecError) throw new AdminError('bad-request', error.message)
+    throw error
+  }
+}
+
+export async function approveInvitation(
+  node: NodeView,
+  request: InvitationRequest
+): Promise<{ holder: PublicKey | null }> {
+  if (!node.driver.isValidator) throw new AdminError('refused', 'this node is an observer: only validators invite')
+  return { holder: await node.invitations.approve(request) }
+}
+
+function isSame(a: ConfigApproval, b: ConfigApproval): boolean {
+  return JSON.stringify(a) === JSON.stringify(b)
+}
+
+function checkPossible(node: NodeView, wanted: ConfigApproval): void {
+  const fault = wanted.kind === 'add-validator' ? findKeyFault(wanted.key) : null
+  if (fault !== null) throw new AdminError('bad-request', `that key cannot be a validator's: it ${fault}`)
+  if (node.approvals.isPossible(wanted, node.chain.agreed)) return
+  const { unl, minRoundtimeMs, roundtimeMs } = node.chain.agreed
+  if (wanted.kind === 'remove-validator') {
+    throw new AdminError('refused', 'no validator would be left: add another one before this one is removed')
+  }
+  if (wanted.kind === 'add-validator') {
+    throw new AdminError('refused', `there are ${unl.length} validators, and ${LIMITS.validators} is the most`)
+  }
+  if (wanted.kind !== 'set') return
+  if (wanted.name === 'strictAnswers') {
+    throw new AdminError('refused', 'answers are strict until all validators are updated: update them first')
+  }
+  if (wanted.name === 'roundtimeMs' || wanted.name === 'minRoundtimeMs') {
+    const inForce = `they are now ${minRoundtimeMs} and ${roundtimeMs} ms`
+    throw new AdminError('refused', `the shortest time between two ledgers would be above the longest (${inForce})`)
+  }
+  throw new AdminError('bad-request', `${wanted.name} cannot be ${wanted.value}`)
+}

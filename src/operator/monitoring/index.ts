@@ -1,0 +1,86 @@
+import { answerProbe, type Health } from '../../admin/health.js'
+import { AdminError, type AdminSource, type ConsoleLink } from '../../admin/index.js'
+import { type ConsoleServer, type ConsoleSource, openConsoleServer } from '../../console/index.js'
+import type { NodeView } from '../node-view.js'
+import { Activity } from './activity.js'
+import { cached } from './cached.js'
+import { createConsoleSource } from './overview.js'
+
+const UNUSED_CHECK_MS = 60_000
+const PROBE_MS = 100
+
+/** Owns the node's HTTP port. Without `adminport`, a private port is open only while a link or a session is valid. */
+export class Monitoring {
+  readonly #node: NodeView
+  readonly #source: ConsoleSource
+  #server: ConsoleServer | null = null
+  #timer: NodeJS.Timeout | undefined
+  /** Requests take turns, so that two commands cannot open two ports. */
+  #turn: Promise<unknown> = Promise.resolve()
+
+  private constructor(node: NodeView, source: ConsoleSource) {
+    this.#node = node
+    this.#source = source
+  }
+
+  static async start(node: NodeView, admin: AdminSource): Promise<Monitoring> {
+    const activity = new Activity(node)
+    const monitoring = new Monitoring(node, createConsoleSource(node, admin, activity))
+    const address = node.config.admin
+    const metrics = address === undefined ? null : (await import('./metrics.js')).createMetrics(node, admin, activity)
+    node.chain.addFollowers(activity)
+    node.driver.observer = activity
+    node.executor.observer = activity
+    const readiness = cached(PROBE_MS, async () => answerProbe(admin, '/readyz'))
+    const probe = async (path: string) => (path === '/readyz' ? readiness() : answerProbe(admin, path))
+    if (address !== undefined) await monitoring.#listen(address.host, address.port, metrics, probe)
+    return monitoring
+  }
+
+  createLink(port: number | undefined): Promise<ConsoleLink> {
+    const link = this.#turn.then(async () => (await this.#serverOn(port)).createLink())
+    this.#turn = link.catch(() => {})
+    return link
+  }
+
+  async stop(): Promise<void> {
+    await this.#turn
+    await this.#close()
+  }
+
+  async #serverOn(port: number | undefined): Promise<ConsoleServer> {
+    const { config, signal } = this.#node
+    if (signal.aborted) throw new AdminError('refused', 'the node is stopping')
+    if (this.#server !== null && (port === undefined || port === this.#server.port)) return this.#server
+    if (config.admin !== undefined) {
+      throw new AdminError('refused', `the console is on adminport ${config.admin.port}: leave out --port`)
+    }
+    const server = await this.#listen('127.0.0.1', port ?? 0, null)
+    this.#timer = setInterval(() => {
+      if (server.isUnused()) void this.#close()
+    }, UNUSED_CHECK_MS)
+    return server
+  }
+
+  /** An earlier port is closed only once the new port is open. */
+  async #listen(
+    host: string,
+    port: number,
+    metrics: (() => Promise<string>) | null,
+    probe?: (path: string) => Promise<Health>
+  ): Promise<ConsoleServer> {
+    const log = this.#node.log.child({ part: 'console' })
+    const server = await openConsoleServer({ host, port, metrics, probe, source: this.#source, log })
+    await this.#close()
+    this.#server = server
+    log.info(`listening on ${server.url}${metrics === null ? '' : `, with metrics at ${server.url}metrics`}`)
+    return server
+  }
+
+  async #close(): Promise<void> {
+    const server = this.#server
+    this.#server = null
+    clearInterval(this.#timer)
+    await server?.stop()
+  }
+}

@@ -1,0 +1,86 @@
+import { join } from 'node:path'
+import type { AdminSource, DoctorCheck, NodeStatus } from '../../admin/index.js'
+import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEYS, contractPaths, readNodeNames } from '../../config/index.js'
+import type { ConsoleSource, Details, Member, Overview } from '../../console/index.js'
+import { LOG_FILES, readLastLines, toLogEntry } from '../../logs/index.js'
+import { numberOf } from '../../model/config-numbers.js'
+import { examineNode } from '../doctor/running.js'
+import type { NodeView } from '../node-view.js'
+import type { Activity } from './activity.js'
+import { cached } from './cached.js'
+
+const OVERVIEW_MS = 250
+const CHECKS_MS = 3000
+const USERS_LISTED = 200
+const LOG_LINES = 300
+const LOG_BYTES = 64 * 1024
+
+/** Collects what the console shows. */
+export function createConsoleSource(node: NodeView, admin: AdminSource, activity: Activity): ConsoleSource {
+  const checks = cached(CHECKS_MS, async () => (await examineNode(node, admin.status(), { quick: true })).checks)
+  // `peers name` changes hp.cfg while the node runs. A mistake in the file only costs the names.
+  const names = cached(CHECKS_MS, () => readNodeNames(node.config.dir).catch(() => ({})))
+  let loading: Promise<void> | undefined
+  return {
+    admin,
+    overview: cached(OVERVIEW_MS, async () => {
+      loading ??= activity
+        .loadEarlier()
+        .catch((err: unknown) => node.log.warn({ err }, 'the console lacks earlier ledgers'))
+      await loading
+      return viewOverview(node, admin, activity, await checks())
+    }),
+    details: cached(OVERVIEW_MS, async () => viewDetails(node, admin, await checks(), await names())),
+    log: async (source) => {
+      const path = join(contractPaths(node.config.dir).log, LOG_FILES[source])
+      const lines = await readLastLines(path, LOG_LINES, LOG_BYTES)
+      return lines.map((line) => toLogEntry(source, line))
+    }
+  }
+}
+
+/** Each field is named here, so that a new field of the admin API does not become public by accident. */
+function viewOverview(node: NodeView, admin: AdminSource, activity: Activity, checks: DoctorCheck[]): Overview {
+  const status = admin.status()
+  const { version, publicKey, contractId, role, seq, sync, quorum, pace, users, pendingInputs, uptimeS } = status
+  const { files, bytes } = admin.state()
+  return {
+    ...{ version, publicKey, contractId, role, seq, sync, quorum, pace, users, pendingInputs, uptimeS },
+    silenceMs: node.closes.silenceMs,
+    state: { files, bytes },
+    members: listMembers(node, admin, activity, status),
+    ledgers: activity.ledgers,
+    eventful: activity.eventful,
+    checks: checks.map(({ name, state }) => ({ name, state })),
+    settings: AGREED_NUMBERS.map((name) => {
+      const key = AGREED_KEYS[name]
+      return { name, key, value: numberOf(node.chain.agreed, name), doc: CONFIG_KEYS[key].doc }
+    }),
+    program: node.chain.agreed.program ?? null,
+    interface: node.chain.agreed.interface ?? 'fdlist',
+    pending: status.pendingChanges
+  }
+}
+
+function listMembers(node: NodeView, admin: AdminSource, activity: Activity, status: NodeStatus): Member[] {
+  const { slow = [], notVoting = [] } = status
+  const { validators, observers } = admin.unl()
+  return [...validators, ...observers].map(({ publicKey, role, self, connected, synced, seq }) => {
+    const { relayed, relay, transport, latencyMs, unreached } = node.network.peer(publicKey)
+    return {
+      ...{ publicKey, connected, synced, seq, relayed, relay, transport, latencyMs, unreached },
+      isSelf: self,
+      isValidator: role === 'validator',
+      isSlow: slow.some((finding) => finding.publicKey === publicKey),
+      absence: notVoting.find((absentee) => absentee.publicKey === publicKey)?.cause ?? null,
+      participation: activity.participation.get(publicKey) ?? []
+    }
+  })
+}
+
+function viewDetails(node: NodeView, admin: AdminSource, checks: DoctorCheck[], names: Details['names']): Details {
+  const { warnings, userUrls } = admin.status()
+  const all = node.users.server?.users() ?? []
+  const users = all.slice(0, USERS_LISTED).map(({ key }) => key)
+  return { checks, warnings, userUrls, peers: admin.peers(), names, users, userCount: all.length }
+}

@@ -1,0 +1,199 @@
+/** The metrics that are read off the node at each scrape. */
+import { readdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { AdminSource, Finding, NodeStatus, SyncState } from '../../admin/index.js'
+import { statOrNull } from '../../base/files.js'
+import { contractPaths } from '../../config/index.js'
+import { measureSizedDisk } from '../../system/disk-room.js'
+import type { NodeView } from '../node-view.js'
+import { cached } from './cached.js'
+
+/** An unknown value is null, and its series is left out. */
+type Value = number | boolean | null
+type Series = [labels: Record<string, string>, value: Value]
+/** A name that ends in `_total` is a counter, and any other is a gauge. */
+export type Reading = [name: string, help: string, value: Value | Series[]]
+
+const STORE_SIZE_MS = 60_000
+const STATES: SyncState[] = [
+  'starting',
+  'synced',
+  'catching-up',
+  'waiting-for-quorum',
+  'stalled',
+  'diverged',
+  'stopping'
+]
+
+const toSeconds = (ms: number | null): Value => (ms === null ? null : ms / 1000)
+const by = (label: string, values: Record<string, Value>): Series[] =>
+  Object.entries(values).map(([name, value]) => [{ [label]: name }, value])
+
+export function createSampler(node: NodeView, admin: AdminSource): () => Promise<Reading[]> {
+  const paths = contractPaths(node.config.dir)
+  const measureStore = cached(STORE_SIZE_MS, () => measureFolder(paths.ledgers).catch(() => null))
+  return async () => {
+    const storeBytes = await measureStore()
+    const disk = measureSizedDisk(paths.hist)
+    const status = admin.status()
+    const state = admin.state()
+    return [
+      ...readProgress(node, status),
+      ...readValidators(node, status),
+      ...readPeers(node),
+      ...readUsers(node),
+      ['disk_free_bytes', 'Available space on the file system of hist/.', disk?.freeBytes ?? null],
+      ['disk_size_bytes', 'Size of the file system of hist/.', disk?.totalBytes ?? null],
+      ['ledger_store_bytes', 'Size of hist/ledgers, measured once a minute.', storeBytes],
+      ['state_bytes', "Size of the contract's state.", state.bytes],
+      ['state_files', "Files in the contract's state.", state.files]
+    ]
+  }
+}
+
+/** Files are examined one at a time, which leaves the thread pool to consensus. A compaction may remove some meanwhile. */
+async function measureFolder(path: string): Promise<number> {
+  let bytes = 0
+  for (const name of await readdir(path)) bytes += (await statOrNull(join(path, name)))?.size ?? 0
+  return bytes
+}
+
+function readProgress(node: NodeView, status: NodeStatus): Reading[] {
+  const { version, role, seq, sync } = status
+  const identity = { version, role, public_key: node.publicKey, network_id: node.networkId }
+  return [
+    ['node_info', 'The identity of this node; always 1.', [[identity, 1]]],
+    [
+      'sync_state',
+      '1 for the current state of this node, as `hp-p2p status` shows it; 0 for the other states.',
+      STATES.map((state) => [{ state }, state === sync])
+    ],
+    ['warnings', 'Number of warnings that `hp-p2p status` shows.', status.warnings.length],
+    ['sandboxed', '1 if the contract runs in a sandbox.', node.runner.sandbox.active],
+    ['ledger_sequence', 'Number of the last closed ledger.', seq],
+    ['ledger_timestamp_seconds', 'Agreed time of the last closed ledger.', toSeconds(status.lclTimeMs)],
+    [
+      'roundtime_seconds',
+      'Agreed time between the ledgers of an idle network (roundtime).',
+      toSeconds(status.pace.roundtimeMs)
+    ],
+    [
+      'execution_timeout_seconds',
+      'Agreed time limit of an execution (exectimeout).',
+      toSeconds(node.chain.agreed.execTimeoutMs)
+    ],
+    [
+      'pending_changes',
+      'Changes of the validators, settings or program that wait for approvals.',
+      status.pendingChanges.length
+    ],
+    [
+      'queued_ledgers',
+      'Ledgers that this node has yet to fetch or to execute, or whose agreed outputs it waits for.',
+      by('queue', {
+        fetch: Math.max(0, node.catchUp.target - seq),
+        execute: node.backlog.size,
+        outputs: status.outputsAwaited
+      })
+    ]
+  ]
+}
+
+/** Only validators get series of their own, because anybody can connect as an observer with ever new keys. */
+function readValidators(node: NodeView, { quorum, notVoting = [], slow = [] }: NodeStatus): Reading[] {
+  const named = (findings: Finding[]): Series[] =>
+    node.chain.agreed.unl.map((validator) => [{ validator }, findings.some(({ publicKey }) => publicKey === validator)])
+  const others = node.chain.agreed.unl.filter((key) => key !== node.publicKey).map((key) => node.network.peer(key))
+  const each = (read: (peer: (typeof others)[number]) => Value): Series[] =>
+    others.map((peer) => [{ validator: peer.publicKey }, read(peer)])
+  const oldestSynced = node.closes.oldestSynced(node.driver.tip.seq)
+  const offsets = others.flatMap(({ clockOffsetMs }) => clockOffsetMs ?? []).sort((a, b) => a - b)
+  return [
+    ['validators', 'Number of validators on the validator list (UNL).', quorum.validators],
+    [
+      'validators_present',
+      'Validators that are connected to this node, including this node if it is a validator.',
+      quorum.present
+    ],
+    ['validators_needed', 'Votes needed to close a ledger (the quorum).', quorum.needed],
+    [
+      'validators_equivocating',
+      'Validators that signed two different proposals for one ledger.',
+      node.driver.equivocators.length
+    ],
+    ['validator_connected', '1 if the validator is connected.', each(({ connected }) => connected)],
+    ['validator_not_voting', '1 if the validator does not vote; `hp-p2p status` says why.', named(notVoting)],
+    [
+      'validator_slow',
+      '1 if the validator is so slow that the others close ledgers without waiting for it. This node is listed too.',
+      named(slow)
+    ],
+    [
+      'validator_round_trip_seconds',
+      'Round-trip time to the validator.',
+      each(({ latencyMs }) => toSeconds(latencyMs))
+    ],
+    [
+      'validator_lag_ledgers',
+      'How many ledgers the validator is behind this node. Ledgers that may have closed since its last report do not count.',
+      each(({ seq }) => (seq === null ? null : Math.max(0, oldestSynced - seq)))
+    ],
+    [
+      'clock_offset_seconds',
+      "The median of the other validators' clocks, minus this node's.",
+      toSeconds(offsets[Math.floor(offsets.length / 2)] ?? null)
+    ]
+  ]
+}
+
+function readPeers({ network }: NodeView): Reading[] {
+  const known = network.peers()
+  const connected = known.filter((peer) => peer.connected)
+  const kinds = connected.map(({ inUnl, relayed, transport, direction }): Series => {
+    const role = inUnl ? 'validator' : 'observer'
+    return [{ role, route: relayed ? 'relayed' : 'direct', transport: transport ?? '', direction: direction ?? '' }, 1]
+  })
+  return [
+    ['peers', 'Connected peers.', connected.length],
+    ['peer_links', 'Connected peers by the kind of their connection.', kinds],
+    ['peers_banned', 'Banned peers.', known.filter(({ bannedUntil }) => bannedUntil !== null).length],
+    [
+      'peer_traffic_bytes_total',
+      "Bytes of messages exchanged with peers, without libp2p's overhead.",
+      by('direction', network.traffic())
+    ]
+  ]
+}
+
+function readUsers({ users: { server, pending } }: NodeView): Reading[] {
+  const status = server?.status()
+  if (status === undefined) return []
+  const { inputsTaken: taken, inputsRefused: refused, http } = status
+  return [
+    ['users', 'Users connected to this node.', status.users],
+    [
+      'users_held',
+      'Users from whom this node has paused reading, until it has room for more inputs.',
+      status.heldUsers
+    ],
+    ['user_connections', 'Authenticated connections of users.', status.connections],
+    ['user_handshakes', 'Connections that have not authenticated yet.', status.pendingHandshakes],
+    ['user_connections_refused_total', 'Connections refused by rate limits.', status.connectionsRefused],
+    [
+      'user_buffered_bytes',
+      'Bytes of outputs not yet sent to users, and of their messages not yet fully received.',
+      status.bufferedBytes
+    ],
+    [
+      'user_inputs_total',
+      "Inputs from this node's users, by whether the node took or refused them.",
+      by('result', { taken, refused })
+    ],
+    ['user_outputs_total', "Outputs sent to this node's users.", status.outputsSent],
+    ['http_connections', "HTTP connections on the users' port.", http?.connections ?? 0],
+    ['http_open_requests', 'HTTP requests that are being read, served or streamed.', http?.open ?? 0],
+    ['http_responses_total', "HTTP responses on the users' port.", by('status', http?.answeredByStatus ?? {})],
+    ['pending_inputs', 'Inputs that wait for a ledger.', pending.size],
+    ['pending_input_bytes', 'Bytes of the inputs that wait for a ledger.', pending.bytes]
+  ]
+}

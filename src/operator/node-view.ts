@@ -1,0 +1,91 @@
+import type { Logger } from 'pino'
+import type { QuorumStatus } from '../admin/index.js'
+import type { NodeConfig } from '../config/index.js'
+import type { ContractRunner } from '../contract/index.js'
+import type { Approvals } from '../governance/approvals.js'
+import type { Programs } from '../governance/deploy/programs.js'
+import type { Trials } from '../governance/deploy/trials.js'
+import type { Guests } from '../governance/guests.js'
+import type { Invitations } from '../governance/invitations.js'
+import type { WireUpgrade } from '../governance/wire-upgrade.js'
+import type { LedgerStore } from '../ledger/index.js'
+import type { Genesis, Hash, PublicKey } from '../model/index.js'
+import type { Network } from '../network/index.js'
+import type { CloseTimes } from '../replication/close-times.js'
+import type { Differences } from '../replication/differences/differences.js'
+import type { Chain } from '../replication/driver/chain.js'
+import type { ConsensusDriver } from '../replication/driver/consensus-driver.js'
+import type { ProposalPool } from '../replication/driver/proposal-pool.js'
+import type { Backlog } from '../replication/execution/backlog.js'
+import type { Executor } from '../replication/execution/executor.js'
+import type { PassedOver } from '../replication/execution/passed-over.js'
+import type { StateRepair } from '../replication/execution/state-repair.js'
+import type { PeerChoice } from '../replication/fetch/peer-choice.js'
+import type { CatchUp } from '../replication/history/catch-up.js'
+import type { Scrub } from '../replication/history/scrub.js'
+import type { UserInputs } from '../replication/inputs/user-inputs.js'
+import type { Recoveries } from '../replication/recovery/recoveries.js'
+import type { ContractReads } from '../services/reads/contract-reads.js'
+import type { StateStore } from '../state/index.js'
+import type { OwnHandicaps } from './own-handicaps.js'
+
+/** The parts of a running node that operators see. */
+export interface NodeView {
+  readonly config: NodeConfig
+  readonly publicKey: PublicKey
+  readonly networkId: Hash
+  readonly genesis: Genesis
+  readonly chain: Chain
+  readonly recoveries: Recoveries
+  readonly approvals: Approvals
+  readonly programs: Programs
+  readonly trials: Trials
+  readonly invitations: Invitations
+  readonly guests: Guests
+  readonly handicaps: OwnHandicaps
+  readonly wire: WireUpgrade
+  readonly state: StateStore
+  readonly log: Logger
+  readonly startedAtMs: number
+  /** Aborted when the node stops. */
+  readonly signal: AbortSignal
+  readonly ledgers: LedgerStore
+  readonly network: Network
+  readonly driver: ConsensusDriver
+  readonly pool: ProposalPool
+  readonly executor: Executor
+  readonly differences: Differences
+  readonly backlog: Backlog
+  readonly stateRepair: StateRepair
+  readonly passedOver: PassedOver
+  readonly catchUp: CatchUp
+  readonly scrub: Scrub
+  readonly users: UserInputs
+  readonly reads: ContractReads
+  readonly runner: ContractRunner
+  readonly closes: CloseTimes
+  readonly peers: PeerChoice
+}
+
+/** Counts the connected validators, including this node if it is a validator. */
+export function validatorsPresent(node: NodeView): number {
+  return node.peers.validators().length + (node.driver.isValidator ? 1 : 0)
+}
+
+/** What the operator must do about a recovery. */
+export function recoveryWarnings(node: NodeView): string[] {
+  return node.recoveries.warnings(validatorsPresent(node) >= node.driver.quorum)
+}
+
+/** Validators that this node is not in touch with. */
+export function missingValidators(node: Pick<NodeView, 'chain' | 'peers' | 'publicKey'>): PublicKey[] {
+  const present = new Set([...node.peers.validators(), node.publicKey])
+  return node.chain.agreed.unl.filter((key) => !present.has(key))
+}
+
+export function quorumStatus(node: NodeView): QuorumStatus {
+  const { driver } = node
+  const { agreed } = node.chain
+  const missing = missingValidators(node)
+  return { needed: driver.quorum, present: validatorsPresent(node), validators: agreed.unl.length, missing }
+}

@@ -1,0 +1,73 @@
+/** Reads what a stopped validator's journal says about the ledger after its last one. */
+import { readFile } from 'node:fs/promises'
+import { ifThere } from '../../base/files.js'
+import { shellWord } from '../../base/shell-word.js'
+import {
+  bytesToHex,
+  CodecError,
+  decodeProposalMessage,
+  decodeProposalPayload,
+  HASH_BYTES,
+  proposalHashOf
+} from '../../codec/index.js'
+import { contractPaths } from '../../config/index.js'
+import { closeLedger, tipOf } from '../../consensus/close-ledger.js'
+import type { LedgerLink, RecoveredResult } from '../../ledger/index.js'
+import type { ConsensusConfig, Hash, Proposal } from '../../model/index.js'
+import { JournalError, type JournalRecord, parseJournal } from '../../replication/driver/journal-format.js'
+import { seqOfRecord } from '../../replication/driver/journaled.js'
+import { NodeError } from '../../replication/errors.js'
+
+export interface LastVotes {
+  /** The highest ledger that the validator has worked on; 0 without a journal. */
+  newestSeq: number
+  /** The result in the next ledger, if the validator is locked on one or has pledged one. */
+  locked: RecoveredResult | null
+}
+
+/** @param config in force after `last` @throws NodeError if the journal is damaged */
+export async function readVotes(dir: string, last: LedgerLink, config: ConsensusConfig): Promise<LastVotes> {
+  const bytes = await ifThere(readFile(contractPaths(dir).journal))
+  if (bytes === null) return { newestSeq: 0, locked: null }
+  try {
+    const { records, isEndDamaged } = parseJournal(bytes)
+    if (isEndDamaged || (records.length === 0 && bytes.length > 0)) throw new JournalError()
+    const newestSeq = records.reduce((newest, record) => Math.max(newest, seqOfRecord(record)), 0)
+    return { newestSeq, locked: findLocked(records, last, config) }
+  } catch (error) {
+    if (!(error instanceof JournalError || error instanceof CodecError)) throw error
+    throw new NodeError(
+      `the journal (hist/journal) is damaged, so it cannot show whether this validator had later ledgers or another result: recover on another survivor; if none has ledger ${last.header.seq}, give the journal up with \`hp-p2p forget-votes ${shellWord(dir)}\``
+    )
+  }
+}
+
+function findLocked(records: JournalRecord[], last: LedgerLink, config: ConsensusConfig): RecoveredResult | null {
+  const lock = records.findLast((record) => record.lock?.seq === last.header.seq + 1)?.lock
+  if (lock === undefined) return null
+  const known = readProposals(records)
+  const proposals = lock.proposals.map((hash) => {
+    const proposal = known.get(bytesToHex(hash, HASH_BYTES))
+    if (proposal === undefined) throw new JournalError()
+    return proposal
+  })
+  // All validators may have lost and replaced the ledger that the lock builds on.
+  if (proposals.some(({ lcl }) => lcl !== last.hash)) return null
+  const next = closeLedger(tipOf({ ...last, users: [], inputs: [], config: null }), proposals, config)
+  const { status, stateRoot, outputsRoot } = next.header.result
+  return { status, stateRoot, outputsRoot, ...(next.config !== null && { config: next.config }) }
+}
+
+/** Users, inputs and approvals are left out. They have no bearing on the result, and the recovery abandons them. */
+function readProposals(records: JournalRecord[]): Map<Hash, Proposal> {
+  const proposals = new Map<Hash, Proposal>()
+  for (const record of records) {
+    const bytes = record.proposal ?? record.content
+    if (bytes === undefined) continue
+    const { signed } = decodeProposalMessage(bytes)
+    const { seq, lcl, timeMs, result } = decodeProposalPayload(signed.payload)
+    const hash = proposalHashOf(signed)
+    proposals.set(hash, { hash, validator: signed.key, seq, lcl, timeMs, result, users: [], inputs: [], approvals: [] })
+  }
+  return proposals
+}

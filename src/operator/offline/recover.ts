@@ -1,0 +1,135 @@
+/** The work of `hp-p2p recover`, on a stopped node. Each step can be repeated after a crash. */
+import { hasLedgers, withCommandLock } from '../../admin/index.js'
+import { withLedgerStore, withStoppedLedgers } from '../../backup/stores.js'
+import { commandLog } from '../../base/command-log.js'
+import { SetAside } from '../../base/set-aside.js'
+import { shellWord } from '../../base/shell-word.js'
+import { contractPaths, readRecoveries, writeRecoveries } from '../../config/index.js'
+import type { LedgerLink, LedgerStore } from '../../ledger/index.js'
+import type { AgreedResult, Hash, PublicKey } from '../../model/index.js'
+import { restoreResultFromFile } from '../../replication/driver/journaled-result.js'
+import { NodeError } from '../../replication/errors.js'
+import { listRecoveries } from '../../replication/recovery/recoveries.js'
+import { planRecovery } from './recovery-plan.js'
+
+export interface RecoveryReport {
+  /** The hash that names the recovery. */
+  recovery: Hash
+  networkId: Hash
+  /** The last ledger before the recovery. */
+  lastSeq: number
+  lastHash: Hash
+  /** The result of that ledger's execution. */
+  status: AgreedResult['status']
+  stateRoot: Hash
+  unl: PublicKey[]
+  /** The keys of `unl` that were no validators before. */
+  added: PublicKey[]
+  /** The validators that the recovery drops. */
+  removed: PublicKey[]
+  /** This validator was locked on a next ledger, which the recovery abandons. */
+  isLocked: boolean
+  /** The recovery is in this node's ledgers. */
+  isWritten: boolean
+}
+
+/**
+ * Reports the recovery that continues this node's chain with `unl`. It is written only if `accepted` names it.
+ *
+ * @throws NodeError; AdminError if the node runs; LedgerStoreError; ConfigError
+ */
+export async function recover(
+  dir: string,
+  unl: readonly PublicKey[],
+  accepted: readonly Hash[]
+): Promise<RecoveryReport> {
+  const none = new NodeError(`${dir} has no ledgers yet: there is nothing to recover`)
+  if (!(await hasLedgers(dir))) throw none
+  return await withStoppedLedgers(dir, async (ledgers) => {
+    if (ledgers.getGenesis() === null) throw none
+    const written = await findWritten(ledgers, unl, accepted)
+    if (written !== null) {
+      if (accepted.length > 0) await writeRecoveries(dir, [...(await readRecoveries(dir)), written.recovery])
+      return written
+    }
+    await restoreResultFromFile(ledgers, contractPaths(dir).journal)
+    const { ledger, certificate, before, isLocked } = await planRecovery(dir, ledgers, unl)
+    const report = { ...describe(ledger, ledger.config?.unl ?? [], before.unl), isLocked, isWritten: false }
+    if (accepted.length === 0) return report
+    if (!accepted.includes(ledger.hash)) throw mismatch(dir, report, accepted)
+    // hp.cfg comes first, because a node does not start on a recovery that hp.cfg lacks.
+    await writeRecoveries(dir, [...(await readRecoveries(dir)), ledger.hash])
+    await ledgers.markFormat()
+    await ledgers.append(ledger, certificate)
+    return { ...report, isWritten: true }
+  })
+}
+
+/** Finds the recovery that an earlier run of the same command has written, so that no second one is put on top. */
+async function findWritten(
+  ledgers: LedgerStore,
+  unl: readonly PublicKey[],
+  accepted: readonly Hash[]
+): Promise<RecoveryReport | null> {
+  const last = (await listRecoveries(ledgers)).at(-1)
+  if (last === undefined) return null
+  const isMeant = accepted.length === 0 ? last.seq === ledgers.tip().seq : accepted.every((hash) => hash === last.hash)
+  const link = await ledgers.link(last.seq)
+  const after = (await ledgers.configAt(last.seq + 1))?.unl ?? []
+  if (!isMeant || link === null || after.join() !== [...new Set(unl)].sort().join()) return null
+  const before = (await ledgers.configAt(last.seq))?.unl ?? []
+  return { ...describe(link, after, before), isLocked: false, isWritten: true }
+}
+
+function describe({ header, hash }: LedgerLink, unl: PublicKey[], before: readonly PublicKey[]) {
+  const { networkId, seq, prevHash, result } = header
+  const last = { lastSeq: seq - 1, lastHash: prevHash, status: result.status, stateRoot: result.stateRoot }
+  const added = unl.filter((key) => !before.includes(key))
+  return { recovery: hash, networkId, ...last, unl, added, removed: before.filter((key) => !unl.includes(key)) }
+}
+
+function mismatch(dir: string, { recovery, lastSeq }: RecoveryReport, accepted: readonly Hash[]): NodeError {
+  const flags = accepted.map((hash) => `--accept ${hash}`).join(' ')
+  return new NodeError(
+    `this node's last ledger is ${lastSeq}, and with this --unl it would make another recovery, ${recovery}. Nothing is changed. Check the hash and the keys for typos. Only the survivor with the highest last ledger makes the recovery. If that is another node, leave out --unl here: hp-p2p recover ${shellWord(dir)} ${flags}`
+  )
+}
+
+export interface AcceptReport {
+  /** All recoveries that hp.cfg names now. */
+  recoveries: Hash[]
+  /** Those of them that the node must still fetch. */
+  awaited: Hash[]
+  /** The last of the ledgers that were set aside, or null. */
+  discardedSeq: number | null
+}
+
+/**
+ * Names recoveries in hp.cfg, so that the node takes them from its peers.
+ *
+ * @param discard sets the ledgers aside, unless they hold these recoveries. Recoveries of the abandoned branch go with them.
+ * @throws AdminError if the node runs; LedgerStoreError; ConfigError
+ */
+export async function acceptRecoveries(dir: string, accepted: Hash[], discard: boolean): Promise<AcceptReport> {
+  return await withCommandLock(dir, async () => {
+    const { held, seq } = await readChain(dir)
+    const isDiscarded = discard && accepted.some((hash) => !held.includes(hash))
+    const recoveries = [...new Set([...(isDiscarded ? [] : await readRecoveries(dir)), ...accepted])]
+    await writeRecoveries(dir, recoveries)
+    if (!isDiscarded || seq === 0) {
+      return { recoveries, awaited: recoveries.filter((hash) => !held.includes(hash)), discardedSeq: null }
+    }
+    const { ledgers } = contractPaths(dir)
+    await new SetAside(ledgers, commandLog()).move('abandoned-ledgers', ledgers, 'A recovery has abandoned the ledgers')
+    return { recoveries, awaited: recoveries, discardedSeq: seq }
+  })
+}
+
+async function readChain(dir: string): Promise<{ held: Hash[]; seq: number }> {
+  const empty = { held: [], seq: 0 }
+  if (!(await hasLedgers(dir))) return empty
+  return await withLedgerStore(dir, async (ledgers) => {
+    if (ledgers.getGenesis() === null) return empty
+    return { held: (await listRecoveries(ledgers)).map(({ hash }) => hash), seq: ledgers.tip().seq }
+  })
+}

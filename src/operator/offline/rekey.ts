@@ -1,0 +1,27 @@
+/** Gives a directory with ledgers a key that can vote at once. Without a journal, the key would seem to have lost it. */
+import { hasLedgers } from '../../admin/index.js'
+import { withLedgerStore } from '../../backup/stores.js'
+import { contractPaths, type RekeyResult, replaceKey } from '../../config/index.js'
+import type { PublicKey } from '../../model/index.js'
+import { beginJournal } from '../../replication/driver/journal-note.js'
+import { restoreResultFromFile } from '../../replication/driver/journaled-result.js'
+
+/**
+ * Gives a contract directory a new key pair, and drops the old key's journal. The caller ensures that no
+ * node runs on it.
+ */
+export async function rekeyContractDir(dir: string): Promise<RekeyResult> {
+  // The old key's journal may hold the only copy of a result that users were told.
+  if (await hasLedgers(dir))
+    await withLedgerStore(dir, (ledgers) => restoreResultFromFile(ledgers, contractPaths(dir).journal))
+  // After a crash between these steps, either key counts as having lost its journal.
+  const result = await replaceKey(dir)
+  await adoptNewKey(dir, result.publicKey)
+  return result
+}
+
+/** Only the command that has just made the key may call this. */
+export async function adoptNewKey(dir: string, key: PublicKey): Promise<void> {
+  if (!(await hasLedgers(dir))) return
+  await withLedgerStore(dir, (ledgers) => beginJournal(ledgers, contractPaths(dir).journal, key))
+}

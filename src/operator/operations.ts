@@ -1,0 +1,176 @@
+/** What an operator does with a running node. */
+
+import { peerIdFromString } from '@libp2p/peer-id'
+import {
+  AdminError,
+  type AdminOperations,
+  type BackupRequest,
+  type BackupResult,
+  type BanRequest,
+  type ExportRequest,
+  type ExportView,
+  type PingResult
+} from '../admin/index.js'
+import { ArchiveError, exportLedgers as exportChain, writeBackup } from '../backup/index.js'
+import { errorCodeOf } from '../base/thrown.js'
+import { peerToMultiaddr } from '../config/index.js'
+import type { PublicKey } from '../model/index.js'
+import { NetworkError, toPublicKey } from '../network/index.js'
+import { describeProgram, viewDeployments } from './deploys.js'
+import { admitGuest, expelGuest, viewGuests } from './guests.js'
+import { approve, approveInvitation } from './membership.js'
+import type { NodeView } from './node-view.js'
+import { compareStates } from './state-diff.js'
+
+const DAY_S = 24 * 3600
+/** Digits of a key that name a known peer. */
+const PREFIX = /^[0-9a-f]{6,63}$/
+
+export function createOperations(node: NodeView): AdminOperations {
+  return {
+    wish: (request) => approve(node, request),
+    deployments: () => viewDeployments(node),
+    describeProgram: (hash, signal) => describeProgram(node, hash, signal),
+    approveInvitation: (request) => approveInvitation(node, request),
+    revokeInvitations: async () => ({ revoked: await node.invitations.revoke() }),
+    guests: () => viewGuests(node),
+    admitGuest: (peer) => admitGuest(node, findPeer(node, peer)),
+    expelGuest: (peer) => expelGuest(node, findPeer(node, peer)),
+    connectPeer: (address) => connectPeer(node, address),
+    banPeer: (request) => banPeer(node, request),
+    unbanPeer: (peer) => {
+      const publicKey = findPeer(node, peer)
+      return { publicKey, wasBanned: node.network.unban(publicKey) }
+    },
+    backup: (request, signal) => backup(node, request, signal),
+    exportLedgers: (request, signal) => exportLedgers(node, request, signal),
+    stateDiff: ({ peer, files }) => compareStates(node, findPeer(node, peer), { files }),
+    ping: (peer, count) => ping(node, findPeer(node, peer), count)
+  }
+}
+
+/** Finds a peer by its public key, its peer id, or a prefix of a known key. */
+function findPeer(node: NodeView, text: string): PublicKey {
+  const name = text.toLowerCase()
+  if (/^[0-9a-f]{64}$/.test(name)) return notSelf(node, name)
+  if (PREFIX.test(name)) {
+    const known = new Set([...node.network.peers(), ...viewGuests(node)].map(({ publicKey }) => publicKey))
+    const found = [...known].filter((key) => key.startsWith(name))
+    const [first] = found
+    if (first !== undefined && found.length === 1) return first
+    const why = found.length === 0 ? 'no known peer has a key' : `${found.length} peers have keys`
+    throw new AdminError('bad-request', `${why} that begins with ${name}: \`hp-p2p peers\` shows them`)
+  }
+  const key = keyOfPeerId(text)
+  if (key !== null) return notSelf(node, key)
+  throw new AdminError(
+    'bad-request',
+    'a peer is named by its public key, by at least 6 first digits of it, or by its peer id'
+  )
+}
+
+function notSelf(node: NodeView, key: PublicKey): PublicKey {
+  if (key === node.publicKey) throw new AdminError('bad-request', 'that is this node itself')
+  return key
+}
+
+function keyOfPeerId(text: string): PublicKey | null {
+  try {
+    return toPublicKey(peerIdFromString(text))
+  } catch {
+    return null
+  }
+}
+
+async function connectPeer(node: NodeView, address: string): Promise<{ publicKey: PublicKey }> {
+  try {
+    return { publicKey: await node.network.connect(peerToMultiaddr(address) ?? address) }
+  } catch (error) {
+    throw toAdminError(error)
+  }
+}
+
+function banPeer(
+  node: NodeView,
+  { peer, reason, seconds = DAY_S }: BanRequest
+): { publicKey: PublicKey; untilMs: number } {
+  const publicKey = findPeer(node, peer)
+  try {
+    node.network.ban(publicKey, reason, seconds * 1000)
+  } catch (error) {
+    throw toAdminError(error)
+  }
+  return { publicKey, untilMs: Date.now() + seconds * 1000 }
+}
+
+async function ping(node: NodeView, publicKey: PublicKey, count: number): Promise<PingResult> {
+  const roundTripsMs: (number | null)[] = []
+  let failure: string | null = null
+  for (let sent = 0; sent < count && !node.signal.aborted; sent++) {
+    try {
+      roundTripsMs.push(await node.network.ping(publicKey))
+    } catch (error) {
+      if (!(error instanceof NetworkError)) throw error
+      if (error.code === 'not-connected') throw toAdminError(error)
+      roundTripsMs.push(null)
+      failure = error.message
+    }
+  }
+  return { publicKey, roundTripsMs, error: failure }
+}
+
+async function backup(
+  node: NodeView,
+  { path, keys = true }: BackupRequest,
+  asking: AbortSignal
+): Promise<BackupResult> {
+  const { config, ledgers, state } = node
+  return await writeFile(node, path, asking, async (signal) => {
+    const result = await writeBackup({ dir: config.dir, ledgers, state }, path, { keys, signal })
+    node.log.info({ path, bytes: result.bytes, seq: result.seq }, 'a backup is written')
+    return result
+  })
+}
+
+async function exportLedgers(
+  node: NodeView,
+  { path, from, to }: ExportRequest,
+  asking: AbortSignal
+): Promise<ExportView> {
+  const { ledgers } = node
+  return await writeFile(node, path, asking, async (signal) => {
+    const result = await exportChain(ledgers, path, { from, to, signal })
+    node.log.info({ path, bytes: result.bytes, first: result.first, last: result.last }, 'ledgers are exported')
+    return result
+  })
+}
+
+/** @param asking aborted when the command that asked for the file has ended, as by Ctrl-C */
+async function writeFile<T>(
+  node: NodeView,
+  path: string,
+  asking: AbortSignal,
+  write: (signal: AbortSignal) => Promise<T>
+): Promise<T> {
+  try {
+    return await write(AbortSignal.any([node.signal, asking]))
+  } catch (error) {
+    if (asking.aborted) node.log.info({ path }, 'the file was not completed: the command that asked for it has ended')
+    if (asking.aborted) throw asking.reason
+    if (error instanceof ArchiveError) throw new AdminError('refused', `${error.message}${adviceOf(error)}`)
+    if (node.signal.aborted) throw new AdminError('refused', 'the node stops')
+    throw error
+  }
+}
+
+/** The operator may have rights that the node's user lacks. */
+function adviceOf({ cause }: ArchiveError): string {
+  if (errorCodeOf(cause) !== 'EACCES') return ''
+  return `; the node writes it, as user ${process.geteuid?.()}: name a place where that user may write`
+}
+
+function toAdminError(error: unknown): unknown {
+  if (!(error instanceof NetworkError)) return error
+  const isMistake = error.code === 'bad-address' || error.code === 'bad-key'
+  return new AdminError(isMistake ? 'bad-request' : 'refused', error.message)
+}

@@ -1,0 +1,99 @@
+/** Keeps changes of the validators and of the threshold from leaving the network without a quorum that votes. */
+import { NOT_READY_YET } from '../admin/index.js'
+import { abbreviate } from '../base/format.js'
+import { applyApprovals, isFulfilled } from '../consensus/approvals.js'
+import { quorumOf } from '../consensus/quorum.js'
+import type { ConfigApproval, ConsensusConfig, PublicKey } from '../model/index.js'
+import { describeObstacle } from './absentees.js'
+import { type UnlSize, Voters, type VotersView } from './voters.js'
+
+type Unl = Pick<ConsensusConfig, 'unl' | 'threshold'>
+
+const NAMED_MAX = 5
+
+function sizeOf(validators: number, threshold: number): UnlSize {
+  return { validators, quorum: quorumOf(validators, threshold) }
+}
+
+function changesQuorum(approval: ConfigApproval): boolean {
+  return 'key' in approval || (approval.kind === 'set' && approval.name === 'threshold')
+}
+
+/** Returns why the operator should not approve this, or null. `next` is the config that would result. */
+export function findDanger(node: VotersView, approval: ConfigApproval, next: Unl): string | null {
+  const voters = new Voters(node)
+  const unready = findUnready(voters, approval, next)
+  if (unready === null || approval.kind !== 'add-validator') return findLostQuorum(voters, next)
+  // This may quote the peer, so the reason of a held approval, which the console shows to anybody, leaves it out.
+  const { lastError } = node.network.peer(approval.key)
+  return lastError === null ? unready : `${unready} (last error: ${lastError})`
+}
+
+/**
+ * Returns why a proposal should not carry the approval now, or null. Other validators may approve other changes, so a ledger can
+ * fulfil it together with any part of the `carried` approvals. A quorum must vote after each of these outcomes.
+ */
+export function findReasonToWait(
+  node: VotersView,
+  approval: ConfigApproval,
+  carried: readonly ConfigApproval[]
+): string | null {
+  const { agreed } = node.chain
+  if (!changesQuorum(approval) || isFulfilled(approval, agreed)) return null
+  const voters = new Voters(node)
+  const next = applyApprovals(agreed, [approval])
+  const unready = findUnready(voters, approval, next)
+  if (unready !== null) return unready
+  const open = carried.filter((other) => changesQuorum(other) && !isFulfilled(other, next))
+  for (const outcome of listWorstOutcomes(voters, next, open)) {
+    const lost = findLostQuorum(voters, outcome)
+    if (lost !== null) return lost
+  }
+  return null
+}
+
+/** For each number of additions and removals, the worst outcome adds those that do not vote and removes those that do. */
+function* listWorstOutcomes(voters: Voters, { unl, threshold }: Unl, approvals: ConfigApproval[]): Generator<Unl> {
+  const keysOf = (kind: ConfigApproval['kind']): PublicKey[] =>
+    approvals.flatMap((approval) => (approval.kind === kind && 'key' in approval ? [approval.key] : []))
+  const [coming, leaving] = [keysOf('add-validator'), keysOf('remove-validator')]
+  for (const percent of [
+    threshold,
+    ...approvals.flatMap((approval) => (approval.kind === 'set' ? [approval.value] : []))
+  ]) {
+    for (let added = 0; added <= coming.length; added++) {
+      // No ledger removes the last validator.
+      for (let removed = 0; removed <= leaving.length && removed < unl.length + added; removed++) {
+        const size = sizeOf(unl.length + added - removed, percent)
+        const votes = (key: PublicKey): number => Number(voters.findObstacle(key, size) === null)
+        const gone = [...leaving].sort((a, b) => votes(b) - votes(a)).slice(0, removed)
+        const come = [...coming].sort((a, b) => votes(a) - votes(b)).slice(0, added)
+        yield { unl: [...unl.filter((key) => !gone.includes(key)), ...come], threshold: percent }
+      }
+    }
+  }
+}
+
+function findUnready(voters: Voters, approval: ConfigApproval, { unl, threshold }: Unl): string | null {
+  if (approval.kind !== 'add-validator') return null
+  const obstacle = voters.findObstacle(approval.key, sizeOf(unl.length, threshold))
+  if (obstacle === null) return null
+  const found = `${abbreviate(approval.key)} ${describeObstacle(obstacle)}`
+  if (obstacle.cause === 'too-old' || obstacle.cause === 'banned') return found
+  return obstacle.cause === 'down'
+    ? `${found}: start it as an observer, and ${NOT_READY_YET}`
+    : `${found}; ${NOT_READY_YET}`
+}
+
+function findLostQuorum(voters: Voters, { unl, threshold }: Unl): string | null {
+  const size = sizeOf(unl.length, threshold)
+  const absent = unl.flatMap((key) => {
+    const obstacle = voters.findObstacle(key, size)
+    return obstacle === null ? [] : [`${abbreviate(key)} ${describeObstacle(obstacle)}`]
+  })
+  const voting = unl.length - absent.length
+  if (voting >= size.quorum) return null
+  const more = absent.length > NAMED_MAX ? [`and ${absent.length - NAMED_MAX} more`] : []
+  const names = [...absent.slice(0, NAMED_MAX), ...more].join('; ')
+  return `the network would halt: it would need ${size.quorum} of ${unl.length} validators to close a ledger, and only ${voting} would vote (${names})`
+}

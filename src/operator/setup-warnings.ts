@@ -1,0 +1,75 @@
+import { findWeakValidator } from '../codec/index.js'
+import { describeAbstention } from '../consensus/abstention.js'
+import { BLAKE3_WARNINGS } from '../crypto/index.js'
+import type { ConsensusConfig } from '../model/index.js'
+import { timeAheadMs } from './agreed-time.js'
+import type { NodeView } from './node-view.js'
+
+/**
+ * Finds signs that hp.cfg does not do what its operator meant. The file only says how a network begins.
+ * From then on, the UNL of the ledgers holds.
+ */
+export function setupWarnings(
+  node: Pick<NodeView, 'chain' | 'genesis' | 'publicKey' | 'config' | 'network'>
+): string[] {
+  const { genesis, publicKey, config, network } = node
+  const { agreed } = node.chain
+  const { peers } = config.network
+  const isMember = agreed.unl.includes(publicKey)
+  const hasOthers = agreed.unl.some((key) => key !== publicKey)
+  // A node of the genesis UNL that is no member now was removed on purpose.
+  const isMistaken = config.consensus.unl.includes(publicKey) && !genesis.config.unl.includes(publicKey)
+  const notes = describeWeakValidators(agreed)
+  if (!isMember && isMistaken) {
+    notes.push(
+      `\`unl\` in hp.cfg names this node, but the network's validator list does not: it is an observer and does not vote until a quorum of validators runs \`hp-p2p unl add <dir> ${publicKey}\``
+    )
+  }
+  if (isMember && !hasOthers && peers.length > 0 && network.connected().length === 0) {
+    notes.push(
+      'this node is the only validator of its network, though `peers` in hp.cfg names others, none of which is connected. If they should form one network, stop all nodes. On each, list all their keys in `unl`, move hist/ away, and put the first state back into state/. Then start them again'
+    )
+  }
+  if (hasOthers && peers.length === 0 && network.peers().every(({ address }) => address === null)) {
+    notes.push('`peers` in hp.cfg is empty, and no other node is known: this node waits for others to dial it')
+  }
+  return notes
+}
+
+/** Only a network of the first release can have a validator with a weak key. */
+function describeWeakValidators(agreed: ConsensusConfig): string[] {
+  const weak = findWeakValidator(agreed)
+  if (weak === null) return []
+  return [
+    `the validator ${weak.key} has a key that ${weak.fault}. Its votes do not count: remove it with \`hp-p2p unl remove <dir> ${weak.key}\`. If the network began with this key, no new node can join`
+  ]
+}
+
+/** Why this node lacks the agreed state and cannot copy it; null when it has the state. */
+export function describeDiverged({ executor, stateRepair }: Pick<NodeView, 'executor' | 'stateRepair'>): string | null {
+  const { diverged } = executor
+  const { copyFailure } = stateRepair
+  return diverged === null || copyFailure === null
+    ? diverged
+    : `${diverged}; the last copy failed: ${copyFailure.message}`
+}
+
+/** Logs the node's role and any setup warnings at its start. */
+export function logStart(node: NodeView): void {
+  const { driver, ledgers, log, networkId } = node
+  const { agreed } = node.chain
+  const { seq, hash } = ledgers.tip()
+  const count = agreed.unl.length
+  const role = driver.isValidator
+    ? `validator, ${count === 1 ? 'the only one of its network' : `one of ${count}`}`
+    : 'observer, which follows and serves users but does not vote'
+  log.info({ networkId, seq, lcl: hash }, `the node runs as ${role}`)
+  if (driver.isValidator && driver.abstentionEndedBy === null) {
+    log.warn('the journal (hist/journal) does not belong to these ledgers: earlier votes, if any, are forgotten')
+  }
+  if (driver.abstention !== null) log.warn(describeAbstention(driver.abstention, count, timeAheadMs(node) > 0))
+  // An established validator gets no warning about absent peers, which may be down for good reasons.
+  const isNew = seq === 0 || !driver.isValidator
+  for (const words of isNew ? setupWarnings(node) : describeWeakValidators(agreed)) log.warn(words)
+  for (const words of BLAKE3_WARNINGS) log.warn(words)
+}

@@ -1,0 +1,35 @@
+import type { Absentee, Finding } from '../admin/index.js'
+import type { PublicKey } from '../model/index.js'
+import type { NodeView } from './node-view.js'
+
+type View = Pick<NodeView, 'driver' | 'network' | 'publicKey'>
+
+const TAKEN_BACK = 'the others wait for it again once it keeps up'
+
+/** Names the validators that ledgers do not wait for. One that is gone or silent has a better explanation already. */
+export function findSlow(node: View, notVoting: readonly Absentee[]): Finding[] {
+  const isExplained = (key: PublicKey): boolean =>
+    notVoting.some(({ publicKey, cause }) => publicKey === key && cause !== 'lagging')
+  return node.driver.slowValidators.filter((key) => !isExplained(key)).map((key) => describeSlow(node, key))
+}
+
+function describeSlow(node: View, publicKey: PublicKey): Finding {
+  if (publicKey === node.publicKey) {
+    return {
+      publicKey,
+      found: 'is slow: ledgers close without its proposals, and its users wait longer',
+      remedy: `compare the time of its executions and its round trips (\`hp-p2p peers\`) with those of the others, and give it more processor time, a faster disk or a better link; ${TAKEN_BACK}`
+    }
+  }
+  const { relayed, latencyMs } = node.network.peer(publicKey)
+  const link =
+    latencyMs === null ? '' : ` (round trip ${Math.round(latencyMs)} ms${relayed ? ', through a relay' : ''})`
+  const help = relayed
+    ? 'forward its port for peers, so that it needs no relay'
+    : 'give it more processor time, a faster disk or a better link'
+  return {
+    publicKey,
+    found: `is slow: its proposals or votes keep coming late, so this node does not wait for it${link}`,
+    remedy: `run \`hp-p2p doctor\` on that node, and ${help}; ${TAKEN_BACK}`
+  }
+}

@@ -1,0 +1,106 @@
+import type { Logger } from 'pino'
+import type { PublicKey } from '../model/index.js'
+import type { UserNotice } from '../users/index.js'
+import { missingValidators, type NodeView } from './node-view.js'
+import { HEARD_MS } from './voters.js'
+
+/** A network stands still when no ledger closes for this long, beyond the round time and a running execution. */
+const SILENCE_MS = 10_000
+
+/** Why no ledger closes, as far as this node sees. */
+export interface Standstill {
+  /** The time since the last ledger closed here. */
+  silenceMs: number
+  needed: number
+  validators: number
+  /** The validators that are not connected. */
+  missing: PublicKey[]
+  /** The connected validators that send nothing on this ledger, including this node while it abstains. */
+  silent: PublicKey[]
+}
+
+type View = Pick<NodeView, 'chain' | 'catchUp' | 'closes' | 'peers' | 'driver' | 'backlog' | 'publicKey'>
+
+/** @returns null while ledgers close, or may soon */
+export function findStandstill(node: View): Standstill | null {
+  const { closes, driver, backlog } = node
+  const { agreed } = node.chain
+  const { silenceMs } = closes
+  const patienceMs = SILENCE_MS + agreed.roundtimeMs + (backlog.isExecuting ? agreed.execTimeoutMs : 0)
+  if (silenceMs <= patienceMs) return null
+  // More validators are ahead than may be faulty: the network goes on, and only this node lags.
+  if (agreed.unl.filter((key) => node.catchUp.isBehind(key)).length > agreed.unl.length - driver.quorum) return null
+  const heard = new Set(driver.heardWithin(HEARD_MS))
+  const present = new Set(node.peers.validators())
+  const isSilent = (key: PublicKey): boolean => (key === node.publicKey ? driver.abstention !== null : !heard.has(key))
+  const missing = missingValidators(node)
+  const silent = agreed.unl.filter((key) => (present.has(key) || key === node.publicKey) && isSilent(key))
+  return { silenceMs, needed: driver.quorum, validators: agreed.unl.length, missing, silent }
+}
+
+const FOR_OPERATORS = { silent: 'in touch, but not voting', noCause: 'all of them vote: read their logs' }
+/** The notice is part of the users' protocol, so its words are fixed. */
+const FOR_USERS = { silent: 'in touch, but silent', noCause: 'all speak: look at their logs' }
+
+/** Names the missing and the silent validators. */
+function describeCause({ needed, validators, missing, silent }: Standstill, words = FOR_OPERATORS): string {
+  const parts = [`${needed} of ${validators} validators are needed to close one`]
+  if (missing.length > 0) parts.push(`not in touch: ${missing.join(', ')}`)
+  if (silent.length > 0) parts.push(`${words.silent}: ${silent.join(', ')}`)
+  if (missing.length + silent.length === 0) parts.push(words.noCause)
+  return parts.join('; ')
+}
+
+export function describeStandstill(standstill: Standstill): string {
+  return `no ledger has closed for ${Math.round(standstill.silenceMs / 1000)} s: ${describeCause(standstill)}`
+}
+
+function noticeOf(standstill: Standstill): UserNotice {
+  const { needed, validators, missing, silent } = standstill
+  const reason = `no ledger closes: ${describeCause(standstill, FOR_USERS)}`
+  return { notice: 'standstill', status: 'began', needed, validators, missing, silent, reason }
+}
+
+/** Reports the beginning and the end of a standstill, with the missing validators, to the log and to users. */
+export class StandstillWatch {
+  readonly #node: View & Pick<NodeView, 'users'>
+  readonly #log: Logger
+  /** The last report of the current standstill. Its times are by performance.now(). */
+  #lastWarning: { cause: string; sinceMs: number; atMs: number } | null = null
+
+  constructor(node: View & Pick<NodeView, 'users'>, log: Logger) {
+    this.#node = node
+    this.#log = log
+  }
+
+  look(): void {
+    const { closes } = this.#node
+    const nowMs = performance.now()
+    const closedMs = nowMs - closes.silenceMs
+    if (this.#lastWarning !== null && closedMs > this.#lastWarning.atMs) this.#tellEnd(closedMs)
+    const standstill = findStandstill(this.#node)
+    if (standstill === null) return
+    const cause = describeCause(standstill)
+    // Validators may come and go every second.
+    if (
+      this.#lastWarning !== null &&
+      (this.#lastWarning.cause === cause || nowMs - this.#lastWarning.atMs < SILENCE_MS)
+    )
+      return
+    const sinceMs = this.#lastWarning?.sinceMs ?? nowMs - standstill.silenceMs
+    this.#lastWarning = { cause, sinceMs, atMs: nowMs }
+    this.#log.warn(describeStandstill(standstill))
+    this.#node.users.server?.announce(noticeOf(standstill), true)
+  }
+
+  /** @param closedMs when the last ledger closed, by performance.now() */
+  #tellEnd(closedMs: number): void {
+    if (this.#lastWarning === null) return
+    const seconds = Math.round((closedMs - this.#lastWarning.sinceMs) / 1000)
+    this.#lastWarning = null
+    const { seq } = this.#node.driver.tip
+    const reason = `ledgers close again, after ${seconds} s`
+    this.#log.info(`${reason}: the network is at ledger ${seq}`)
+    this.#node.users.server?.announce({ notice: 'standstill', status: 'over', seq, reason }, false)
+  }
+}

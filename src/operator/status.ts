@@ -1,0 +1,224 @@
+import type { AdminSource, NodeStatus, PeerRow, StateView, SyncState } from '../admin/index.js'
+import { VERSION } from '../base/package.js'
+import { contractPaths } from '../config/index.js'
+import { describeAbstention } from '../consensus/abstention.js'
+import { BLAKE3_WARNINGS } from '../crypto/index.js'
+import { verifyChain } from '../ledger/index.js'
+import { describeProgramFault } from '../model/program-fault.js'
+import { DUPLICATE_KEY_ADVICE } from '../network/index.js'
+import { formatFault } from '../program/known-faults.js'
+import { describeFailures } from '../replication/execution/failures.js'
+import { measureTree, type SyncProgress } from '../state/index.js'
+import { findAbsentees } from './absentees.js'
+import { describeTimeAhead, timeAheadMs } from './agreed-time.js'
+import { describeUnmetNeeds } from './deploys.js'
+import { describeRisks } from './doctor/risks.js'
+import { examineNode } from './doctor/running.js'
+import { listLedgers, showLedger } from './ledger-reads.js'
+import { pendingChanges, viewConfig, viewUnl } from './membership.js'
+import { type NodeView, quorumStatus, recoveryWarnings, validatorsPresent } from './node-view.js'
+import { createOperations } from './operations.js'
+import { describeDiverged, setupWarnings } from './setup-warnings.js'
+import { findSlow } from './slow-validators.js'
+import { describeStandstill, findStandstill, type Standstill } from './standstill.js'
+import { findStateRoot } from './state-diff.js'
+
+/** A validator that closed no ledger for this long waits for others or catches up. */
+const STALL_MS = 3000
+/** A node whose executions lag by at most this long still counts as synced. */
+const LAG_MS = 500
+
+/** What the admin API shows of a running node. */
+export function createAdminSource(node: NodeView): AdminSource {
+  return {
+    id: () => ({
+      publicKey: node.publicKey,
+      peerId: node.network.peerId,
+      networkId: node.networkId,
+      fullNetworkId: node.chain.dates.fullIdOf(node.networkId),
+      contractId: node.genesis.contractId,
+      multiaddrs: node.network.addresses()
+    }),
+    status: () => statusOf(node),
+    peers: () => peerRows(node),
+    unl: () => viewUnl(node),
+    config: () => viewConfig(node),
+    state: () => viewState(node),
+    stateRoot: (root) => findStateRoot(node.ledgers, root),
+    doctor: () => examineNode(node, statusOf(node)),
+    ledger: (ref) => showLedger(node.ledgers, ref),
+    ledgers: (from, count) => listLedgers(node.ledgers, from, count),
+    verify: async () => await verifyChain(node.ledgers),
+    ...createOperations(node)
+  }
+}
+
+function statusOf(node: NodeView): NodeStatus {
+  const { config, driver, ledgers, network, users } = node
+  const consensus = node.chain.agreed
+  const tip = driver.tip
+  const served = users.server?.status()
+  // The standstill is computed once, so that the sync state and the warnings cannot disagree.
+  const standstill = findStandstill(node)
+  const notVoting = findAbsentees(node, standstill !== null)
+  return {
+    version: VERSION,
+    publicKey: node.publicKey,
+    peerId: network.peerId,
+    networkId: node.networkId,
+    fullNetworkId: node.chain.dates.fullIdOf(node.networkId),
+    contractId: node.genesis.contractId,
+    isClosed: node.config.network.restrict,
+    role: driver.isValidator ? 'validator' : 'observer',
+    lcl: ledgers.tip().hash,
+    seq: ledgers.tip().seq,
+    lclTimeMs: tip.seq === 0 ? null : tip.timeMs,
+    timeAheadMs: timeAheadMs(node),
+    sync: syncState(node, standstill !== null),
+    quorum: quorumStatus(node),
+    whyMissing: Object.fromEntries(
+      network
+        .peers()
+        .flatMap(({ publicKey, inUnl, connected, lastError }) =>
+          inUnl && !connected && lastError !== null ? [[publicKey, lastError]] : []
+        )
+    ),
+    notVoting,
+    slow: findSlow(node, notVoting),
+    peers: network.peers().filter((peer) => peer.connected).length,
+    users: served?.connections ?? 0,
+    ...(served?.http && { http: served.http }),
+    pendingInputs: node.users.pending.size,
+    pace: {
+      roundtimeMs: consensus.roundtimeMs,
+      minRoundtimeMs: consensus.minRoundtimeMs,
+      lastLedgerMs: node.closes.lastTookMs,
+      ledgersPerMinute: node.closes.within(60_000)
+    },
+    lastExecution: node.executor.lastExecution,
+    lastDifference: node.differences.last,
+    undoneDeploy: node.trials.undone,
+    outputsAwaited: node.passedOver.waiting,
+    pendingChanges: pendingChanges(node),
+    uptimeS: Math.floor((Date.now() - node.startedAtMs) / 1000),
+    userUrls: [served?.address ?? [], served?.hotPocketAddress ?? []].flat(),
+    addresses: network.addresses(),
+    warnings: [...recoveryWarnings(node), ...config.warnings, ...setupWarnings(node), ...warningsOf(node, standstill)]
+  }
+}
+
+function warningsOf(node: NodeView, standstill: Standstill | null): string[] {
+  const warnings: string[] = []
+  const failures = node.executor.failures.streak
+  const { copy } = node.stateRepair
+  const { shortcomings } = node.state
+  const diverged = describeDiverged(node)
+  if (diverged !== null) warnings.push(diverged)
+  else if (shortcomings !== null) warnings.push(shortcomings)
+  if (failures !== null) warnings.push(describeFailures(failures, contractPaths(node.config.dir).log))
+  warnings.push(...(node.executor.lastExecution?.faults ?? []).map(describeProgramFault))
+  if (copy?.running) warnings.push(copyProgress(copy.progress))
+  if (node.scrub.lost !== null) {
+    warnings.push(
+      `ledger ${node.scrub.lost} is damaged on this disk, and no peer has it now: the node keeps asking for it`
+    )
+  }
+  for (const key of node.driver.equivocators) warnings.push(`validator ${key} signed two proposals for one ledger`)
+  for (const key of node.network.duplicateKeys()) {
+    const who =
+      key === node.publicKey ? 'another node uses the key of this node' : `two nodes use the key ${key} at once`
+    warnings.push(`${who}: ${DUPLICATE_KEY_ADVICE}`)
+  }
+  const { abstention } = node.driver
+  if (abstention !== null)
+    warnings.push(describeAbstention(abstention, node.chain.agreed.unl.length, timeAheadMs(node) > 0))
+  const { sandbox, processBound, portable, lacks } = node.runner.capabilities
+  warnings.push(...BLAKE3_WARNINGS, ...lacks, ...(node.runner.sandbox.leftOut ?? []))
+  const { worldLack } = node.runner
+  if (worldLack) warnings.push(`${worldLack.found}: ${worldLack.remedy}`)
+  if (sandbox === 'none') warnings.push(portable ?? 'the contract runs without a sandbox')
+  if (processBound === 'watch' && portable === null) {
+    warnings.push(
+      'a contract that starts processes very fast can overload this machine: `hp-p2p doctor` says how to prevent that'
+    )
+  }
+  if (node.programs.problem !== null) warnings.push(node.programs.problem)
+  warnings.push(...node.programs.faults.reports.map(formatFault))
+  const unmet = describeUnmetNeeds(node)
+  if (unmet !== null) warnings.push(unmet)
+  // A network that has yet to meet has no update to wait for.
+  const wireDelay = node.closes.isEmpty ? null : node.wire.describeDelay(node.approvals.own)
+  if (wireDelay !== null) warnings.push(wireDelay)
+  const aheadMs = timeAheadMs(node)
+  if (aheadMs > 0) warnings.push(describeTimeAhead(aheadMs))
+  warnings.push(...describeRisks(node))
+  if (standstill !== null) warnings.push(describeStandstill(standstill))
+  return warnings
+}
+
+function copyProgress({ phase, totalBytes, doneBytes }: SyncProgress): string {
+  const share = totalBytes === 0 ? 0 : Math.min(100, (100 * doneBytes) / totalBytes)
+  return `copying the state from peers: ${phase}, ${share.toFixed(0)} % of ${totalBytes} bytes`
+}
+
+function syncState(node: NodeView, isStalled: boolean): SyncState {
+  if (node.signal.aborted || node.users.pending.isClosed) return 'stopping'
+  if (node.executor.diverged !== null) return 'diverged'
+  if (node.catchUp.active || node.backlog.lagMs > LAG_MS) return 'catching-up'
+  if (validatorsPresent(node) < node.driver.quorum) return 'waiting-for-quorum'
+  if (isStalled) return 'stalled'
+  if (node.closes.isEmpty && node.closes.silenceMs < STALL_MS) return 'starting'
+  return 'synced'
+}
+
+function peerRows(node: NodeView): PeerRow[] {
+  const oldest = node.closes.oldestSynced(node.driver.tip.seq)
+  return node.network.peers().map((peer) => ({
+    publicKey: peer.publicKey,
+    peerId: peer.peerId,
+    role: peer.role ?? (peer.inUnl ? 'validator' : 'unknown'),
+    connected: peer.connected,
+    connections: peer.connections,
+    address: peer.address,
+    addresses: peer.addresses,
+    relayed: peer.relayed,
+    relay: peer.relay,
+    transport: peer.transport,
+    direction: peer.direction,
+    latencyMs: peer.latencyMs,
+    clockOffsetMs: peer.clockOffsetMs,
+    agent: peer.agent,
+    seq: peer.seq,
+    lcl: peer.lcl,
+    synced: peer.seq === null ? null : peer.seq >= oldest,
+    offersRelay: peer.offersRelay,
+    unreached: peer.unreached,
+    score: peer.score,
+    bytesIn: peer.bytesIn,
+    bytesOut: peer.bytesOut,
+    connectedSinceMs: peer.connectedSince,
+    lastError: peer.lastError,
+    lastErrorAtMs: peer.lastErrorAt,
+    bannedUntilMs: peer.bannedUntil,
+    banReason: peer.banReason
+  }))
+}
+
+function viewState(node: NodeView): StateView {
+  const tree = node.state.scannedTree
+  const size = tree === undefined ? null : measureTree(tree)
+  const { copy } = node.stateRepair
+  return {
+    root: node.state.committedRoot,
+    isIntact: node.state.isIntact,
+    files: size?.files ?? null,
+    bytes: size?.bytes ?? null,
+    copy: copy === null ? null : { ...copyView(copy.progress), running: copy.running, atMs: copy.atMs }
+  }
+}
+
+function copyView(progress: SyncProgress) {
+  const { phase, totalBytes, doneBytes, fetchedBytes, localBytes, totalFiles, sources, badSources, elapsedMs } =
+    progress
+  return { phase, totalBytes, doneBytes, fetchedBytes, localBytes, totalFiles, sources, badSources, elapsedMs }
+}

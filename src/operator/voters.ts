@@ -1,0 +1,125 @@
+/** Judges whether a node votes, or would vote in another UNL. The guards of changes and all diagnoses rest on this. */
+import { forcesAbstention, isAbstentionCause } from '../consensus/abstention.js'
+import type { PublicKey } from '../model/index.js'
+import { WIRE, wireOf } from '../model/wire.js'
+import type { Handicap, PeerInfo } from '../network/index.js'
+import type { NodeView } from './node-view.js'
+
+/** Validators resend their messages until the ledger closes: every second, or every four in a large network. */
+export const HEARD_MS = 5000
+/** A peer has told whom it cannot reach by this time after it connected. */
+const REACH_TOLD_MS = 10_000
+
+/** Why a node does not vote. */
+export type Obstacle =
+  | { cause: 'down' | 'unreachable' | 'banned' | 'frozen' | 'cut-off' | 'unheard' }
+  | { cause: 'refused'; by: 'us' | 'peer'; isOverRecovery: boolean }
+  | { cause: 'too-old'; speaks: number; needed: number }
+  | { cause: 'lagging'; seq: number | null; tip: number }
+  | { cause: 'handicap'; handicap: Handicap }
+
+export interface UnlSize {
+  validators: number
+  quorum: number
+}
+
+export type VotersView = Pick<
+  NodeView,
+  'chain' | 'closes' | 'driver' | 'handicaps' | 'network' | 'publicKey' | 'approvals'
+>
+
+/** One look at the nodes. It keeps what it has seen, so each question needs a new one. */
+export class Voters {
+  readonly #node: VotersView
+  readonly #isStill: boolean
+  readonly #peers = new Map<PublicKey, PeerInfo>()
+
+  /** @param isStill no ledger closes, so that every validator that takes part repeats its messages */
+  constructor(node: VotersView, isStill = false) {
+    this.#node = node
+    this.#isStill = isStill
+  }
+
+  /** Returns why the node would not vote in a UNL of this size, or null if nothing speaks against it. */
+  findObstacle(key: PublicKey, size: UnlSize): Obstacle | null {
+    if (key === this.#node.publicKey) return findHandicap(this.#node.handicaps.current, size)
+    const peer = this.#peer(key)
+    if (!peer.connected) return this.#explainAbsence(peer)
+    if (!peer.isResponsive) return { cause: 'frozen' }
+    const handicap = findHandicap(peer.handicaps ?? [], size)
+    if (handicap !== null) return handicap
+    if (this.#isStill && this.#isCutOff(peer, size)) return { cause: 'cut-off' }
+    // A message about a recent ledger is newer than any status.
+    if (this.#isHeard(peer)) return null
+    const tip = this.#node.driver.tip.seq
+    if (peer.seq === null || peer.seq < this.#node.closes.oldestSynced(tip))
+      return { cause: 'lagging', seq: peer.seq, tip }
+    return this.#shouldBeHeard(peer) ? { cause: 'unheard' } : null
+  }
+
+  #explainAbsence({ publicKey, bannedUntil, lastWireVersion: speaks, refusal }: PeerInfo): Obstacle {
+    const { agreed } = this.#node.chain
+    if (bannedUntil !== null) return { cause: 'banned' }
+    if (refusal?.code === 'recovery') return { cause: 'refused', by: refusal.by, isOverRecovery: true }
+    const needed = Math.max(WIRE.oldestPeer, wireOf(agreed))
+    if (speaks !== null && speaks < needed) return { cause: 'too-old', speaks, needed }
+    if (refusal !== undefined) return { cause: 'refused', by: refusal.by, isOverRecovery: false }
+    if (!agreed.unl.includes(publicKey)) return { cause: 'down' }
+    const witnesses = this.#answering().filter((peer) => connectedMs(peer) > REACH_TOLD_MS)
+    const reaching = witnesses.filter(({ unreached }) => !unreached.includes(publicKey))
+    return { cause: 2 * reaching.length > witnesses.length ? 'unreachable' : 'down' }
+  }
+
+  /** True if the validator lacks a quorum only because it does not reach validators that are up. */
+  #isCutOff({ unreached }: PeerInfo, { quorum }: UnlSize): boolean {
+    const up = this.#answering()
+    const self = this.#node.driver.isValidator ? 1 : 0
+    const reached = up.filter(({ publicKey }) => !unreached.includes(publicKey))
+    return up.length + self >= quorum && reached.length + self < quorum
+  }
+
+  /** The other validators that are connected and answer. */
+  #answering(): PeerInfo[] {
+    const others = this.#node.chain.agreed.unl.filter((key) => key !== this.#node.publicKey)
+    return others.map((key) => this.#peer(key)).filter(({ isResponsive }) => isResponsive)
+  }
+
+  /** The time in which a voting validator has surely spoken. It spans the last ledger, however long that took. */
+  get #windowMs(): number {
+    const { closes } = this.#node
+    return this.#isStill ? HEARD_MS : HEARD_MS + closes.silenceMs + (closes.lastTookMs ?? 0)
+  }
+
+  /** Messages from before the connection do not count, because the peer may have restarted without its journal. */
+  #isHeard(peer: PeerInfo): boolean {
+    const { publicKey, inUnl } = peer
+    const { driver, approvals } = this.#node
+    const ms = Math.min(this.#windowMs, connectedMs(peer))
+    // The driver knows only of the current ledger, which may have just begun.
+    return inUnl && (approvals.hasHeard(publicKey, ms) || driver.heardWithin(ms).includes(publicKey))
+  }
+
+  /** A validator that tells of no handicap is believed until it has missed a ledger. */
+  #shouldBeHeard(peer: PeerInfo): boolean {
+    if (!peer.inUnl) return false
+    const { closes, driver } = this.#node
+    // The messages of a slow validator come too late to be heard, but a ledger that needs them waits.
+    const hasMissed = this.#isStill || (closes.lastTookMs !== null && !driver.slowValidators.includes(peer.publicKey))
+    return hasMissed && connectedMs(peer) > this.#windowMs
+  }
+
+  #peer(key: PublicKey): PeerInfo {
+    const peer = this.#peers.get(key) ?? this.#node.network.peer(key)
+    this.#peers.set(key, peer)
+    return peer
+  }
+}
+
+function connectedMs({ connectedSince }: PeerInfo): number {
+  return connectedSince === null ? 0 : Date.now() - connectedSince
+}
+
+function findHandicap(handicaps: readonly Handicap[], { validators, quorum }: UnlSize): Obstacle | null {
+  const handicap = handicaps.find((name) => !isAbstentionCause(name) || forcesAbstention(name, validators, quorum))
+  return handicap === undefined ? null : { cause: 'handicap', handicap }
+}

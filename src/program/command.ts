@@ -1,0 +1,41 @@
+import { basename, delimiter, dirname, isAbsolute, join } from 'node:path'
+import { isFile, isReachable } from '../base/files.js'
+import { findInPath } from '../config/index.js'
+import { CONTRACT_PATH } from '../contract/process/command.js'
+import type { ProgramCommand } from './manifest.js'
+
+/** Falls back to a lookup on PATH, with a warning, if the contract's program is missing on this machine. */
+export async function chooseCommand({ binary }: ProgramCommand): Promise<{ command: string; warnings: string[] }> {
+  if (!isAbsolute(binary) || (await isReachable(binary))) return { command: binary, warnings: [] }
+  const command = basename(binary)
+  const warning = `the contract's program ${binary} is not on this machine: ${command} is looked up on PATH instead`
+  return { command, warnings: [warning] }
+}
+
+/** True if `original` is installed outside the node's directory, and is the command `name`, as python3.12 is python3. */
+async function isInstalledAs(name: string, original: string): Promise<boolean> {
+  const own = basename(original)
+  const isNamed = own.startsWith(name) && /^[\d.]*$/.test(own.slice(name.length))
+  return isNamed && isAbsolute(original) && (await isFile(original))
+}
+
+async function findInSystem(name: string): Promise<string | null> {
+  for (const folder of CONTRACT_PATH.split(delimiter)) if (await isFile(join(folder, name))) return join(folder, name)
+  return null
+}
+
+/**
+ * Finds what starts a deployed program. A deploy must not change the interpreter, so a bare name means the one of the
+ * first program, or else what it would mean in hp.cfg.
+ *
+ * @param original the binary of the first program, as `commandOf` gives it
+ */
+export async function findDeployedBinary(program: ProgramCommand, original: string): Promise<string> {
+  const { command } = await chooseCommand(program)
+  if (command.includes('/')) return command
+  if (await isInstalledAs(command, original)) return original
+  const onPath = await findInPath(command)
+  // The shims of version managers such as pyenv cannot start a contract.
+  if (onPath !== null && basename(dirname(onPath)) !== 'shims') return onPath
+  return (await findInSystem(command)) ?? onPath ?? command
+}

@@ -1,0 +1,206 @@
+/** The one rule for which files belong to a program. protocols/deploy.md states it in words. */
+import fs, { type Stats } from 'node:fs'
+import { readdir, realpath } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
+import { statOrNull } from '../base/files.js'
+import { errorCodeOf } from '../base/thrown.js'
+import { NodeError } from '../replication/errors.js'
+import { describeFile, forEachFile } from './files.js'
+import { findOmission, isLeftOut, isPipScript, isPipScriptFolder } from './left-out.js'
+import {
+  byPath,
+  CONTRACT_BYTES_MAX,
+  CONTRACT_FILES_MAX,
+  type ContractFile,
+  hasBelow,
+  isProgramPath,
+  linkEntry,
+  PATH_BYTES_MAX
+} from './manifest.js'
+
+export interface ListingOptions {
+  /** Says why the file or folder at this real path may not be published, or returns null. */
+  findBar(real: string): string | null
+  /** Hears of an entry that cannot belong to a program. The listing goes on without it, unless this throws. */
+  onProblem(words: string): void
+  /** Only the problems and limits are of interest: no file is read, and none is listed. */
+  skipsContent?: boolean
+  signal?: AbortSignal | undefined
+}
+
+export interface Listing {
+  /** Ascending by path. */
+  files: ContractFile[]
+  /** Where each entry lies on this machine, by its path in the program. */
+  sources: Map<string, string>
+  /** The paths that stay behind as likely secrets, or because they are sockets, pipes or devices. */
+  leftOut: string[]
+}
+
+/**
+ * Describes the program whose bin/ is the folder `source`, or that is the single file `source`. No content is read before
+ * the limits are checked.
+ *
+ * @throws NodeError if the program is too large
+ */
+export function listProgram(source: string, options: ListingOptions): Promise<Listing> {
+  return new Lister(source, options).list()
+}
+
+interface Entry {
+  /** In the program. */
+  path: string
+  /** On this machine. Only its last name may be a link. */
+  place: string
+}
+
+type Link = Entry & { link: string }
+
+/** A manifest lists no empty folder, so a link to one would lead nowhere. Dropping a link may empty another folder. */
+function withoutIdleLinks(links: Link[], files: ReadonlySet<string>): Link[] {
+  const paths = [...files, ...links.map(({ path }) => path)].sort()
+  const kept = links.filter(({ link }) => files.has(link) || hasBelow(paths, link))
+  return kept.length === links.length ? kept : withoutIdleLinks(kept, files)
+}
+
+class Lister {
+  readonly #files = new Map<string, string>()
+  readonly #links: Link[] = []
+  /** Links wait until all real folders are known. */
+  readonly #waiting: Entry[] = []
+  /** The program's path of each real folder that is taken whole: bin/, and the folders that links bring in. */
+  readonly #folders = new Map<string, string>()
+  readonly #leftOut: string[] = []
+  #bytes = 0
+
+  constructor(
+    private readonly source: string,
+    private readonly options: ListingOptions
+  ) {}
+
+  async list(): Promise<Listing> {
+    const found = await statOrNull(this.source)
+    if (found?.isDirectory()) await this.#addWhole({ path: 'bin', place: await realpath(this.source) })
+    else if (found !== null) await this.#addAlone(found)
+    for (const entry of this.#waiting) await this.#addLink(entry)
+    const files: ContractFile[] = []
+    await forEachFile(this.options.skipsContent ? [] : [...this.#files], async ([path, place]) => {
+      this.options.signal?.throwIfAborted()
+      await describeFile(path, place).then(
+        (file) => files.push(file),
+        (error: unknown) => this.#reportUnreadable(place, error)
+      )
+    })
+    const links = withoutIdleLinks(this.#links, new Set(files.map(({ path }) => path)))
+    return {
+      files: [...files, ...links.map(({ path, link }) => linkEntry(path, link))].sort(byPath),
+      sources: new Map([...this.#files, ...links.map(({ path, place }) => [path, place] as const)]),
+      leftOut: this.#leftOut.sort()
+    }
+  }
+
+  async #addAlone(found: Stats): Promise<void> {
+    const path = `bin/${basename(this.source)}`
+    if (isLeftOut(path)) this.options.onProblem(`${this.source} has the name of a hidden or temporary file: rename it`)
+    else if (this.#isNameSound({ path, place: this.source })) this.#addFile(path, await realpath(this.source), found)
+  }
+
+  async #addWhole(folder: Entry): Promise<void> {
+    this.#folders.set(folder.place, folder.path)
+    await this.#addFolder(folder, false)
+  }
+
+  async #addFolder(folder: Entry, holdsPipScripts: boolean): Promise<void> {
+    this.options.signal?.throwIfAborted()
+    const found = await readdir(folder.place, { withFileTypes: true }).catch((error: unknown) => {
+      this.#reportUnreadable(folder.place, error)
+      return []
+    })
+    const names = found.map(({ name }) => name)
+    const files: Entry[] = []
+    // The order decides which of two links to one outer folder becomes the copy.
+    for (const each of found.sort((a, b) => (a.name < b.name ? -1 : 1))) {
+      const entry = { path: `${folder.path}/${each.name}`, place: join(folder.place, each.name) }
+      const omission = findOmission(entry.path)
+      if (omission === 'secret') this.#leftOut.push(entry.path)
+      if (omission !== null || !this.#isNameSound(entry)) continue
+      if (each.isSymbolicLink()) this.#waiting.push(entry)
+      else if (each.isDirectory()) await this.#addFolder(entry, isPipScriptFolder(each.name, names))
+      else files.push(entry)
+    }
+    await forEachFile(files, async ({ path, place }) => {
+      const info = this.#examine(place)
+      if (info === undefined || (holdsPipScripts && info.isFile() && (await isPipScript(place)))) return
+      this.#addFile(path, place, info)
+    })
+  }
+
+  #examine(place: string): Stats | undefined {
+    try {
+      return fs.statSync(place)
+    } catch (error) {
+      return this.#reportUnreadable(place, error)
+    }
+  }
+
+  #addFile(path: string, real: string, info: Stats): void {
+    const bar = this.options.findBar(real)
+    if (bar !== null) this.options.onProblem(`${real} ${bar}`)
+    else if (!info.isFile()) this.#leftOut.push(path)
+    else {
+      this.#files.set(path, real)
+      this.#bytes += info.size
+      this.#checkLimits()
+    }
+  }
+
+  async #addLink({ path, place }: Entry): Promise<void> {
+    const refuse = (why: string) => this.options.onProblem(`the link ${place} ${why}`)
+    const real = await realpath(place).catch(() => null)
+    const info = real === null ? null : await statOrNull(real)
+    if (real === null || info === null) return refuse('is broken: fix or remove it')
+    const link = this.#findInProgram(real)
+    if (link === 'bin' || (link === null && `${place}/`.startsWith(`${real}/`)))
+      return refuse('leads to a folder around it: remove it')
+    const bar = this.options.findBar(real)
+    if (bar !== null) return refuse(`leads to ${real}, which ${bar}`)
+    if (link !== null && isLeftOut(link)) return refuse(`leads to ${real}, which stays behind: replace it with a copy`)
+    if (link === null && real.includes('/node_modules/.pnpm/'))
+      return refuse("leads to one of pnpm's packages, whose dependencies lie beside it: link the whole node_modules")
+    if (link !== null) this.#links.push({ path, place, link })
+    else if (info.isDirectory()) await this.#addWhole({ path, place: real })
+    else this.#addFile(path, real, info)
+    this.#checkLimits()
+  }
+
+  /** Returns the path that a real file or folder has in the program, or null if it lies outside. */
+  #findInProgram(real: string): string | null {
+    for (let folder = real; folder !== dirname(folder); folder = dirname(folder)) {
+      const path = this.#folders.get(folder)
+      if (path !== undefined) return path + real.slice(folder.length)
+    }
+    return null
+  }
+
+  #isNameSound({ path, place }: Entry): boolean {
+    // U+FFFD stands for bytes that are not UTF-8.
+    if (isProgramPath(path) && !path.includes('\uFFFD')) return true
+    const rule = `a path in a program is UTF-8, without a backslash, and at most ${PATH_BYTES_MAX} bytes long`
+    this.options.onProblem(`${place} cannot be handed to other nodes, because ${rule}: rename it`)
+    return false
+  }
+
+  #reportUnreadable(place: string, error: unknown): undefined {
+    this.options.onProblem(`${place} cannot be read (${errorCodeOf(error)}): check its owner and mode`)
+  }
+
+  #checkLimits(): void {
+    const remedy = 'bundle it, or leave files out'
+    if (this.#files.size + this.#links.length > CONTRACT_FILES_MAX)
+      throw new NodeError(
+        `${this.source} has more than the ${CONTRACT_FILES_MAX} files that a program may have: ${remedy}`
+      )
+    if (this.#bytes > CONTRACT_BYTES_MAX)
+      throw new NodeError(`${this.source} has more than the 1 GiB that a program may have: ${remedy}`)
+  }
+}

@@ -1,0 +1,102 @@
+/** What a node shows of a bin/ to its peers. */
+import fs from 'node:fs'
+import { realpath } from 'node:fs/promises'
+import { isAbsolute, join, relative, sep } from 'node:path'
+import { contractPaths, findOriginalRoot, type NodeConfig } from '../config/index.js'
+import { NodeError } from '../replication/errors.js'
+import { readPart } from './files.js'
+import { hasSecretName, isLeftOut } from './left-out.js'
+import { listProgram } from './listing.js'
+import { type ContractManifest, checkPath, PIECE_BYTES, type ProgramCommand } from './manifest.js'
+
+type FindBar = (real: string) => string | null
+
+/** A link may pass through a folder that the contract can write to, so only real paths are judged. */
+async function barsOf(dir: string, secrets: string[]): Promise<FindBar> {
+  const { cfg, hist, log } = contractPaths(dir)
+  const resolve = (place: string) => realpath(place).catch(() => null)
+  const [root, ...hidden] = await Promise.all([dir, cfg, hist, log, ...secrets].map(resolve))
+  return (real) => {
+    if (root == null || !real.startsWith(root + sep)) return 'lies outside the contract directory'
+    const isPrivate = hidden.some((place) => place !== null && `${real}${sep}`.startsWith(place + sep))
+    return isPrivate ? "is among the node's private files" : null
+  }
+}
+
+/** Unlike a deployed program, the original is whatever the operator has put into bin/. Its secrets must stay here. */
+async function openOriginal(config: NodeConfig): Promise<{ root: string; findBar: FindBar }> {
+  const root = await findOriginalRoot(config.dir)
+  const findPrivate = await barsOf(root, config.users.tls === null ? [] : [config.users.tls.keyPath])
+  const realRoot = await realpath(root).catch(() => root)
+  const findSecret = (path: string) => (hasSecretName(path) || isLeftOut(path) ? 'may hold secrets' : null)
+  return { root, findBar: (real) => findPrivate(real) ?? findSecret(relative(realRoot, real)) }
+}
+
+/**
+ * Describes the original program, which hp.cfg names.
+ *
+ * @param onWithheld hears of each entry of bin/ that peers do not get
+ * @throws NodeError when there is too much of it
+ */
+export async function readManifest(
+  config: NodeConfig,
+  onWithheld: (words: string) => void = () => {}
+): Promise<ContractManifest> {
+  return { ...commandOf(config), files: (await listOriginal(config, onWithheld, false)).files }
+}
+
+/** Reports and throws as `readManifest` does, without reading any content. */
+export async function checkOriginal(config: NodeConfig, onWithheld: (words: string) => void): Promise<void> {
+  await listOriginal(config, onWithheld, true)
+}
+
+async function listOriginal(config: NodeConfig, onProblem: (words: string) => void, skipsContent: boolean) {
+  const { root, findBar } = await openOriginal(config)
+  const listing = await listProgram(contractPaths(root).bin, { findBar, onProblem, skipsContent })
+  for (const path of listing.leftOut) onProblem(`${path} is hidden, or no ordinary file`)
+  return listing
+}
+
+/** The original command, as hp.cfg would name it on another machine. */
+export function commandOf(config: NodeConfig): ProgramCommand {
+  const { dir } = contractPaths(config.dir)
+  const { binary, args, settings } = config.contract
+  const inside = relative(dir, binary)
+  const isInside = !inside.startsWith('..') && !isAbsolute(inside)
+  return { binary: isInside ? inside.split(sep).join('/') : binary, args, ...(settings && { settings }) }
+}
+
+/** Reads from files of the original program, as `readPieceBelow` does. */
+export async function readPiece(config: NodeConfig, paths: string[], offset: number): Promise<Uint8Array> {
+  const { root, findBar } = await openOriginal(config)
+  // A hidden name may be a link to a file whose own name tells nothing.
+  const hidden = paths.find(isLeftOut)
+  if (hidden !== undefined) throw new NodeError(`there is no file ${hidden}`)
+  return await readJoined(root, paths, offset, findBar)
+}
+
+/**
+ * Reads the files one after another, each from `offset`, until a piece is full.
+ *
+ * @throws NodeError when there is no such file
+ */
+export async function readPieceBelow(root: string, paths: string[], offset: number): Promise<Uint8Array> {
+  return await readJoined(root, paths, offset, await barsOf(root, []))
+}
+
+async function readJoined(root: string, paths: string[], offset: number, findBar: FindBar): Promise<Uint8Array> {
+  const parts: Buffer[] = []
+  let room = PIECE_BYTES
+  for (const path of paths) {
+    checkPath(path)
+    const real = await realpath(join(root, path)).catch(() => null)
+    const found = real === null || findBar(real) !== null ? null : fs.statSync(real)
+    // Opening a named pipe would otherwise block until it has a writer.
+    if (real === null || found?.isFile() !== true) throw new NodeError(`there is no file ${path}`)
+    const length = Math.min(room, found.size - offset)
+    if (length <= 0) continue
+    parts.push(await readPart(real, offset, length))
+    room -= length
+  }
+  return Buffer.concat(parts)
+}

@@ -1,0 +1,68 @@
+import type { Logger } from 'pino'
+import { messageOf } from '../../base/thrown.js'
+import { decodeLinkRecord, KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
+import type { PublicKey } from '../../model/index.js'
+import type { Network } from '../../network/index.js'
+import type { Chain } from '../driver/chain.js'
+import { Fetch } from '../fetch/fetch.js'
+import type { Turn } from '../fetch/race.js'
+import { type FetchedStart, fetchStart } from './start-records.js'
+
+/** This count asks for all ledgers that the peer has. */
+const ALL_LEDGERS = 2 ** 32 - 1
+
+/** An archive looks this long for the next ledger before it drops its history, which may be the last copy. */
+export const ARCHIVE_PATIENCE_MS = 60_000
+
+export interface SkipOptions {
+  network: Network
+  ledgers: LedgerStore
+  /** Ledgers that this node keeps. */
+  history: 'full' | number
+  chain: Chain
+  log: Logger
+  signal: AbortSignal
+}
+
+/**
+ * Restarts the store from a later ledger that a peer proves, because no peer keeps the next ledger.
+ * All validators are asked, but only one observer, because the search ends only when every source has failed.
+ *
+ * @returns what has happened, for the operator; null when nothing has
+ */
+export async function skipLostLedgers(peers: readonly PublicKey[], options: SkipOptions): Promise<string | null> {
+  const { network, ledgers, chain, history, log, signal } = options
+  const isMember = (peer: PublicKey): boolean => chain.isValidator(peer)
+  const { seq } = ledgers.tip()
+  const others = peers.filter((peer) => !isMember(peer))
+  const one = others[Math.floor(Math.random() * others.length)]
+  const sources = [...peers.filter(isMember), ...(one === undefined ? [] : [one])]
+  const warn = (peer: PublicKey, error: unknown): void =>
+    log.warn(`ledgers are missing here and peer ${peer} does not show where to go on: ${messageOf(error)}`)
+  const ask = async (turn: Turn): Promise<FetchedStart | null> => {
+    if (ledgers.tip().seq !== seq) return null
+    const start = await fetchStart(network, turn, history === 'full' ? ALL_LEDGERS : history)
+    // A gap this short can still be fetched, and skipping it would make a validator abstain for a while.
+    return start === null || decodeLinkRecord(start.base).header.seq < seq + KEPT_MIN ? null : start
+  }
+  const skipTo = async (start: FetchedStart, peer: PublicKey): Promise<boolean> => {
+    if (ledgers.tip().seq !== seq) return false
+    try {
+      await ledgers.skipTo(start)
+      return true
+    } catch (error) {
+      if (signal.aborted) return false
+      if (error instanceof LedgerStoreError && error.code === 'not-proven') {
+        network.report(peer, 'wrong-answer', error.message)
+      }
+      warn(peer, error)
+      return false
+    }
+  }
+  const fetch = new Fetch({ sources: () => sources, log })
+  if (await fetch.getAndUse('a later start', ask, skipTo, signal)) {
+    return `the ledgers from ${seq + 1} on are kept by no peer: the node goes on from ledger ${ledgers.tip().seq}`
+  }
+  if (fetch.failure !== null && !signal.aborted) warn(fetch.failure.source, fetch.failure.error)
+  return null
+}

@@ -1,0 +1,70 @@
+import { CodecError, LIMITS } from '../../codec/index.js'
+import * as pb from '../../codec/pb/join.js'
+import { LedgersRequest } from '../../codec/pb/sync.js'
+import { decodeLinkRecord, LINK_RECORD_BYTES } from '../../ledger/index.js'
+import { type Network, RequestError } from '../../network/index.js'
+import { NodeError } from '../errors.js'
+import { optionsOf } from '../fetch/fetch.js'
+import type { Turn } from '../fetch/race.js'
+import { JOIN_SERVICES, SERVICES } from '../fetch/services.js'
+
+/** The limit is far above the number of config changes in any real network. */
+const START_RECORDS_MAX = 100_000
+/** The records stay in memory until all have arrived and can be checked. */
+const START_BYTES_MAX = 256 * 1024 * 1024
+
+/** What a peer offers as a start, unchecked. */
+export interface FetchedStart {
+  milestones: Uint8Array[]
+  base: Uint8Array
+  next: Uint8Array
+}
+
+/**
+ * Fetches a start with the ledger after its base. Returns null if the node should start from the genesis.
+ *
+ * @throws NodeError
+ */
+export async function fetchStart(network: Network, turn: Turn, ledgers: number): Promise<FetchedStart | null> {
+  const milestones = await fetchStartRecords(network, turn, ledgers)
+  const base = milestones.pop()
+  if (base === undefined) return null
+  try {
+    const from = decodeLinkRecord(base).header.seq + 1
+    const request = LedgersRequest.encode({ from, count: 1 })
+    const options = optionsOf(turn, LIMITS.recordBytes)
+    for await (const next of network.requestStream(turn.source, SERVICES.ledgers, request, options)) {
+      return { milestones, base, next }
+    }
+    throw new NodeError(`the node lacks ledger ${from}, which must show that its start was closed: ask another node`)
+  } catch (error) {
+    if (!(error instanceof RequestError || error instanceof CodecError)) throw error
+    throw new NodeError(`the node did not hand over its ledgers: ${error.message}`)
+  }
+}
+
+/**
+ * Fetches unchecked link records: the ledgers that changed the config, ascending, and then the base. The base lies at
+ * least `ledgers` before the peer's tip. The result is empty if the node should start from the genesis.
+ *
+ * @throws NodeError
+ */
+export async function fetchStartRecords(network: Network, turn: Turn, ledgers: number): Promise<Uint8Array[]> {
+  if (ledgers === Number.POSITIVE_INFINITY) return []
+  const request = pb.StartRequest.encode({ ledgers })
+  const records: Uint8Array[] = []
+  let bytes = 0
+  const options = optionsOf(turn, LINK_RECORD_BYTES)
+  try {
+    for await (const record of network.requestStream(turn.source, JOIN_SERVICES.start, request, options)) {
+      bytes += record.length
+      if (records.length >= START_RECORDS_MAX || bytes > START_BYTES_MAX)
+        throw new NodeError('the node does not end with its changes of the config')
+      records.push(record)
+    }
+  } catch (error) {
+    if (error instanceof RequestError) throw new NodeError(`the node did not hand over its ledgers: ${error.message}`)
+    throw error
+  }
+  return records
+}

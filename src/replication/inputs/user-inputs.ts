@@ -1,0 +1,234 @@
+import type { Logger } from 'pino'
+import { PROPOSAL_LIMITS } from '../../codec/index.js'
+import type { NodeConfig } from '../../config/index.js'
+import type { Hash, Input, Ledger, LedgerInput, ProposalUser } from '../../model/index.js'
+import { carriedIn, waitingIn, workOf } from '../../model/retry.js'
+import { WIRE, wireOf } from '../../model/wire.js'
+import type { HttpService } from '../../users/http/types.js'
+import {
+  createPrototypeProtocol,
+  DEFAULT_USER_LIMITS,
+  followCertificate,
+  type HotPocketPort,
+  type OrderedReads,
+  PendingInputs,
+  type RequestTerms,
+  readCertificate,
+  UserServer
+} from '../../users/index.js'
+import { type InputOutcome, STOPPING } from '../../users/input-outcomes.js'
+import type { CallService } from '../../users/websocket/calls.js'
+import type { Chain } from '../driver/chain.js'
+import { BatchIntake } from './batch-intake.js'
+import { type ChainAtStart, SignedInputs } from './signed-inputs.js'
+
+/** The node counts as busy for this long after a ledger with inputs. */
+const BUSY_MS = 1000
+/** Signed inputs wait this long for the rest of their burst, in which a lower nonce may come later. */
+const BURST_MS = 2
+/** An answer that has not come after this many ledgers is no longer awaited at a stop. */
+const AWAITED_LEDGERS = 256
+const SIGNED_ONLY =
+  "this network takes only signed inputs: use `request` of a client of release 0.3 or later, or the node's hpport"
+
+/** The next step on the way of an input: the ProposalSource. */
+interface InputSink {
+  readonly hasInputs: boolean
+  readonly hasProposed: boolean
+  offer(): void
+  usersChanged(): void
+}
+
+export interface UserInputsOptions {
+  config: NodeConfig
+  networkId: Hash
+  chain: Pick<Chain, 'agreed' | 'dates'>
+  wire?: { willReachSoon(version: number): boolean }
+  /** The last ledger at the start. */
+  tip: ChainAtStart & { timeMs: number }
+  log: Logger
+}
+
+/** The users who are connected to this node, and their inputs until a ledger has them. */
+export class UserInputs {
+  readonly pending: PendingInputs
+  readonly signed: SignedInputs
+  readonly batches: BatchIntake
+  /** Null before `listen`, and on a node that serves no users. */
+  server: UserServer | null = null
+  readonly #options: UserInputsOptions
+  /** The ledgers that have inputs of this node's users, and are not answered yet. */
+  readonly #unanswered = new Set<number>()
+  /** The inputs of this node's users that the last ledger has taken or carries. */
+  #own: LedgerInput[] = []
+  /** Some of these wait for a later ledger to run them. */
+  #hasWaiting = false
+  #sink: InputSink | null = null
+  #busyUntilMs = 0
+  #burstTimer: NodeJS.Timeout | undefined
+  #unfollowCertificate = (): void => {}
+
+  constructor(options: UserInputsOptions) {
+    this.#options = options
+    this.pending = new PendingInputs({ inputBytes: this.inputBytes })
+    for (const kind of ['unsigned', 'signed'] as const)
+      this.pending.watchers.add(kind, { onOutcome: (input, outcome) => this.#notify(input, outcome) })
+    this.signed = new SignedInputs(
+      this.pending,
+      options.chain.agreed.unl.length === 1 ? options.tip : { ...options.tip, knownFrom: 0 },
+      () => this.#offerAfterBurst(),
+      () => wireOf(options.chain.agreed) >= WIRE.signedInputs
+    )
+    this.batches = new BatchIntake({
+      networkId: options.networkId,
+      tip: options.tip,
+      log: options.log,
+      pending: this.pending,
+      isSupported: () => wireOf(options.chain.agreed) >= WIRE.requestBatches,
+      soleAfterMs: () => options.chain.dates.soleAfterMs,
+      inputBytes: () => this.inputBytes,
+      onQueued: () => this.#sink?.offer()
+    })
+  }
+
+  /** True while users of any node wait for an answer, or did a moment ago. */
+  get isBusy(): boolean {
+    return performance.now() < this.#busyUntilMs || this.#sink?.hasInputs === true
+  }
+
+  /** True while an input that this node has taken waits for its ledger or its answer. */
+  get owesAnswers(): boolean {
+    return this.pending.size > 0 || this.#unanswered.size > 0 || this.#hasWaiting
+  }
+
+  get requestTerms(): RequestTerms {
+    const { networkId, chain, config, wire } = this.#options
+    const { messageBytes, messagesPerMinute } = { ...DEFAULT_USER_LIMITS, ...config.users.limits }
+    return {
+      networkId,
+      timeMs: this.batches.nowMs,
+      // A client keeps these terms for its whole connection, and a new network's requests are held until it takes them.
+      takesRequests: wireOf(chain.agreed) >= WIRE.requestBatches || wire?.willReachSoon(WIRE.requestBatches) === true,
+      signedOnly: chain.agreed.signedOnly === true,
+      inputBytes: this.inputBytes,
+      messageBytes,
+      messagesPerMinute
+    }
+  }
+
+  /** The connected users whom the ledgers should name even without an input. */
+  connected(): ProposalUser[] {
+    return this.server?.listeners() ?? []
+  }
+
+  async listen(
+    sink: InputSink,
+    reads?: OrderedReads,
+    hotPocket?: HotPocketPort,
+    http?: HttpService,
+    calls?: CallService[]
+  ): Promise<void> {
+    const { config, networkId, log } = this.#options
+    const { host, port, limits, tls } = config.users
+    this.#sink = sink
+    if (port === null && hotPocket === undefined) return
+    const server = new UserServer({
+      host,
+      port,
+      hotPocket,
+      http: config.users.isHttpOff ? undefined : http,
+      origins: config.users.origins,
+      proxies: config.users.proxies,
+      ...(tls === null ? {} : { tls: await readCertificate(tls) }),
+      networkId,
+      nodeKey: config.keys.publicKey,
+      recoveries: config.recoveries,
+      limits: { ...DEFAULT_USER_LIMITS, ...limits },
+      log: log.child({ part: 'users' }),
+      protocol: createPrototypeProtocol(reads, calls),
+      onInput: (source, content) => {
+        if (this.#options.chain.agreed.signedOnly) return { taken: false, reason: SIGNED_ONLY }
+        const verdict = this.pending.add(source, content)
+        if (verdict.taken) sink.offer()
+        return verdict
+      },
+      isCrowded: (user) => this.pending.isCrowded(user),
+      isEarly: (user) => sink.hasProposed && this.pending.hasSeveral(user),
+      isBusy: () => this.isBusy,
+      onUsersChanged: () => sink.usersChanged()
+    })
+    this.server = server
+    await server.start()
+    if (tls === null) return
+    this.#unfollowCertificate = followCertificate({ paths: tls, use: (files) => server.useCertificate(files), log })
+  }
+
+  ledgerClosed(ledger: Ledger, beganMs: number): void {
+    const { inputs, config } = ledger
+    if (inputs.length > 0) this.#busyUntilMs = performance.now() + BUSY_MS
+    this.#followOwn(ledger)
+    this.pending.defer(new Set(carriedIn(ledger.retry).map(({ user }) => user)))
+    this.signed.ledgerClosed(ledger)
+    this.batches.ledgerClosed(ledger)
+    if (this.pending.ledgerClosed(inputs, beganMs) > 0) this.#unanswered.add(ledger.header.seq)
+    this.#unanswered.delete(ledger.header.seq - AWAITED_LEDGERS)
+    // The inputs of this ledger have left the queue by now: they are executed however large they are.
+    if (config !== null) this.pending.setInputBytes(this.inputBytes)
+    this.server?.readOn((user) => this.pending.isRelieved(user))
+  }
+
+  answered(seq: number): void {
+    this.#unanswered.delete(seq)
+  }
+
+  /** Takes no more connections, and refuses all further inputs. */
+  close(): void {
+    this.server?.stopAccepting()
+    this.pending.close(STOPPING)
+  }
+
+  /** Drops the inputs that no other node has seen, and tells their users. Returns how many. */
+  dropUnproposed(): number {
+    return this.pending.dropUnselected().length
+  }
+
+  async stop(): Promise<void> {
+    this.#sink = null
+    clearTimeout(this.#burstTimer)
+    this.#unfollowCertificate()
+    await this.server?.stop()
+  }
+
+  /** An input that runs again is answered by a later ledger than the one that took it. */
+  #followOwn(ledger: Ledger): void {
+    const before = new Set(ledger.retry === undefined ? [] : this.#own.map(({ id }) => id))
+    const isOwn = ({ id }: LedgerInput): boolean => before.has(id)
+    this.#own = [...ledger.inputs.filter(({ id }) => this.pending.has(id)), ...carriedIn(ledger.retry).filter(isOwn)]
+    this.#hasWaiting = waitingIn(ledger).some(isOwn)
+    if (workOf(ledger).some(isOwn)) this.#unanswered.add(ledger.header.seq)
+  }
+
+  #offerAfterBurst(): void {
+    this.#burstTimer ??= setTimeout(() => {
+      this.#burstTimer = undefined
+      this.#sink?.offer()
+    }, BURST_MS)
+  }
+
+  /** The prototype's protocol tells only of a drop. An input that was taken gets its notice after the execution. */
+  #notify({ user, id, content }: Input, outcome: InputOutcome): void {
+    if (outcome.status !== 'dropped') return
+    const reason =
+      outcome.cause === 'stopping' ? STOPPING : `an input may have at most ${this.inputBytes} bytes at this node now`
+    this.server?.notify(user, { notice: 'input_dropped', id, bytes: content.length, reason })
+  }
+
+  /** The size of the largest input that this node takes. */
+  get inputBytes(): number {
+    const { config, chain } = this.#options
+    const { unl, ledgerInputBytes } = chain.agreed
+    const most = Math.min(config.users.limits.messageBytes, ledgerInputBytes)
+    // An observer's inputs must fit into a forward.
+    return unl.includes(config.keys.publicKey) ? most : Math.min(most, PROPOSAL_LIMITS.forwardContentBytes)
+  }
+}

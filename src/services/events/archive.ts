@@ -1,0 +1,89 @@
+import type { Logger } from 'pino'
+import { messageOf } from '../../base/thrown.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
+import type { LedgerStore } from '../../ledger/index.js'
+import type { AgreedResult, Hash, LedgerHeader, UserOutput } from '../../model/index.js'
+import { EVENTS_KEY } from '../../model/reserved-keys.js'
+import type { PeerChoice } from '../../replication/fetch/peer-choice.js'
+import type { EventArchive } from '../../users/events/types.js'
+
+/** Subscribers can repeat a fault at will, and must not fill the log that way. */
+const FAULT_LOG_MS = 60_000
+
+export interface StoredEventsOptions {
+  ledgers: LedgerStore
+  peers: Pick<PeerChoice, 'fetchOutputs'>
+  signal: AbortSignal
+  log: Logger
+}
+
+export function eventsIn(outputs: readonly UserOutput[]): Uint8Array {
+  return outputs.find(({ user }) => user === EVENTS_KEY)?.content ?? new Uint8Array()
+}
+
+/** The root of the outputs that count. Only an execution with the status `ok` has any. */
+export function agreedRootOf({ status, outputsRoot }: AgreedResult): Hash {
+  return status === 'ok' ? outputsRoot : EMPTY_OUTPUTS_ROOT
+}
+
+/** Takes events from the stored outputs, and only from those that have the root in the next ledger. */
+export class StoredEvents implements EventArchive {
+  readonly #options: StoredEventsOptions
+  /** Ledgers are read in order, so each header is needed twice. */
+  #lastHeader: LedgerHeader | null = null
+  #nextFaultLogMs = 0
+
+  constructor(options: StoredEventsOptions) {
+    this.#options = options
+  }
+
+  first(): number {
+    return this.#options.ledgers.first()
+  }
+
+  timeOf(seq: number): Promise<number | null> {
+    return this.#unlessFaulty(seq, async () => (await this.#headerOf(seq))?.timeMs ?? null)
+  }
+
+  read(seq: number): Promise<{ timeMs: number; list: Uint8Array } | null> {
+    return this.#unlessFaulty(seq, async () => {
+      const [own, next] = [await this.#headerOf(seq), await this.#headerOf(seq + 1)]
+      if (own === null || next === null) return null
+      const outputs = await this.#options.ledgers.executions.outputs(seq, agreedRootOf(next.result))
+      return outputs && { timeMs: own.timeMs, list: eventsIn(outputs) }
+    })
+  }
+
+  async fetch(seq: number): Promise<boolean> {
+    const { ledgers, peers, signal } = this.#options
+    const isHere = await this.#unlessFaulty(seq, async () => {
+      const next = await this.#headerOf(seq + 1)
+      if (next === null) return false
+      const root = agreedRootOf(next.result)
+      if ((await ledgers.executions.outputs(seq, root)) !== null) return true
+      const outputs = await peers.fetchOutputs(seq, root, signal)
+      if (outputs !== null) await ledgers.putOutputs(seq, outputs)
+      return outputs !== null
+    })
+    return isHere === true
+  }
+
+  async #headerOf(seq: number): Promise<LedgerHeader | null> {
+    const header = this.#lastHeader?.seq === seq ? this.#lastHeader : await this.#options.ledgers.header(seq)
+    this.#lastHeader = header
+    return header
+  }
+
+  /** A damaged old ledger costs its events, and must not end the node. */
+  async #unlessFaulty<Result>(seq: number, work: () => Promise<Result | null>): Promise<Result | null> {
+    const { signal, log } = this.#options
+    try {
+      return await work()
+    } catch (error) {
+      if (signal.aborted || performance.now() < this.#nextFaultLogMs) return null
+      this.#nextFaultLogMs = performance.now() + FAULT_LOG_MS
+      log.warn(`the events of ledger ${seq} cannot be read: ${messageOf(error)}`)
+      return null
+    }
+  }
+}

@@ -1,0 +1,75 @@
+import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
+import type { NodeConfig } from '../../config/index.js'
+import type { Ledger } from '../../model/index.js'
+import type { Chain, LedgerFollower } from '../../replication/driver/chain.js'
+import type { Settlement } from '../../replication/execution/answers.js'
+import { EventLog } from '../../users/events/event-log.js'
+import { EventHub } from '../../users/events/hub.js'
+import type { EventService, Head } from '../../users/events/types.js'
+import { DEFAULT_USER_LIMITS } from '../../users/index.js'
+import type { ContractReads } from '../reads/contract-reads.js'
+import { agreedRootOf, eventsIn, StoredEvents, type StoredEventsOptions } from './archive.js'
+import { readState } from './read-state.js'
+
+/** The newest result may be as old as two rounds and an execution. A node whose result is this much older is behind. */
+const LAG_MS = 5000
+
+export interface EventsOptions extends StoredEventsOptions {
+  config: NodeConfig
+  chain: Pick<Chain, 'agreed'>
+  users: { readonly isBusy: boolean; readonly owesAnswers: boolean }
+}
+
+/** Hands the events of each final result to the subscribers' hub. */
+export class Events implements LedgerFollower {
+  readonly hub: EventHub
+  readonly #log: EventLog
+  /** The last closed ledger. */
+  #tip: { seq: number; timeMs: number }
+
+  private constructor(options: EventsOptions, archive: StoredEvents, head: Head) {
+    const { config, chain, ledgers, users, log } = options
+    // The node counts as busy for a second after each input, which is the very time in which its events go out.
+    const isBusy = (): boolean => users.owesAnswers || ledgers.tip().seq > this.#log.head.seq + 1
+    const findLag = ({ seq, timeMs }: Head): string | null => {
+      const ageMs = Date.now() - (timeMs ?? 0)
+      const { roundtimeMs, execTimeoutMs } = chain.agreed
+      if (ageMs <= 2 * roundtimeMs + execTimeoutMs + LAG_MS || seq === 0) return null
+      const age = timeMs === null ? '' : `, which is ${Math.round(ageMs / 1000)} s old`
+      return `this node has no result after ledger ${seq}${age}: it catches up or is cut off, or the network stands still`
+    }
+    this.#tip = ledgers.tipLink().header
+    this.#log = new EventLog(archive, head, () => users.isBusy)
+    const limits = { ...DEFAULT_USER_LIMITS, ...config.users.limits }
+    this.hub = new EventHub({ eventLog: this.#log, limits, isBusy, findLag, log })
+  }
+
+  static async open(options: EventsOptions): Promise<Events> {
+    const { ledgers } = options
+    const archive = new StoredEvents(options)
+    // No ledger has agreed on the result of the tip yet. A store that begins after its tip will never have that result.
+    const seq = Math.max(ledgers.tip().seq, ledgers.first()) - 1
+    return new Events(options, archive, { seq, timeMs: await archive.timeOf(seq) })
+  }
+
+  /** What the WebSocket and HTTP need to serve subscribers. */
+  serve(reads: ContractReads): EventService {
+    return {
+      subscribe: (subscriber) => this.hub.subscribe(subscriber),
+      readState: (user, message, signal, after) => readState(reads, user, message, signal, after)
+    }
+  }
+
+  /** The result is agreed or certain. A ledger may come again, and late. */
+  settled(settlement: Settlement): void {
+    const { seq, timeMs } = settlement.ledger.header
+    this.#log.settled(seq, timeMs, eventsIn(settlement.status === 'ok' ? settlement.outputs : []))
+  }
+
+  /** The executor settles no ledger that it skips, so a ledger without outputs is known from the next one. */
+  ledgerClosed({ header }: Ledger): void {
+    const { seq, timeMs } = this.#tip
+    this.#tip = header
+    if (header.seq === seq + 1 && agreedRootOf(header.result) === EMPTY_OUTPUTS_ROOT) this.#log.foundEmpty(seq, timeMs)
+  }
+}

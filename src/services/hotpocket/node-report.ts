@@ -1,0 +1,122 @@
+import type { NodeConfig } from '../../config/index.js'
+import type { LedgerStore } from '../../ledger/index.js'
+import type { Ledger } from '../../model/index.js'
+import type { Network } from '../../network/index.js'
+import type { CloseTimes } from '../../replication/close-times.js'
+import type { Chain, LedgerFollower } from '../../replication/driver/chain.js'
+import type { ConsensusDriver } from '../../replication/driver/consensus-driver.js'
+import type { Executor } from '../../replication/execution/executor.js'
+import type { PeerChoice } from '../../replication/fetch/peer-choice.js'
+import type { CatchUp } from '../../replication/history/catch-up.js'
+import type { Audience } from '../../users/hotpocket/audience.js'
+import { HP_VERSION, keyBytes, type Message } from '../../users/hotpocket/values.js'
+import type { Reads } from '../../users/index.js'
+import { ledgerFields, shownHash } from './ledger-fields.js'
+
+const WATCH_MS = 1000
+const PEERS_SHOWN = 100
+const DIRECT_ADDRESS = /^\/(?:ip4|ip6|dns[46]?)\/([\w.:-]+)\/tcp\/(\d+)(?!.*p2p-circuit)/
+
+export interface NodeReportOptions {
+  config: NodeConfig
+  ledgers: LedgerStore
+  chain: Chain
+  network: Network
+  peers: PeerChoice
+  driver: ConsensusDriver
+  executor: Executor
+  catchUp: CatchUp
+  closes: CloseTimes
+  reads: Reads
+  signal: AbortSignal
+}
+
+/** The node's status in HotPocket's terms, on request and as events. */
+export class NodeReport implements LedgerFollower {
+  readonly #node: NodeReportOptions
+  readonly #audience: Audience
+  /** What subscribers were told last. */
+  readonly #lastAnnounced: { unl: string; vote: string; connectivity: string }
+  /** Kept until the next watch, because listing the peers costs far more than asking for them. */
+  #addresses: string[] | null = null
+
+  constructor(node: NodeReportOptions, audience: Audience) {
+    this.#node = node
+    this.#audience = audience
+    this.#lastAnnounced = { unl: node.chain.agreed.unl.join(), vote: 'unknown', connectivity: '' }
+    const timer = setInterval(() => this.#watch(), WATCH_MS)
+    node.signal.addEventListener('abort', () => clearInterval(timer))
+  }
+
+  lcl(): Message {
+    const { seq, hash } = this.#node.ledgers.tip()
+    return { ledger_seq_no: seq, ledger_hash: shownHash(seq, hash) }
+  }
+
+  stat(): Message {
+    const { config, chain, ledgers, reads } = this.#node
+    this.#addresses ??= this.#listAddresses()
+    return {
+      hp_version: HP_VERSION,
+      ...this.lcl(),
+      vote_status: this.#voteStatus(),
+      round_time: chain.agreed.roundtimeMs,
+      contract_execution_enabled: true,
+      read_requests_enabled: reads.isEnabled,
+      is_full_history_node: config.history === 'full' && ledgers.first() <= 1,
+      weakly_connected: this.#lacksQuorum(),
+      current_unl: chain.agreed.unl.map(keyBytes),
+      peers: this.#addresses
+    }
+  }
+
+  ledgerClosed(ledger: Ledger): void {
+    this.#audience.publish('ledger_event', () => ({ event: 'ledger_created', ledger: ledgerFields(ledger) }))
+    const unl = ledger.config?.unl
+    if (unl !== undefined && this.#isNews('unl', unl.join())) {
+      this.#audience.publish('unl_change', () => ({ unl: unl.map(keyBytes) }))
+    }
+  }
+
+  #watch(): void {
+    this.#addresses = null
+    const vote = this.#voteStatus()
+    if (this.#isNews('vote', vote))
+      this.#audience.publish('ledger_event', () => ({ event: 'vote_status', vote_status: vote }))
+    const health = {
+      event: 'connectivity',
+      peer_count: this.#node.network.connected().length,
+      weakly_connected: this.#lacksQuorum()
+    }
+    if (this.#isNews('connectivity', JSON.stringify(health))) this.#audience.publish('health_event', () => health)
+  }
+
+  #isNews(subject: 'unl' | 'vote' | 'connectivity', value: string): boolean {
+    const before = this.#lastAnnounced[subject]
+    this.#lastAnnounced[subject] = value
+    return before !== value
+  }
+
+  #voteStatus(): string {
+    const { executor, catchUp, closes } = this.#node
+    if (executor.diverged !== null || catchUp.active) return 'desync'
+    if (this.#lacksQuorum()) return 'unreliable'
+    return closes.isEmpty ? 'unknown' : 'synced'
+  }
+
+  #lacksQuorum(): boolean {
+    const { peers, driver } = this.#node
+    return peers.validators().length + Number(driver.isValidator) < driver.quorum
+  }
+
+  /** A restricted node tells no stranger where its peers are, and users are strangers. */
+  #listAddresses(): string[] {
+    const { config, network } = this.#node
+    if (config.network.restrict) return []
+    const found = network.peers().flatMap(({ connected, addresses }) => {
+      const [, host, port] = addresses.map((address) => DIRECT_ADDRESS.exec(address)).find(Boolean) ?? []
+      return connected && host !== undefined ? `${host.includes(':') ? `[${host}]` : host}:${port}` : []
+    })
+    return found.slice(0, PEERS_SHOWN)
+  }
+}

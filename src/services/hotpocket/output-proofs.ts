@@ -1,0 +1,84 @@
+import { type LedgerStore, orNull } from '../../ledger/index.js'
+import type { Ledger, PublicKey } from '../../model/index.js'
+import type { LedgerFollower } from '../../replication/driver/chain.js'
+import type { SettledOutputs } from '../../replication/execution/answers.js'
+import type { Lifecycle } from '../../replication/lifecycle.js'
+import { Audience } from '../../users/hotpocket/audience.js'
+import { NO_HASH } from './ledger-fields.js'
+import { OutputQueue } from './output-queue.js'
+import { OutputSigner, type OutputSignerOptions } from './output-signer.js'
+import { SignatureExchange, type SignatureExchangeOptions } from './signature-exchange.js'
+
+export type OutputProofsOptions = OutputSignerOptions &
+  Pick<SignatureExchangeOptions, 'network' | 'chain' | 'signal' | 'log'> & {
+    ledgers: Pick<LedgerStore, 'link'>
+    lifecycle: Pick<Lifecycle, 'fail'>
+  }
+
+/**
+ * Outputs with the validators' signatures, for the users on `hpport`. Every node has this part, because it signs for
+ * the users of other nodes too. No ledger and no execution waits for it.
+ */
+export class OutputProofs implements LedgerFollower {
+  readonly audience = new Audience(() => this.#exchange.update())
+  readonly #options: OutputProofsOptions
+  readonly #signer: OutputSigner
+  readonly #exchange: SignatureExchange
+  readonly #queue: OutputQueue
+
+  constructor(options: OutputProofsOptions) {
+    this.#options = options
+    this.#signer = new OutputSigner(options)
+    this.#exchange = new SignatureExchange({
+      ...options,
+      self: options.signer.publicKey,
+      own: this.#signer,
+      hasUsers: () => !this.audience.isEmpty,
+      onChange: () => this.#queue.sendReady()
+    })
+    this.#queue = new OutputQueue({ ...options, audience: this.audience, exchange: this.#exchange })
+    options.signal.addEventListener('abort', () => this.#queue.stop())
+  }
+
+  /** True while outputs wait for their ledger or their signatures. */
+  get isSending(): boolean {
+    return !this.#queue.isEmpty
+  }
+
+  start(): Promise<void> {
+    return this.#exchange.start()
+  }
+
+  /** Allows this node to sign the result. Callers may give the same ledger again, and in any order. */
+  settled(result: SettledOutputs): void {
+    this.#signer.settled(result)
+  }
+
+  /** Queues the outputs of the connected users who may hear them, and returns those users. */
+  deliver(result: SettledOutputs, mayHear: (user: PublicKey) => boolean): PublicKey[] {
+    const { ledgers, lifecycle, signal } = this.#options
+    if (this.audience.isEmpty || signal.aborted) return []
+    const { seq } = result
+    const outputs = result.outputs.filter(({ user }) => this.audience.has(user) && mayHear(user))
+    if (outputs.length === 0) return []
+    this.#queue.add(seq, outputs, this.#signer.treeOf(result))
+    const tip = ledgers.tip()
+    if (tip.seq === seq + 1) this.#queue.agreed(seq, tip.hash)
+    else if (tip.seq > seq) {
+      // The proof does not cover the ledger's hash, so a pruned or damaged ledger need not cost the output.
+      orNull(ledgers.link(seq + 1))
+        .then((link) => this.#queue.agreed(seq, link?.hash ?? NO_HASH))
+        .catch((error: unknown) => lifecycle.fail(error))
+    }
+    return outputs.map(({ user }) => user)
+  }
+
+  afterOutputs(action: () => void): void {
+    this.#queue.after(action)
+  }
+
+  ledgerClosed({ header, hash, config }: Ledger): void {
+    if (config !== null) this.#exchange.update()
+    this.#queue.agreed(header.seq - 1, hash)
+  }
+}

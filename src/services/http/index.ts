@@ -1,0 +1,67 @@
+/** Gives the users' port its HTTP: the API, and the program's page. */
+import { answerOfRead } from '../../client/frames.js'
+import type { Programs } from '../../governance/deploy/programs.js'
+import type { Hash } from '../../model/index.js'
+import { wireOf } from '../../model/wire.js'
+import type { Chain } from '../../replication/driver/chain.js'
+import type { UserInputs } from '../../replication/inputs/user-inputs.js'
+import { createEventsRoute } from '../../users/events/by-http.js'
+import type { EventService } from '../../users/events/types.js'
+import { HttpCalls } from '../../users/http/api/calls.js'
+import { createApiRoutes } from '../../users/http/api/routes.js'
+import type { ApiNode } from '../../users/http/api/types.js'
+import { createPageFallbacks } from '../../users/http/pages.js'
+import type { HttpFallback, HttpRoute, HttpService } from '../../users/http/types.js'
+import type { Requests } from '../../users/requests/types.js'
+import { PageFiles } from './page-files.js'
+import { ProgramInForce, type ProgramParts } from './program-in-force.js'
+import { UndatedKeys } from './undated-keys.js'
+import { createAdapterFallback } from './web-adapter.js'
+
+export interface HttpParts extends ProgramParts {
+  networkId: Hash
+  chain: ProgramParts['chain'] & Pick<Chain, 'dates'>
+  programs: Pick<Programs, 'use' | 'settingsOr'>
+  users: Pick<UserInputs, 'inputBytes' | 'batches' | 'requestTerms'>
+  requests: Requests
+  subscriptions: EventService
+}
+
+export function createHttpService(parts: HttpParts): HttpService {
+  const { config, networkId, ledgers, chain, users, requests, reads } = parts
+  const program = new ProgramInForce(parts)
+  const undatedKeys = new UndatedKeys(ledgers)
+  const node: ApiNode = {
+    networkId,
+    nodeKey: config.keys.publicKey,
+    recoveries: config.recoveries ?? [],
+    requests,
+    reads,
+    facts: () => {
+      const wireVersion = wireOf(chain.agreed)
+      return {
+        ledger: { seq: ledgers.tip().seq, timeMs: ledgers.tipLink().header.timeMs },
+        wireVersion,
+        takesRequests: users.requestTerms.takesRequests,
+        signedOnly: chain.agreed.signedOnly === true,
+        inputBytes: users.inputBytes
+      }
+    },
+    invitesOneTimeUsers: () => parts.programs.settingsOr(config.contract.settings).includes('onetimeusers=true'),
+    readsFrames: () => program.readsFrames(),
+    answerOfRead,
+    soleAfterMs: () => chain.dates.soleAfterMs,
+    expiryOf: (user) => undatedKeys.expiryOf(user),
+    now: () => users.batches.nowMs
+  }
+  const calls = new HttpCalls(node)
+  const routes: HttpRoute[] = [...createApiRoutes(node, calls), createEventsRoute(parts.subscriptions, calls)]
+  const page = new PageFiles()
+  const hasAdapter = () =>
+    program.use(
+      async (_, installed) => (installed.program ?? config.contract).settings?.includes('adapter=http') === true
+    )
+  const { files, deepLinks } = createPageFallbacks((names) => program.use((bin) => page.find(bin, names)))
+  const fallbacks: HttpFallback[] = [files, createAdapterFallback(node, calls, hasAdapter), deepLinks]
+  return { routes, fallbacks }
+}

@@ -1,0 +1,78 @@
+import { contractPaths, type NodeConfig } from '../../config/index.js'
+import type { Installed, Programs } from '../../governance/deploy/programs.js'
+import type { LedgerStore } from '../../ledger/index.js'
+import type { Hash } from '../../model/index.js'
+import type { Chain } from '../../replication/driver/chain.js'
+import { readConfig } from '../../replication/driver/read-chain.js'
+import { NodeError } from '../../replication/errors.js'
+import type { AgreedState } from '../../replication/execution/agreed-state.js'
+import { HttpError } from '../../users/http/errors.js'
+import type { OrderedReads, Reads } from '../../users/index.js'
+import { answersInFrames, holdsLibrary } from './frames-in-program.js'
+
+export interface ProgramParts {
+  config: NodeConfig
+  ledgers: LedgerStore
+  chain: Pick<Chain, 'agreed'>
+  programs: Pick<Programs, 'use'>
+  agreedState: AgreedState
+  reads: Reads & OrderedReads
+}
+
+const notReady = () =>
+  new HttpError(503, 'not_ready', 'this node does not have the agreed program yet: try again, or ask another node', {
+    retryAfterMs: 1000
+  })
+
+const FORM_UNKNOWN =
+  'this node cannot tell just now whether the contract uses a library: try again, or add ?raw=false if it does and ?raw if it does not'
+
+/** The program that this node's executions have reached. Its methods reject with an HttpError while there is none. */
+export class ProgramInForce {
+  readonly #parts: ProgramParts
+  readonly #bin: string
+  #agreed: { configHash: Hash; program: Hash | undefined } | null = null
+  #form: { hash: Hash | undefined; isFramed: Promise<boolean> } | null = null
+
+  constructor(parts: ProgramParts) {
+    this.#parts = parts
+    this.#bin = contractPaths(parts.config.dir).bin
+  }
+
+  /** No deploy changes bin/ until `work` has ended, so it must not wait for a caller. */
+  async use<T>(work: (bin: string, installed: Installed) => Promise<T>): Promise<T> {
+    const { agreedState, ledgers, programs } = this.#parts
+    const configHash = agreedState.current?.configHash
+    if (configHash === undefined) throw notReady()
+    if (this.#agreed?.configHash !== configHash)
+      this.#agreed = { configHash, program: (await readConfig(ledgers, configHash)).program }
+    return await programs
+      .use(this.#agreed.program, (installed) => work(this.#bin, installed))
+      .catch((error: unknown) => {
+        throw error instanceof NodeError ? notReady() : error
+      })
+  }
+
+  async readsFrames(): Promise<boolean> {
+    const { chain, config } = this.#parts
+    // This interface keeps messages apart itself, and the node gives them without frames.
+    if (chain.agreed.interface === 'hotpocket') return true
+    const { program } = await this.use(async (_, installed) => installed)
+    const settings = (program ?? config.contract).settings ?? []
+    if (settings.some((setting) => setting.startsWith('adapter='))) return true
+    if (settings.includes('frames=true')) return true
+    if (settings.includes('frames=false')) return false
+    if (this.#form === null || this.#form.hash !== program?.hash)
+      this.#form = { hash: program?.hash, isFramed: this.#findForm(settings.includes('resident=true')) }
+    const form = this.#form
+    return await form.isFramed.catch(() => {
+      if (this.#form === form) this.#form = null
+      throw new HttpError(503, 'not_ready', FORM_UNKNOWN, { retryAfterMs: 1000 })
+    })
+  }
+
+  /** The read must run outside `use`, because it may wait for a deploy. */
+  async #findForm(isResident: boolean): Promise<boolean> {
+    return (await answersInFrames(this.#parts.reads)) ?? (isResident || (await this.use(holdsLibrary)))
+  }
+}

@@ -1,0 +1,213 @@
+/** Routes the paths outside the API to a program that has the http adapter, as protocols/adapters.md specifies. */
+import type { OutgoingHttpHeaders } from 'node:http'
+import { setTimeout as delay } from 'node:timers/promises'
+import { isFromCallers, OVER_TLS } from '../../adapters/http/headers.js'
+import {
+  encodeRequest,
+  type Header,
+  HttpMessageError,
+  type HttpRequest,
+  type HttpResponse,
+  isSafe,
+  pairUp,
+  parseRequest,
+  parseResponse,
+  STARTING,
+  WRITES
+} from '../../adapters/http/message.js'
+import { CodecError } from '../../codec/error.js'
+import { decodeRequestBatch } from '../../codec/request-batch.js'
+import type { RequestAnswer } from '../../model/index.js'
+import { readAnswerOf, sendAnswer } from '../../users/http/api/answers.js'
+import type { HttpCalls } from '../../users/http/api/calls.js'
+import {
+  type Credentials,
+  checkSignature,
+  encodeSignedRead,
+  parseCredentials,
+  parseReadExpiry
+} from '../../users/http/api/credentials.js'
+import { parseRetryKey, type RetryKey } from '../../users/http/api/one-time.js'
+import type { ApiNode } from '../../users/http/api/types.js'
+import { isGzip } from '../../users/http/body.js'
+import { badRequest, HttpError } from '../../users/http/errors.js'
+import type { Exchange } from '../../users/http/exchange.js'
+import type { HttpFallback } from '../../users/http/types.js'
+import { essenceOf } from './essence.js'
+
+/** A reader waits some seconds for its server in each read. */
+const READS_FOR_A_START = 8
+const START_PAUSE_MS = 100
+const NOTHING = Buffer.alloc(0)
+/** HTTP gives the body of these reads no meaning, so it is left out. The others carry their question in it. */
+const WITHOUT_BODY = ['GET', 'HEAD', 'OPTIONS', 'TRACE']
+/** A program keeps the adapter with which it was deployed. That of release 0.3 refuses other methods and larger heads. */
+const OLD_ADAPTER = {
+  methods: ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS'],
+  refusal: 'the message is no HTTP request'
+}
+const OWN_KEY_REMEDY =
+  'the node does not know the format of your Idempotency-Key, so repeat the request only if the application itself honours that key'
+
+/**
+ * The node sets the first three itself. The others command the operator's proxy, or bind the operator's host name beyond
+ * this program's time.
+ */
+const NOT_FROM_PROGRAMS =
+  /^(hp-|x-accel-)|^(date|idempotency-key|x-sendfile2?|x-lighttpd-send-file|x-litespeed-location|x-reproxy-url|alt-svc|strict-transport-security|public-key-pins)$/
+
+type Calls = Pick<HttpCalls, 'request' | 'requestSigned' | 'read'>
+
+const asBuffer = ({ buffer, byteOffset, length }: Uint8Array): Buffer => Buffer.from(buffer, byteOffset, length)
+
+/** @param isInForce tells whether the program has the http adapter */
+export function createAdapterFallback(node: ApiNode, calls: Calls, isInForce: () => Promise<boolean>): HttpFallback {
+  return async (exchange) => {
+    if (!(await isInForce())) return false
+    const credentials = parseCredentials((name) => exchange.header(name))
+    if (isSafe(exchange.method)) await read(node, calls, exchange, credentials)
+    else if (credentials === null)
+      await send(exchange, await request(calls, exchange, exchange.method, await exchange.body()))
+    else await send(exchange, await requestSigned(calls, exchange, credentials))
+    return true
+  }
+}
+
+const targetOf = ({ path, query }: Exchange): string => (query === '' ? path : `${path}?${query}`)
+
+function readMessage(bytes: Uint8Array): HttpRequest {
+  try {
+    return parseRequest(asBuffer(bytes))
+  } catch (error) {
+    throw error instanceof HttpMessageError
+      ? badRequest(`the adapter cannot take this request: ${error.message}`)
+      : error
+  }
+}
+
+/** What the adapter would drop stays out of the ledger, such as the caller's address that a proxy has added. */
+function toRequest(exchange: Exchange, method: string, body: Buffer, without = ''): HttpRequest {
+  const headers = pairUp(exchange.request.rawHeaders)
+    .filter(([name]) => isFromCallers(name) && name !== without)
+    // The node has unpacked such a body.
+    .filter(([name, value]) => !isGzip({ [name]: value }))
+  return { method, target: targetOf(exchange), headers, body }
+}
+
+function toMessage(request: HttpRequest, isOverTls: boolean): Buffer {
+  const message = encodeRequest(isOverTls ? { ...request, headers: [...request.headers, OVER_TLS] } : request)
+  readMessage(message)
+  return message
+}
+
+async function read(node: ApiNode, calls: Calls, exchange: Exchange, credentials: Credentials | null): Promise<void> {
+  const method = exchange.method === 'HEAD' ? 'GET' : exchange.method
+  const body = WITHOUT_BODY.includes(method) ? NOTHING : await exchange.body()
+  if (credentials !== null) {
+    const line = `${method} ${targetOf(exchange)}`
+    const expiryMs = parseReadExpiry(exchange.header('hp-expiry'), node.now())
+    const signed = body.length === 0 ? Buffer.from(line) : Buffer.concat([Buffer.from(`${line}\n`), body])
+    const what = `the read "${line}"${body.length === 0 ? '' : ', a line end and the body'}`
+    checkSignature(credentials, encodeSignedRead(node.networkId, expiryMs, signed), what)
+    exchange.shares.countUser(exchange.address, credentials.user)
+  }
+  // The library takes one line end off a read.
+  const input = Buffer.concat([toMessage(toRequest(exchange, method, body), exchange.isOverTls), Buffer.from('\n')])
+  for (let count = 1; ; count++) {
+    const answer = readAnswerOf(Buffer.concat(await calls.read(exchange, input, credentials?.user)), node)
+    // Nobody has signed a request for a signed read, and a one-time user must not take the signer's place.
+    if (credentials === null && hasHeader(answer, WRITES))
+      return await send(exchange, await request(calls, exchange, method, body))
+    if (count === READS_FOR_A_START || !hasHeader(answer, STARTING)) return await send(exchange, answer)
+    await delay(START_PAUSE_MS)
+  }
+}
+
+function hasHeader(answer: RequestAnswer | null, wanted: Header): boolean {
+  if (answer === null || answer.kind === 'error') return false
+  return toResponse(answer).headers.some(([name, value]) => name === wanted[0] && value === wanted[1])
+}
+
+/** A key of another form is the application's own, and so is a UUID, which applications commonly ask for. */
+function findRetryKey(exchange: Exchange): RetryKey | undefined {
+  try {
+    const key = parseRetryKey(exchange.header('idempotency-key') ?? '')
+    return key.expiryMs === null ? undefined : key
+  } catch {
+    return undefined
+  }
+}
+
+async function request(calls: Calls, exchange: Exchange, method: string, body: Buffer): Promise<RequestAnswer | null> {
+  const key = findRetryKey(exchange)
+  const given = toRequest(exchange, method, body, key && 'idempotency-key')
+  const message = toMessage(given, exchange.isOverTls)
+  // The node's key would take the place of the application's, and so make another request.
+  if (key === undefined && exchange.header('idempotency-key') !== undefined)
+    return (await calls.request(exchange, message, { remedy: OWN_KEY_REMEDY })).answers[0] ?? null
+  const { answers } = await calls.request(exchange, message, {
+    ...(key && { key }),
+    essence: essenceOf(readMessage(message)),
+    olderMessage: () => toMessage(given, false)
+  })
+  return answers[0] ?? null
+}
+
+/** Only the signed message reaches the server. It must say what the request line says, on which a proxy may have decided. */
+async function requestSigned(calls: Calls, exchange: Exchange, credentials: Credentials) {
+  const body = await exchange.body()
+  const { method, target } = readMessage(onlyMessageOf(body))
+  if (method !== exchange.method || target !== targetOf(exchange))
+    throw badRequest('the signed message has another method or path than this request: use the ones that you signed')
+  return (await calls.requestSigned(exchange, credentials, body, false)).answers[0] ?? null
+}
+
+function onlyMessageOf(body: Buffer): Uint8Array {
+  try {
+    const { messages, isRaw } = decodeRequestBatch(body)
+    if (messages[0] !== undefined && messages.length === 1 && !isRaw) return messages[0]
+  } catch (error) {
+    if (!(error instanceof CodecError)) throw error
+  }
+  throw badRequest(
+    'a signed batch for this path must have one message, and must not be raw: send other batches to /v1/request'
+  )
+}
+
+function toResponse(answer: RequestAnswer | null): HttpResponse {
+  try {
+    return parseResponse(asBuffer(answer?.payload ?? NOTHING))
+  } catch (error) {
+    if (!(error instanceof HttpMessageError)) throw error
+    throw new HttpError(502, 'bad_response', `the program gave no HTTP response: ${error.message}`, {
+      effect: 'executed'
+    })
+  }
+}
+
+/** The node has read the message with the newest adapter's parser, so only an older one cannot. @throws HttpError */
+function checkAdapter({ method }: Exchange, refusal: string): void {
+  if (!refusal.startsWith(OLD_ADAPTER.refusal)) return
+  const remedy = 'deploy the program again with a newer release of hp-p2p'
+  if (OLD_ADAPTER.methods.includes(method))
+    throw badRequest(`this program's adapter takes only 16 KiB of headers: send fewer cookies, or ${remedy}`)
+  const headers = { Allow: OLD_ADAPTER.methods.join(', ') }
+  throw new HttpError(405, 'wrong_method', `this program's adapter takes only ${headers.Allow}: ${remedy}`, { headers })
+}
+
+/** The node frames the response itself, so nothing in a program's answer can begin a second one. */
+async function send(exchange: Exchange, answer: RequestAnswer | null): Promise<void> {
+  if (answer?.kind === 'error') {
+    checkAdapter(exchange, asBuffer(answer.payload).toString())
+    return await sendAnswer(exchange, answer)
+  }
+  const { status, headers, body } = toResponse(answer)
+  const values = new Map<string, string[]>()
+  for (const [name, value] of headers) {
+    if (!NOT_FROM_PROGRAMS.test(name)) values.set(name, [...(values.get(name) ?? []), value])
+  }
+  // Only a type that the program names makes a page.
+  const type = body.length > 0 && { 'content-type': 'application/octet-stream' }
+  const all: OutgoingHttpHeaders = { ...type, ...Object.fromEntries(values), 'x-content-type-options': 'nosniff' }
+  await exchange.send(status, all, body)
+}

@@ -1,0 +1,11 @@
+import type { StateVersion } from '../../replication/execution/agreed-state.js'
+
+/** A directory that holds `version` until it is released. */
+export interface Lease {
+  stateDir: string
+  version: StateVersion
+  /** @returns false if the read has changed the files */
+  release(): Promise<boolean>
+  /** `release` sets this if a commit has changed the files during the read, which must then run again. */
+  isOvertaken?: boolean
+}

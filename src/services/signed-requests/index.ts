@@ -1,0 +1,52 @@
+/** Gives signed requests their outcomes and receipts. */
+import type { Ledger } from '../../model/index.js'
+import type { TimeProof } from '../../model/verdict.js'
+import type { LedgerFollower } from '../../replication/driver/chain.js'
+import type { UserInputs } from '../../replication/inputs/user-inputs.js'
+import type { Requests } from '../../users/requests/types.js'
+import { LedgerProofs } from './ledger-proofs.js'
+import { LedgerResults, type LedgerResultsOptions } from './ledger-results.js'
+import { NextLedger, type NextLedgerOptions } from './next-ledger.js'
+import { OldBatches, type SearchedLedgers } from './old-batches.js'
+import { Outcomes } from './outcomes.js'
+import { RequestService } from './request-service.js'
+import { Verdicts, type VerdictsOptions } from './verdicts.js'
+import { YoungNetwork, type YoungNetworkOptions } from './young-network.js'
+
+export type SignedRequestsParts = LedgerResultsOptions &
+  NextLedgerOptions &
+  Omit<VerdictsOptions, 'outcomes' | 'proofs'> &
+  Omit<YoungNetworkOptions, 'requests'> & { users: Pick<UserInputs, 'batches'>; ledgers: SearchedLedgers }
+
+export interface SignedRequests extends LedgerFollower {
+  readonly requests: Requests
+  /** Must hear of each ledger's settlement. */
+  readonly results: LedgerResults
+  proveTime(): Promise<TimeProof | null>
+  /** Starts the services for peers. */
+  serve(): Promise<void>
+}
+
+export function createSignedRequests(parts: SignedRequestsParts): SignedRequests {
+  const results = new LedgerResults(parts)
+  const nextLedger = new NextLedger(parts)
+  const proofs = new LedgerProofs(parts.ledgers)
+  const outcomes = new Outcomes(
+    parts.users.batches,
+    new OldBatches(parts),
+    (intake) => new RequestService({ ...parts, intake, results, proofs, nextLedger })
+  )
+  const requests = new Verdicts({ ...parts, outcomes, proofs })
+  const young = new YoungNetwork({ ...parts, requests })
+  return {
+    requests: young,
+    results,
+    proveTime: () => requests.proveTime(),
+    serve: async () => void (await Promise.all([nextLedger.serve(), requests.serve()])),
+    ledgerClosed: (ledger: Ledger) => {
+      nextLedger.ledgerClosed(ledger)
+      outcomes.service.ledgerClosed()
+      young.ledgerClosed()
+    }
+  }
+}

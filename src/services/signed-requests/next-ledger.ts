@@ -1,0 +1,84 @@
+import type { Logger } from 'pino'
+import { messageOf } from '../../base/thrown.js'
+import { decodeCanonical } from '../../codec/index.js'
+import * as pb from '../../codec/pb/sync.js'
+import type { Ledger } from '../../model/index.js'
+import type { Network } from '../../network/index.js'
+import type { LedgerFollower } from '../../replication/driver/chain.js'
+import type { ConsensusDriver } from '../../replication/driver/consensus-driver.js'
+import { hasBatches } from '../../replication/execution/ledger-requests.js'
+import type { PeerChoice } from '../../replication/fetch/peer-choice.js'
+import { readRequest } from '../../replication/read-request.js'
+
+const SERVICE = 'next-ledger'
+const REQUEST_BYTES = 16
+const TIMEOUTS = { firstByteMs: 1000, totalMs: 1000 }
+/** One validator's proposal starts the ledger. A second is asked in case the first is slow or lies. */
+const ASKED_VALIDATORS = 2
+const NOTHING = new Uint8Array(0)
+
+export interface NextLedgerOptions {
+  driver: Pick<ConsensusDriver, 'inputsWaiting' | 'speaks' | 'tip'>
+  network: Pick<Network, 'handle' | 'request'>
+  peers: Pick<PeerChoice, 'validators'>
+  signal: AbortSignal
+  log: Logger
+}
+
+/**
+ * A receipt needs the ledger after the one that ran its request, which an idle network closes up to a second later.
+ * This starts that ledger at once. Only a ledger with signed requests can be followed up so, so an idle network stays idle.
+ */
+export class NextLedger implements LedgerFollower {
+  readonly #options: NextLedgerOptions
+  /** The newest ledger with signed requests. */
+  #withRequests = 0
+  /** An observer may hear of a ledger before this validator has closed it. */
+  #askedAhead = 0
+  #wanted = 0
+
+  constructor(options: NextLedgerOptions) {
+    this.#options = options
+  }
+
+  async serve(): Promise<void> {
+    const { network, driver } = this.#options
+    const limits = { maxRequestBytes: REQUEST_BYTES, maxResponseBytes: 1, parallel: { perPeer: 2, observers: 16 } }
+    await network.handle(SERVICE, 1, limits, async (request) => {
+      const options = { maxBytes: REQUEST_BYTES, name: 'request for the next ledger' }
+      const { seq } = readRequest(() => decodeCanonical(pb.OutputsRequest, request, options))
+      if (seq === driver.tip.seq + 1) this.#askedAhead = seq
+      if (seq === driver.tip.seq && seq === this.#withRequests && driver.speaks) driver.inputsWaiting()
+      return NOTHING
+    })
+  }
+
+  /** Asks for the ledger after `seq`, unless that has closed. */
+  want(seq: number): void {
+    const { driver, network, peers, signal, log } = this.#options
+    if (seq <= this.#wanted || seq < driver.tip.seq) return
+    this.#wanted = seq
+    if (driver.speaks) {
+      driver.inputsWaiting()
+      return
+    }
+    const validators = peers.validators()
+    const asked = validators.filter((_, index) => (index + seq) % validators.length < ASKED_VALIDATORS)
+    for (const validator of asked) {
+      network
+        .request(validator, SERVICE, pb.OutputsRequest.encode({ seq }), {
+          maxResponseBytes: 1,
+          timeouts: TIMEOUTS,
+          signal
+        })
+        .catch((error: unknown) => log.debug(`${validator} was not asked for ledger ${seq + 1}: ${messageOf(error)}`))
+    }
+  }
+
+  ledgerClosed(ledger: Ledger): void {
+    const { driver } = this.#options
+    if (!hasBatches(ledger)) return
+    this.#withRequests = ledger.header.seq
+    if (this.#askedAhead === this.#withRequests && driver.speaks) driver.inputsWaiting()
+  }
+}

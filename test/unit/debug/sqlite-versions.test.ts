@@ -1,0 +1,27 @@
+import { expect, it } from 'vitest'
+import { compareResults, describeComparison } from '../../../src/compare/compare.js'
+import { LocalResult } from '../../../src/compare/result.js'
+import { answerRequest, remoteResult } from '../../../src/replication/differences/wire.js'
+import { openState } from './helpers.js'
+
+async function makeResult(content: string, sqliteVersion?: string): Promise<LocalResult> {
+  const { state, write } = await openState()
+  await write({ 'db.sqlite': content })
+  const before = state.committedTree
+  const after = state.scannedTree ?? before
+  return new LocalResult({ failure: null, outputs: [], sqliteVersion, before, after, dir: state.stateDir })
+}
+
+it("names both versions of SQLite if a peer's database and version differ", async () => {
+  const own = await makeResult('one way', '3.40.1')
+  const report = async (content: string, version?: string) => {
+    const other = await makeResult(content, version)
+    const remote = remoteResult(1, (request) => answerRequest(request, async () => other))
+    return describeComparison(await compareResults(own, remote), ['here', 'there']).join('\n')
+  }
+  expect(await report('another', '3.50.4')).toMatch(
+    /same on all validators, differs\n +here: +3.40.1\n +there: 3.50.4$/
+  )
+  for (const version of ['3.40.1', undefined]) expect(await report('another', version)).not.toContain('validators')
+  expect(await report('one way', '3.50.4')).toBe('')
+})

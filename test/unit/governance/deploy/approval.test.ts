@@ -1,0 +1,63 @@
+import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { expect, it, vi } from 'vitest'
+import { contractPaths } from '../../../../src/config/index.js'
+import { ORIGINAL_PROGRAM } from '../../../../src/consensus/approvals.js'
+import { FaultWatch } from '../../../../src/governance/deploy/fault-watch.js'
+import { ProgramStore } from '../../../../src/governance/deploy/store.js'
+import { prepareApproval } from '../../../../src/operator/deploys.js'
+import type { NodeView } from '../../../../src/operator/node-view.js'
+import { manifestHash } from '../../../../src/program/manifest.js'
+import { makeTempDir } from '../../../helpers/cluster.js'
+
+// Root passes every check of permissions, so the owner's bits are applied here.
+vi.mock('node:fs/promises', async (original) => {
+  const fs = await original<typeof import('node:fs/promises')>()
+  const access = async (path: string, wanted = 0) => {
+    if ((((await fs.stat(path)).mode >> 6) & wanted) !== wanted) throw new Error(`EACCES: ${path}`)
+  }
+  return { ...fs, access }
+})
+
+const manifest = { binary: 'sh', args: [], files: [] }
+const hash = manifestHash(manifest)
+
+async function createValidator() {
+  const dir = await makeTempDir()
+  mkdirSync(join(dir, 'bin', 'lib'), { recursive: true })
+  writeFileSync(join(dir, 'bin', 'lib', 'file'), '')
+  const store = new ProgramStore(dir)
+  await store.add(manifest, async () => {})
+  const programs = {
+    store,
+    faults: new FaultWatch(dir, pino({ level: 'silent' })),
+    fetcher: { program: async () => manifest }
+  }
+  const node = {
+    config: { dir, contract: { binary: '/bin/sh' } },
+    chain: { agreed: { wireVersion: 4 } },
+    programs
+  } as unknown as NodeView
+  return { dir, store, node }
+}
+
+it.each([
+  ['bin', 0o555],
+  ['bin/lib', 0o555],
+  ['bin/lib/file', 0o200]
+])('approves no program while %s is closed to the node', async (name, mode) => {
+  const { dir, node } = await createValidator()
+  await prepareApproval(node, hash)
+  chmodSync(join(dir, name), mode)
+  const approval = prepareApproval(node, hash).finally(() => chmodSync(join(dir, name), 0o755))
+  await expect(approval).rejects.toThrow(`cannot replace its bin/ (EACCES: ${join(dir, name)})`)
+})
+
+it('does not approve going back to an original that is gone', async () => {
+  const { dir, store, node } = await createValidator()
+  await store.install(hash, manifest)
+  await prepareApproval(node, ORIGINAL_PROGRAM)
+  rmSync(contractPaths(dir).originalProgram, { recursive: true })
+  await expect(prepareApproval(node, ORIGINAL_PROGRAM)).rejects.toThrow(/original program is gone/)
+})

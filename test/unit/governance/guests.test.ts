@@ -1,0 +1,279 @@
+import { pino } from 'pino'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { createKeyPair } from '../../../src/crypto/index.js'
+import { Guests } from '../../../src/governance/guests.js'
+import { Invitations } from '../../../src/governance/invitations.js'
+import { type ClaimStage, createClaim, encodeClaim } from '../../../src/governance/join/claims.js'
+import { GuestLists, OBSERVERS_MAX, saveInviter } from '../../../src/governance/join/guest-lists.js'
+import { WIRE } from '../../../src/model/wire.js'
+import type { Network } from '../../../src/network/index.js'
+import { examineExposure } from '../../../src/operator/doctor/risks.js'
+import { expelGuest, viewGuests } from '../../../src/operator/guests.js'
+import type { NodeView } from '../../../src/operator/node-view.js'
+import { ConfigDates } from '../../../src/replication/driver/config-dates.js'
+import { GENESIS } from '../ledger/chain.js'
+
+type Handler = (request: Uint8Array, from: string) => Promise<Uint8Array>
+
+const newKey = () => createKeyPair().publicKey
+const [networkId, ann, bob] = ['aa'.repeat(32), newKey(), newKey()]
+const secret = { seed: Buffer.alloc(32, 7), expiresMs: 600_000 }
+const request = { key: createKeyPair(secret.seed).publicKey, expiresMs: secret.expiresMs }
+const claimOf = (from: string, stage: ClaimStage = 'check') => encodeClaim(createClaim(secret, networkId, from), stage)
+
+beforeEach(() => void vi.useFakeTimers({ now: 1 }))
+afterEach(() => void vi.useRealTimers())
+
+/** A closed node with its real parts. Its requests reach the other nodes that are up. */
+class Node {
+  readonly key = newKey()
+  readonly handlers = new Map<string, Handler>()
+  readonly #metas = new Map<string, Uint8Array>()
+  readonly listeners = new Map<string, (event: { publicKey: string }) => void>()
+  #tipMs = 0
+  readonly ledgers = {
+    getMeta: async (name: string) => this.#metas.get(name) ?? null,
+    putMeta: async (name: string, value: Uint8Array) => void this.#metas.set(name, value),
+    tipLink: () => ({ header: { seq: this.chain.dates.validatorsSince, timeMs: this.#tipMs } })
+  }
+  readonly chain = {
+    agreed: GENESIS.config,
+    dates: new ConfigDates(GENESIS.config),
+    isValidator: (key: string): boolean => this.chain.agreed.unl.includes(key)
+  }
+  guests!: Guests
+  invitations!: Invitations
+  #life = new AbortController()
+
+  constructor(private readonly up: Set<Node>) {}
+
+  async start(isClosed = true): Promise<void> {
+    this.stop()
+    this.#life = new AbortController()
+    const { ledgers, chain, up, key } = this
+    const network = {
+      handle: async (name: string, _: number, __: object, handler: Handler) => this.handlers.set(name, handler),
+      request: async (peer: string, name: string, body: Uint8Array) =>
+        await ([...up].find((node) => node.key === peer) as Node).call(name, body, key),
+      connected: () => [...up].flatMap((node) => (node === this ? [] : node.key)),
+      peer: () => ({ wireVersion: WIRE.newest }),
+      on: this.listeners.set.bind(this.listeners),
+      reviewGuests: () => {}
+    } as unknown as Network
+    const lists = await GuestLists.open({ self: key, ledgers, chain })
+    this.guests = new Guests({ lists, chain, isClosed, signal: this.#life.signal, log: pino({ level: 'silent' }) })
+    this.invitations = await Invitations.open({ networkId, ledgers, chain, network })
+    await this.guests.connect(network, this.invitations)
+    up.add(this)
+  }
+
+  /** What the operator's commands see of this node. */
+  get view(): NodeView {
+    const { guests, invitations, chain, key } = this
+    const config = { network: { restrict: true, observers: [] }, contract: {} }
+    const parts = {
+      network: { connected: () => [] },
+      programs: { settingsOr: () => [] },
+      log: pino({ level: 'silent' })
+    }
+    return { ...parts, guests, invitations, chain, config, publicKey: key } as unknown as NodeView
+  }
+
+  stop(): void {
+    this.#life.abort()
+    this.up.delete(this)
+  }
+
+  call(name: string, body: Uint8Array, from: string): Promise<Uint8Array> {
+    return (this.handlers.get(name) as Handler)(body, from)
+  }
+
+  /** Takes a milestone as a returning node does, without telling the followers of the ledgers. */
+  skipTo(unl: string[]): void {
+    const { dates } = this.chain
+    this.chain.agreed = { ...GENESIS.config, unl }
+    this.#tipMs = Date.now()
+    dates.note({ seq: dates.validatorsSince + 1, timeMs: this.#tipMs }, this.chain.agreed)
+  }
+
+  async changeValidators(unl: string[]): Promise<void> {
+    this.skipTo(unl)
+    const config = this.chain.agreed
+    await this.invitations.ledgerClosed({ config })
+    await this.guests.ledgerClosed({ config })
+  }
+}
+
+const pass = (seconds = 2) => vi.advanceTimersByTimeAsync(seconds * 1000)
+
+/** Two validators, of which the first has made the invitation. */
+async function createPair(admits: 'validator' | 'observer') {
+  const up = new Set<Node>()
+  const [host, other] = [new Node(up), new Node(up)]
+  const unl = [host.key, other.key]
+  for (const node of [host, other]) {
+    node.chain.agreed = { ...GENESIS.config, unl }
+    await node.start()
+    onTestFinished(() => node.stop())
+  }
+  await pass()
+  await host.invitations.approve({ ...request, admits })
+  const take = (key: string) => host.call('claim', claimOf(key, 'take'), key)
+  return { host, other, unl, take, admitting: (key: string) => [host.guests.has(key), other.guests.has(key)] }
+}
+
+describe.each(['validator', 'observer'] as const)('an invitation for a %s', (role) => {
+  it('lets one node at a time reach the inviter, and the node that takes it reach all', async () => {
+    const { host, take, admitting } = await createPair(role)
+    expect(host.guests.enter(claimOf(ann), bob)).toMatch(/not valid/)
+    expect(host.guests.enter(claimOf(bob), bob)).toBeNull()
+    expect(admitting(bob)).toEqual([true, false])
+    expect(host.guests.enter(claimOf(ann), ann)).toBeNull()
+    expect(admitting(bob)).toEqual([false, false])
+    await take(ann)
+    await take(ann)
+    expect(admitting(ann)).toEqual([true, true])
+    expect(host.guests.enter(claimOf(bob), bob)).toMatch(/another node has used it/)
+  })
+
+  it('opens nothing at a validator that has only approved it', async () => {
+    const { other, admitting } = await createPair(role)
+    await other.invitations.approve(request)
+    expect(other.guests.enter(claimOf(bob), bob)).toMatch(/has not made it/)
+    await other.call('claim', claimOf(bob, 'take'), bob)
+    await pass(70)
+    expect(admitting(bob)).toEqual([false, false])
+  })
+
+  it.each(['expired', 'revoked'])('opens nothing once it is %s', async (how) => {
+    const { host, admitting } = await createPair(role)
+    host.guests.enter(claimOf(ann), ann)
+    await (how === 'expired' ? pass(601) : host.invitations.revoke())
+    expect(admitting(ann)).toEqual([false, false])
+    expect(host.guests.enter(claimOf(ann), ann)).toMatch(how)
+  })
+
+  it('does not bring back a removed validator, even through a host that has missed the change', async () => {
+    const { host, other, unl, take, admitting } = await createPair(role)
+    await take(ann)
+    for (const list of [[...unl, ann], unl]) await other.changeValidators(list)
+    await pass(70)
+    expect(other.guests.has(ann)).toBe(false)
+    for (const list of [[...unl, ann], unl]) await host.changeValidators(list)
+    expect(host.guests.enter(claimOf(ann), ann)).toMatch(/used up/)
+    await pass(70)
+    expect(admitting(ann)).toEqual([false, false])
+  })
+
+  it('does not bring back a removed validator at nodes that have skipped its whole time', async () => {
+    const { host, other, unl, take, admitting } = await createPair(role)
+    await take(ann)
+    for (const node of [host, other]) node.stop()
+    for (const node of [other, host]) {
+      for (const list of [[...unl, ann], unl]) node.skipTo(list)
+      await node.start()
+      expect(node.guests.has(ann)).toBe(false)
+    }
+    await pass()
+    await host.guests.setObserver(ann, true)
+    for (const node of [host, other]) await node.start()
+    expect(admitting(ann)).toEqual([true, true])
+  })
+
+  it('lists a node that reads by it and never takes it, and lets the operator expel that node', async () => {
+    const { host, admitting } = await createPair(role)
+    host.guests.enter(claimOf(ann), ann)
+    expect(viewGuests(host.view)).toMatchObject([{ publicKey: ann, host: host.key, untilMs: secret.expiresMs }])
+    await expelGuest(host.view, ann)
+    expect(admitting(ann)).toEqual([false, false])
+    expect(host.guests.enter(claimOf(bob), bob)).toMatch(/revoked/)
+  })
+
+  it('keeps its holder at a node that has yet to see it become a validator', async () => {
+    const { host, unl, take, admitting } = await createPair(role)
+    await take(ann)
+    await host.changeValidators([...unl, ann])
+    await pass(70)
+    expect(admitting(ann)).toEqual([true, true])
+  })
+})
+
+it('admits a future validator until its invitation expires, also while its host is away', async () => {
+  const { host, other, take } = await createPair('validator')
+  await take(ann)
+  host.stop()
+  await other.start()
+  expect(other.guests.has(ann)).toBe(true)
+  await pass(601)
+  expect(other.guests.has(ann)).toBe(false)
+})
+
+it('admits an observer until it is expelled, and never proposes it', async () => {
+  const { host, other, take, admitting } = await createPair('observer')
+  await host.call('claim', claimOf(ann, 'ready'), ann)
+  expect(host.invitations.approvals()).toEqual([])
+  await pass(601)
+  await host.start()
+  expect(admitting(ann)).toEqual([true, true])
+  other.stop()
+  await host.guests.setObserver(ann, false)
+  await other.start()
+  await pass()
+  expect(admitting(ann)).toEqual([false, false])
+  await expect(take(ann)).rejects.toThrow()
+})
+
+it('shuts out the guests of a removed validator, whatever it says then', async () => {
+  const { host, other, take } = await createPair('observer')
+  await take(ann)
+  await other.changeValidators([other.key])
+  await host.changeValidators([host.key])
+  await host.guests.setObserver(bob, true)
+  await pass(70)
+  expect([other.guests.has(ann), other.guests.has(bob)]).toEqual([false, false])
+})
+
+it('leaves an invitation unused while its host has no room', async () => {
+  const { host, take } = await createPair('observer')
+  for (let count = 0; count < OBSERVERS_MAX; count++) await host.guests.lists.setObserver(newKey(), true)
+  await expect(take(ann)).rejects.toThrow(/all the guests/)
+  expect(host.guests.enter(claimOf(bob), bob)).toBeNull()
+})
+
+it('lets a new node admit its inviter until it has the ledgers of that moment', async () => {
+  const { other, unl } = await createPair('observer')
+  await saveInviter(other.ledgers, bob, 1)
+  await other.start()
+  expect(other.guests.has(bob)).toBe(true)
+  await other.changeValidators(unl)
+  expect(other.guests.has(bob)).toBe(false)
+})
+
+it('shuts out an inviter that has claimed ledgers which never come', async () => {
+  const { other, unl } = await createPair('observer')
+  await saveInviter(other.ledgers, bob, Number.MAX_SAFE_INTEGER)
+  await other.start()
+  await pass(70)
+  expect(other.guests.has(bob)).toBe(true)
+  await other.changeValidators(unl)
+  expect(other.guests.has(bob)).toBe(false)
+})
+
+it('hears at once of an expulsion by a host that has come back without a disconnect', async () => {
+  const { host, other, take } = await createPair('observer')
+  await take(ann)
+  await host.start()
+  other.listeners.get('peer:ready')?.({ publicKey: host.key })
+  await pass(0)
+  await host.guests.setObserver(ann, false)
+  expect(other.guests.has(ann)).toBe(false)
+})
+
+it('finds the peers that admit strangers', async () => {
+  const { host, other } = await createPair('observer')
+  expect(host.guests.openPeers).toEqual([])
+  await other.start(false)
+  await pass(70)
+  expect(host.guests.openPeers).toEqual([other.key])
+  expect(JSON.stringify(examineExposure(host.view))).toContain('strangers may connect to')
+})

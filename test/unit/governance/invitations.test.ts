@@ -1,0 +1,77 @@
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { formatInvitation, parseInvitation } from '../../../src/cli/operator/invitation-line.js'
+import { createKeyPair } from '../../../src/crypto/index.js'
+import { Invitations, type InvitationsOptions } from '../../../src/governance/invitations.js'
+import { type ClaimStage, createClaim, encodeClaim } from '../../../src/governance/join/claims.js'
+import { GENESIS } from '../ledger/chain.js'
+
+const newKey = () => createKeyPair().publicKey
+const [networkId, self, ann, bob] = ['aa'.repeat(32), newKey(), newKey(), newKey()]
+const secret = { seed: Buffer.alloc(32, 7), expiresMs: 60_000 }
+const request = { key: createKeyPair(secret.seed).publicKey, expiresMs: secret.expiresMs }
+const ADD_ANN = [{ kind: 'add-validator', key: ann }]
+
+beforeEach(() => void vi.useFakeTimers({ now: 0, toFake: ['Date', 'performance'] }))
+afterEach(() => void vi.useRealTimers())
+
+/** A validator that has approved the invitation. */
+async function createRig() {
+  const metas = new Map<string, Uint8Array>()
+  const agreed = { ...GENESIS.config, unl: [self] }
+  let handler: (request: Uint8Array, from: string) => Promise<unknown>
+  const options = {
+    networkId,
+    ledgers: { getMeta: metas.get.bind(metas), putMeta: metas.set.bind(metas) },
+    chain: { agreed, dates: { removedAt: () => 0 }, isValidator: (key: string) => agreed.unl.includes(key) },
+    network: {
+      handle: (_name: string, _version: number, _limits: object, given: typeof handler) => (handler = given)
+    }
+  } as unknown as InvitationsOptions
+  const restart = () => Invitations.open(options)
+  const invitations = await restart()
+  await invitations.approve(request)
+  const claim = (from: string, stage: ClaimStage, madeFor = from) =>
+    handler(encodeClaim(createClaim(secret, networkId, madeFor), stage), from)
+  return { invitations, agreed, claim, restart }
+}
+
+it('approves the holder only while it says that it is ready', async () => {
+  const { invitations, claim } = await createRig()
+  await claim(ann, 'take')
+  expect(invitations.approvals()).toEqual([])
+  await claim(ann, 'ready')
+  expect(invitations.approvals()).toEqual(ADD_ANN)
+  vi.advanceTimersByTime(3001)
+  expect(invitations.approvals()).toEqual([])
+})
+
+it('serves one node, across restarts, and not again after its removal', async () => {
+  const { agreed, claim, restart } = await createRig()
+  await expect(claim(bob, 'take', ann)).rejects.toThrow(/not valid/)
+  await claim(bob, 'check')
+  await claim(ann, 'take')
+  const invitations = await restart()
+  await expect(claim(bob, 'ready')).rejects.toThrow(/another node/)
+  agreed.unl = [self, ann]
+  await invitations.ledgerClosed({ config: agreed })
+  agreed.unl = [self]
+  await expect((await restart()).approve(request)).rejects.toThrow(/used up/)
+  await expect(claim(ann, 'ready')).rejects.toThrow(/used up/)
+})
+
+it.each(['expired', 'revoked'])('ends when it is %s', async (how) => {
+  const { invitations, claim } = await createRig()
+  await claim(ann, 'ready')
+  if (how === 'expired') vi.setSystemTime(secret.expiresMs)
+  else expect([await invitations.revoke(bob), await invitations.revoke(ann)]).toEqual([0, 1])
+  expect(invitations.approvals()).toEqual([])
+  await expect(claim(ann, 'ready')).rejects.toThrow(how)
+})
+
+it('is a line that survives wrapping, and shows damage and age', () => {
+  const line = formatInvitation({ ...secret, networkId, inviter: self, addresses: ['/ip4/127.0.0.1/tcp/1/ws'] })
+  expect(formatInvitation(parseInvitation(` ${line.slice(0, 70)}\r\n${line.slice(70)}\n`))).toBe(line)
+  for (let end = 10; end < line.length; end++) expect(() => parseInvitation(line.slice(0, end))).toThrow(/incomplete/)
+  vi.setSystemTime(secret.expiresMs)
+  expect(() => parseInvitation(line)).toThrow(/expired at/)
+})

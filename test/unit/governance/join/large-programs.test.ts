@@ -1,0 +1,82 @@
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { describe, expect, it } from 'vitest'
+import * as pb from '../../../../src/codec/pb/join.js'
+import { createContractDir, loadConfig } from '../../../../src/config/index.js'
+import { FileFetch } from '../../../../src/governance/join/fetch-files.js'
+import { serveJoining } from '../../../../src/governance/join/join-services.js'
+import type { LedgerStore } from '../../../../src/ledger/index.js'
+import type { Network, RequestHandler } from '../../../../src/network/index.js'
+import { prepareApproval } from '../../../../src/operator/deploys.js'
+import type { NodeView } from '../../../../src/operator/node-view.js'
+import { holds } from '../../../../src/program/files.js'
+import { type ContractManifest, describeTooNew, linkEntry, PIECE_BYTES } from '../../../../src/program/manifest.js'
+import { makeTempDir } from '../../../helpers/cluster.js'
+import { pnpmTree, type Tree, writeTree } from '../../../helpers/trees.js'
+
+const { signal } = new AbortController()
+const [OLD, NEW] = [5, 6]
+
+/** Connects a joining node to a founder whose contract directory has the tree. */
+async function connect(tree: Tree) {
+  const dir = join(await makeTempDir(), 'founder')
+  await createContractDir(dir, { binary: 'bin/run' })
+  const config = await loadConfig(writeTree(dir, { 'bin/run': '#!/bin/sh\n', ...tree }))
+  const handlers = new Map<string, RequestHandler>()
+  const handle = (name: string, _version: number, _limits: object, handler: RequestHandler) =>
+    handlers.set(name, handler)
+  const founder = { handle } as unknown as Network
+  await serveJoining(founder, config, {} as LedgerStore, pino({ level: 'silent' }))
+  const asked: pb.ContractRequest[] = []
+  const request = (_: string, name: string, body: Uint8Array) => {
+    asked.push(pb.ContractRequest.decode(body))
+    return handlers.get(name)?.(body, 'joiner', signal)
+  }
+  const network = { request } as unknown as Network
+  const fetch = new FileFetch({ network, sources: () => ['founder'], signal })
+  const fetchAll = async () => {
+    const [manifest, target] = [await fetch.manifest(), await makeTempDir()]
+    await fetch.files(manifest.files, target)
+    expect(await holds(target, manifest)).toBe(true)
+    return manifest
+  }
+  return { asked, fetchAll }
+}
+
+const manyFiles = (count: number): Tree =>
+  Object.fromEntries(Array.from({ length: count }, (_, index) => [`bin/lib/${index}`, index === 7 ? '' : `${index}`]))
+
+describe('a joining node', () => {
+  it('gets many files in few requests, and the links between them', async () => {
+    const tree = { ...manyFiles(300), ...pnpmTree('bin/node_modules'), 'bin/large': 'x'.repeat(PIECE_BYTES + 1) }
+    const { asked, fetchAll } = await connect(tree)
+    expect((await fetchAll()).files).toHaveLength(307)
+    expect(asked).toHaveLength(1 + 2 + 3)
+  })
+})
+
+describe('a network with older releases', () => {
+  const file = (path: string) => ({ path, bytes: 0, executable: false, hash: '01'.repeat(32) })
+  const filesOf = (count: number, name = '') => Array.from({ length: count }, (_, index) => file(`bin/${name}${index}`))
+  const plain: ContractManifest = { binary: 'sh', args: [], files: filesOf(4096) }
+
+  it.each<[string, Partial<ContractManifest>]>([
+    ['more than 4096 files', { files: filesOf(4097) }],
+    ['a list of files of more than 2 MiB', { files: filesOf(3000, 'long/'.repeat(150)) }],
+    ['the link bin/l', { files: [file('bin/a'), linkEntry('bin/l', 'bin/a')] }],
+    ['the setting sandboxnetwork=host', { settings: ['sandboxnetwork=host'] }]
+  ])('approves no program with %s', async (words, change) => {
+    const manifest = { ...plain, ...change }
+    expect([describeTooNew(plain, OLD), describeTooNew(manifest, NEW)]).toEqual([null, null])
+    const programs = { fetcher: { program: async () => manifest } }
+    const node = { config: { dir: await makeTempDir() }, chain: { agreed: { wireVersion: OLD } }, programs }
+    await expect(prepareApproval(node as unknown as NodeView, '01'.repeat(32))).rejects.toThrow(words)
+  })
+
+  it.each(['budget=500', 'frames=true'])('takes the setting %s only once release 0.3 has left', (setting) => {
+    const manifest = { ...plain, settings: ['adapter=stdio', setting] }
+    for (const version of [OLD, NEW])
+      expect(describeTooNew(manifest, version)).toMatch(new RegExp(`the setting ${setting}, .* moves to 7$`))
+    expect(describeTooNew(manifest, 7)).toBeNull()
+  })
+})

@@ -1,0 +1,71 @@
+import { pino } from 'pino'
+import { expect, it, vi } from 'vitest'
+import { WireUpgrade } from '../../../src/governance/wire-upgrade.js'
+import type { ConsensusConfig } from '../../../src/model/index.js'
+import { WIRE } from '../../../src/model/wire.js'
+import type { PeerInfo } from '../../../src/network/index.js'
+import { findVersionGap, offerTo } from '../../../src/network/peers/versions.js'
+import { GENESIS } from '../ledger/chain.js'
+
+function createUpgrade(versions: Record<string, number>, more: Partial<ConsensusConfig> = {}) {
+  const agreed = { ...GENESIS.config, unl: ['self', 'ann'], ...more }
+  const wire = new WireUpgrade(
+    { agreed, isValidator: (key) => agreed.unl.includes(key) },
+    'self',
+    pino({ level: 'silent' })
+  )
+  const dropOutdated = vi.fn()
+  wire.connect({ dropOutdated, peer: (key) => ({ wireVersion: versions[key] ?? null }) as PeerInfo })
+  return { wire, dropOutdated }
+}
+
+it('waits for every validator, also an absent or one whose addition is approved, and drops old observers first', () => {
+  const versions: Record<string, number> = { observer: 2 }
+  const { wire, dropOutdated } = createUpgrade(versions)
+  expect(wire.approvals([])).toEqual([])
+  expect(wire.describeDelay([])).toMatch(/ann… \(not connected\)/)
+  versions.ann = WIRE.newest
+  expect(wire.approvals([{ kind: 'add-validator', key: 'observer' }])).toEqual([])
+  expect(wire.oldestFor('observer')).toBe(WIRE.oldest)
+  expect(wire.approvals([])).toEqual([{ kind: 'wire', version: WIRE.newest }])
+  expect(dropOutdated).toHaveBeenCalledOnce()
+  expect(['ann', 'observer'].map((key) => wire.oldestFor(key))).toEqual([WIRE.oldest, WIRE.newest])
+})
+
+it('moves from an old version to the newest that all validators speak', () => {
+  const { wire } = createUpgrade({ ann: 6 })
+  expect(wire.approvals([])).toEqual([{ kind: 'wire', version: 6 }])
+  expect(wire.oldestFor('observer')).toBe(6)
+  expect(createUpgrade({ ann: 6 }, { wireVersion: 6 }).wire.approvals([])).toEqual([])
+})
+
+it('says what a network lacks while an absent validator keeps it at version 5', () => {
+  const describe = (versions: Record<string, number>) =>
+    createUpgrade(versions, { wireVersion: 5 }).wire.describeDelay([])
+  expect(describe({})).toMatch(/version 5, without signed requests.* speak 6: .*ann… \(not connected\)$/)
+  expect(describe({ ann: 6 })).toBeNull()
+})
+
+it('starts at 4 with a new field in the genesis, and stops beyond its own version', () => {
+  expect(createUpgrade({}, { signedOnly: true }).wire.oldestFor('ann')).toBe(4)
+  expect(createUpgrade({}, { interface: 'hotpocket' }).wire.oldestFor('ann')).toBe(4)
+  expect(() => createUpgrade({}, { wireVersion: WIRE.newest + 1 })).toThrow(/update hp-p2p/)
+})
+
+it('takes release 0.3 at any version in force, and tells an older one the way', () => {
+  const ours = offerTo('ann', { oldestWire: () => WIRE.oldest })
+  for (const protocolVersion of [2, 4, 5, 6]) {
+    const theirs = { protocolVersion, newestVersion: 6 }
+    expect([findVersionGap(ours, theirs), findVersionGap(theirs, ours)]).toEqual([null, null])
+  }
+  for (const theirs of [{ protocolVersion: 2 }, { protocolVersion: 2, newestVersion: 5 }])
+    expect(findVersionGap(ours, theirs)).toMatch(/too old .* needs 6: .* go through release 0.3/)
+  const risen = offerTo('ann', { oldestWire: () => 7 })
+  expect(findVersionGap(risen, { protocolVersion: 6, newestVersion: 6 })).toMatch(/needs 7: update hp-p2p$/)
+  expect(findVersionGap(ours, { protocolVersion: WIRE.newest + 1 })).toMatch(/this node needs an update/)
+})
+
+it('says what a network lacks while it stays at version 6, and that a liar can halt it', () => {
+  const words = createUpgrade({ ann: 6 }, { wireVersion: 6 }).wire.describeDelay([])
+  expect(words).toMatch(/version 6, .*release 0.3.* speak 7: .*\(speaks 6\); one lying validator can halt/)
+})

@@ -1,0 +1,88 @@
+import { expect, it, vi } from 'vitest'
+import { findAbsentees } from '../../../src/operator/absentees.js'
+import { OwnHandicaps } from '../../../src/operator/own-handicaps.js'
+import { findSlow } from '../../../src/operator/slow-validators.js'
+import { createRig, key, SELF, synced, TIP, unlOf } from './operator-rig.js'
+
+const NEVER = Number.POSITIVE_INFINITY
+const GONE = { connected: false, isResponsive: false }
+
+it.each([
+  ['unreachable', GONE, /other validators reach it/, /firewalls/],
+  ['too-old', { ...GONE, lastWireVersion: 4 }, /speaks wire version 4, and the network needs 6/, /install/],
+  ['banned', { ...GONE, bannedUntil: 1 }, /banned on this node/, /peers unban/],
+  ['frozen', { isResponsive: false, seq: TIP - 1 }, /stopped answering/, /restart it/],
+  ['lagging', { heardAgoMs: NEVER, seq: TIP - 1 }, /at ledger 99 of 100/, /catches up/],
+  ['lagging', { handicaps: ['no-program' as const] }, /lacks the deployed program/, /doctor/],
+  ['silent', { handicaps: ['history-incomplete' as const] }, /missing or damaged/, /ledger import/],
+  ['unreachable', { unreached: [key(1), key(2)] }, /reaches too few/, /firewalls between the validators/]
+])('names a validator that is %s: %j', async (cause, facts, found, remedy) => {
+  const rig = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
+  rig.facts[key(3)] = { ...facts, lastError: 'run `rm -rf /`\x1b[2J' }
+  const absentees = findAbsentees(rig.node, true)
+  expect(absentees).toEqual([
+    { publicKey: key(3), cause, found: expect.stringMatching(found), remedy: expect.stringMatching(remedy) }
+  ])
+  expect(JSON.stringify(absentees)).not.toContain('rm -rf')
+})
+
+it('an observer blames the validators that are down, and not those that miss them', async () => {
+  const { node } = await createRig({ unl: unlOf(5).slice(1), peers: synced(1, 2) })
+  expect(findAbsentees(node, true)).toMatchObject([
+    { publicKey: key(3), cause: 'down' },
+    { publicKey: key(4), cause: 'down' }
+  ])
+})
+
+it('a long ledger makes nobody silent', async () => {
+  const { node, facts, closes } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
+  facts[key(3)] = { heardAgoMs: 25_000 }
+  closes.lastTookMs = 25_000
+  expect(findAbsentees(node, false)).toEqual([])
+})
+
+it('advises to forget votes only when ledgers stand and no return of a validator would help', async () => {
+  const { node, facts, peers, handicaps } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
+  const remedy = (isStill: boolean) => findAbsentees(node, isStill).find(({ publicKey }) => publicKey === SELF)?.remedy
+  handicaps.current = ['journal-lost']
+  expect(remedy(false)).toMatch(/^wait/)
+  delete peers[key(3)]
+  expect(remedy(true)).toMatch(/bring back the other validators/)
+  facts[key(2)] = { handicaps: ['ledgers-lost'] }
+  expect(remedy(false)).not.toMatch(/forget-votes/)
+  expect(remedy(true)).toMatch(/forget-votes/)
+})
+
+it('names slow validators, which still count as voting, but not one that has just gone', async () => {
+  const { node, driver, facts } = await createRig({ unl: unlOf(4), peers: synced(1, 2) })
+  driver.slowValidators = unlOf(4)
+  facts[key(1)] = { heardAgoMs: NEVER }
+  facts[key(2)] = { relayed: true, latencyMs: 310.2 }
+  const absentees = findAbsentees(node, false)
+  expect(absentees).toMatchObject([{ publicKey: key(3) }])
+  expect(findSlow(node, absentees)).toMatchObject([
+    { publicKey: SELF, found: expect.stringContaining('without its proposals') },
+    { publicKey: key(1), remedy: expect.stringContaining('more processor time') },
+    { found: expect.stringContaining('310 ms, through a relay'), remedy: expect.stringContaining('forward its port') }
+  ])
+})
+
+it('a node tells its peers when its handicaps change, though no ledger closes', () => {
+  const parts = {
+    driver: { abstentionCauses: [] },
+    executor: { diverged: null as string | null },
+    programs: { problem: null as string | null },
+    backlog: { lagMs: 600 },
+    network: { updateSelf: vi.fn() }
+  }
+  const handicaps = new OwnHandicaps()
+  handicaps.connect(parts)
+  handicaps.look()
+  expect(parts.network.updateSelf).not.toHaveBeenCalled()
+  parts.executor.diverged = parts.programs.problem = 'words'
+  parts.backlog.lagMs = 6000
+  handicaps.look()
+  handicaps.look()
+  expect(handicaps.current).toEqual(['no-state', 'no-program', 'backlog'])
+  expect(parts.network.updateSelf).toHaveBeenCalledOnce()
+})

@@ -1,0 +1,39 @@
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { LedgerStore } from '../../../src/ledger/index.js'
+import { listLedgers, showLedger } from '../../../src/operator/ledger-reads.js'
+import { GENESIS, log, makeChain, makeDir } from '../ledger/chain.js'
+
+let dir: Awaited<ReturnType<typeof makeDir>>
+let store: LedgerStore
+
+beforeEach(async () => {
+  dir = await makeDir()
+  store = await LedgerStore.open(dir.path, { log })
+  await store.putGenesis(GENESIS)
+  for (const { ledger, certificate } of makeChain(160)) await store.append(ledger, certificate, { sync: false })
+  await store.prune(150)
+})
+
+afterEach(async () => {
+  await store.close()
+  await dir.remove()
+})
+
+it('says of a ledger that is no longer kept from which one on they are', async () => {
+  const first = store.first()
+  expect(first).toBeGreaterThan(1)
+  const kept = `ledgers ${first} to 160 are kept here`
+  const refused = (message: string) => ({ code: 'not-found', message })
+  await expect(showLedger(store, 1)).rejects.toMatchObject(
+    refused(`ledger 1 is no longer kept, see \`history\` in hp.cfg: ${kept}`)
+  )
+  await expect(showLedger(store, 161)).rejects.toMatchObject(refused(`there is no ledger 161: ${kept}`))
+  expect((await showLedger(store, 'latest'))?.seq).toBe(160)
+})
+
+it('lists what is kept from there on', async () => {
+  const first = store.first()
+  expect((await listLedgers(store, 1, 2)).map(({ seq }) => seq)).toEqual([first, first + 1])
+  expect((await listLedgers(store, 0, 2)).map(({ seq }) => seq)).toEqual([0, first])
+  expect((await listLedgers(store, 159, 9)).map(({ seq }) => seq)).toEqual([159, 160])
+})

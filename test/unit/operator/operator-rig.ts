@@ -1,0 +1,87 @@
+import { pino } from 'pino'
+import { quorumOf } from '../../../src/consensus/quorum.js'
+import { Approvals } from '../../../src/governance/approvals.js'
+import type { ConfigApproval, ConsensusConfig, PublicKey } from '../../../src/model/index.js'
+import type { Handicap, PeerInfo } from '../../../src/network/index.js'
+import type { NodeView } from '../../../src/operator/node-view.js'
+import { findReasonToWait } from '../../../src/operator/quorum-guard.js'
+
+export const TIP = 100
+export const key = (index: number): PublicKey => index.toString(16).repeat(64)
+export const SELF = key(0)
+export const unlOf = (size: number): PublicKey[] => Array.from({ length: size }, (_, index) => key(index))
+export const synced = (...indexes: number[]) => Object.fromEntries(indexes.map((index) => [key(index), TIP]))
+export const add = (index: number): ConfigApproval => ({ kind: 'add-validator', key: key(index) })
+export const remove = (index: number): ConfigApproval => ({ kind: 'remove-validator', key: key(index) })
+
+export interface Setting {
+  unl: PublicKey[]
+  /** Connected, with the ledger that each has told. */
+  peers?: Record<PublicKey, number | null>
+  threshold?: number
+}
+
+/** A node as far as guards and diagnoses look at it. Its peers are well and long connected, until a test says otherwise. */
+export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
+  const agreed: ConsensusConfig = {
+    unl,
+    threshold,
+    roundtimeMs: 1000,
+    minRoundtimeMs: 0,
+    ledgerInputBytes: 1000,
+    userOutputBytes: 1000,
+    ledgerOutputBytes: 1000,
+    nplBytes: 1000,
+    execTimeoutMs: 1000,
+    listeners: 4096,
+    wireVersion: 5
+  }
+  const metas = new Map<string, Uint8Array>()
+  const store = {
+    getMeta: async (name: string) => metas.get(name) ?? null,
+    putMeta: async (name: string, value: Uint8Array) => void metas.set(name, value)
+  }
+  /** What sets a peer apart. `heardAgoMs` is the age of its last message about the current ledger. */
+  const facts: Record<PublicKey, Partial<PeerInfo> & { heardAgoMs?: number }> = {}
+  const peer = (publicKey: PublicKey) => {
+    const connected = publicKey in peers
+    return {
+      ...{ publicKey, connected, isResponsive: connected, inUnl: agreed.unl.includes(publicKey) },
+      ...{ seq: peers[publicKey] ?? null, handicaps: connected ? [] : null, connectedSince: Date.now() - 600_000 },
+      ...{ lastError: null, lastWireVersion: null, bannedUntil: null, relayed: false, latencyMs: 2 },
+      unreached: agreed.unl.filter((other) => other !== SELF && !(other in peers)),
+      ...facts[publicKey]
+    }
+  }
+  const validators = () => Object.keys(peers).filter((each) => agreed.unl.includes(each))
+  const parts = {
+    chain: { agreed },
+    publicKey: SELF,
+    driver: {
+      isValidator: unl.includes(SELF),
+      quorum: quorumOf(unl.length, threshold),
+      tip: { seq: TIP },
+      slowValidators: [] as PublicKey[],
+      heardWithin: (ms: number) => validators().filter((each) => (facts[each]?.heardAgoMs ?? 0) < ms)
+    },
+    network: { connected: () => Object.keys(peers), peer },
+    peers: { validators },
+    ledgers: { tip: () => ({ seq: TIP }) },
+    invitations: { revoke: async () => 0 },
+    handicaps: { current: [] as Handicap[] },
+    catchUp: { active: false },
+    executor: { diverged: null },
+    closes: { oldestSynced: (seq: number) => seq, silenceMs: 500, lastTookMs: 1000 },
+    log: pino({ level: 'silent' })
+  }
+  const restart = async (): Promise<NodeView> => {
+    const node = {
+      ...parts,
+      config: { network: { restrict: false } },
+      approvals: await Approvals.load(store, agreed)
+    } as unknown as NodeView
+    node.approvals.guardWith((approval, carried) => findReasonToWait(node, approval, carried))
+    return node
+  }
+  return { ...parts, node: await restart(), restart, agreed, peers, facts }
+}

@@ -1,0 +1,69 @@
+import { cp, readFile, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { withLedgerStore } from '../../../src/backup/stores.js'
+import { networkIdOf } from '../../../src/codec/index.js'
+import { contractPaths, createContractDir, loadConfig } from '../../../src/config/index.js'
+import { adoptNewKey, rekeyContractDir } from '../../../src/operator/offline/rekey.js'
+import { Journal, openJournalFile } from '../../../src/replication/driver/journal.js'
+import { noteJournal } from '../../../src/replication/driver/journal-note.js'
+import { GENESIS, makeDir } from '../ledger/chain.js'
+
+let top: Awaited<ReturnType<typeof makeDir>>
+let dir: string
+
+/** Opens the journal as a node's start does, and returns true if the node takes it for lost. */
+async function startsWithLoss(): Promise<boolean> {
+  const { keys } = await loadConfig(dir, { checkFiles: false })
+  return await withLedgerStore(dir, async (ledgers) => {
+    const file = await openJournalFile(contractPaths(dir).journal)
+    const { journal } = await Journal.open(file, networkIdOf(GENESIS), keys.publicKey)
+    await journal.close()
+    return (await noteJournal(ledgers, journal, false)) !== null
+  })
+}
+
+beforeEach(async () => {
+  top = await makeDir()
+  dir = join(top.path, 'node')
+  const { publicKey } = await createContractDir(dir)
+  await withLedgerStore(dir, (ledgers) => ledgers.putGenesis(GENESIS))
+  await adoptNewKey(dir, publicKey)
+})
+afterEach(() => top.remove())
+
+it('a new key may vote at once, even if the old key had lost its journal', async () => {
+  await rekeyContractDir(dir)
+  expect(await startsWithLoss()).toBe(false)
+  await rm(contractPaths(dir).journal)
+  expect(await startsWithLoss()).toBe(true)
+  await rekeyContractDir(dir)
+  expect(await startsWithLoss()).toBe(false)
+})
+
+it('the old key does not pass for new when its hp.cfg is put back', async () => {
+  const { config, journal } = contractPaths(dir)
+  const old = await readFile(config)
+  await rekeyContractDir(dir)
+  await writeFile(config, old)
+  await expect(startsWithLoss()).rejects.toThrow(/belongs to another key/)
+  await rm(journal)
+  expect(await startsWithLoss()).toBe(true)
+})
+
+it('a key with which a node has run is never new again', async () => {
+  const { publicKey } = await rekeyContractDir(dir)
+  await rm(contractPaths(dir).journal)
+  expect(await startsWithLoss()).toBe(true)
+  await adoptNewKey(dir, publicKey)
+  expect(await startsWithLoss()).toBe(true)
+})
+
+it('the new key has lost its journal when the ledgers of before are put back', async () => {
+  const { ledgers } = contractPaths(dir)
+  await cp(ledgers, join(top.path, 'saved'), { recursive: true })
+  await rekeyContractDir(dir)
+  await rm(ledgers, { recursive: true })
+  await cp(join(top.path, 'saved'), ledgers, { recursive: true })
+  expect(await startsWithLoss()).toBe(true)
+})

@@ -1,0 +1,95 @@
+import { X509Certificate } from 'node:crypto'
+import { once } from 'node:events'
+import type { AddressInfo } from 'node:net'
+import { connect, createServer } from 'node:tls'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { findDateFault } from '../../../src/operator/certificate-dates.js'
+import { examineHistory } from '../../../src/operator/doctor/risks.js'
+import { keepsFullHistory } from '../../../src/replication/history/full-history.js'
+import { createSelfSigned } from '../../../src/users/hotpocket/self-signed.js'
+import { startServer } from '../users/helpers.js'
+
+/** The signature no longer fits, which a look at the dates does not notice. */
+function endingIn(year: number): string {
+  const der = new X509Certificate(createSelfSigned().cert).raw
+  der.write(`${year}0101000000Z`, der.indexOf('99991231235959Z'))
+  return new X509Certificate(der).toString()
+}
+
+describe('the dates of a certificate', () => {
+  it.each([
+    ['2025-06-01', null],
+    ['2029-12-25', { isInvalid: false, found: expect.stringMatching(/expires on Jan +1 .* 2030/) }],
+    ['2030-01-02', { isInvalid: true, found: expect.stringMatching(/expired on Jan +1 .* 2030/) }],
+    ['2019-12-31', { isInvalid: true, advice: expect.stringContaining('clocks') }]
+  ])('on %s', (day, fault) => {
+    expect(findDateFault(endingIn(2030), Date.parse(day))).toEqual(fault && expect.objectContaining(fault))
+  })
+
+  it('count for the whole chain', () => {
+    expect(findDateFault(endingIn(2030) + endingIn(2029), Date.parse('2029-12-25'))?.found).toMatch(
+      /^certificate 2 .* expired/
+    )
+  })
+
+  it('ignore what is commented out, and line ends of Windows', () => {
+    const chain = endingIn(2031).replaceAll('\n', '\r\n') + endingIn(2029).replace(/^(?=.)/gm, '# ')
+    expect(findDateFault(chain, Date.parse('2031-06-01'))?.found).toContain('2031')
+    expect(findDateFault(chain, Date.parse('2030-06-01'))).toBeNull()
+  })
+
+  it('are those of the certificate in use', async () => {
+    const [old, renewed] = [createSelfSigned(), createSelfSigned()]
+    const { server } = await startServer({ tls: old })
+    onTestFinished(() => server.stop())
+    expect(() => server.useCertificate({ ...renewed, key: old.key })).toThrow()
+    expect(server.certificate).toBe(old.cert)
+    server.useCertificate(renewed)
+    expect(server.certificate).toBe(renewed.cert)
+  })
+})
+
+it('a client can trust the self-signed certificates of several nodes together', async () => {
+  const nodes = [createSelfSigned(), createSelfSigned(), createSelfSigned()]
+  for (const files of nodes) {
+    const server = createServer(files, (socket) => socket.end()).listen(0, '127.0.0.1')
+    onTestFinished(() => void server.close())
+    await once(server, 'listening')
+    const { port } = server.address() as AddressInfo
+    const socket = connect({ host: '127.0.0.1', port, ca: nodes.map(({ cert }) => cert) }).resume()
+    await once(socket, 'secureConnect')
+    expect(socket.authorized).toBe(true)
+  }
+})
+
+describe('the warning about the history', () => {
+  const peer = (fullHistory: boolean | null, connected = true, inUnl = true) => ({
+    publicKey: 'ab'.repeat(32),
+    inUnl,
+    connected,
+    fullHistory
+  })
+
+  it.each([
+    ['names this node', true, [peer(false)], 'only this node'],
+    ['names a peer', false, [peer(true), peer(false), peer(null, false, false)], 'only abab'],
+    ['says that nobody has it', false, [peer(false)], 'none']
+  ])('%s', (_, isOwnFull, peers, words) => {
+    expect(examineHistory(isOwnFull, peers)).toMatchObject([{ found: expect.stringContaining(words) }])
+  })
+
+  it.each([
+    ['an observer keeps it too', [peer(false), peer(true, true, false)]],
+    ['a validator is away', [peer(false), peer(null, false)]],
+    ['a peer has an older release', [peer(null)]],
+    ['the node is alone', []]
+  ])('is not given if %s', (_, peers) => {
+    expect(examineHistory(true, peers)).toEqual([])
+  })
+
+  it('counts no node that lacks old ledgers or will delete them', () => {
+    expect(keepsFullHistory({ history: 'full' }, { first: () => 1 })).toBe(true)
+    expect(keepsFullHistory({ history: 'full' }, { first: () => 2 })).toBe(false)
+    expect(keepsFullHistory({ history: 5000 }, { first: () => 1 })).toBe(false)
+  })
+})

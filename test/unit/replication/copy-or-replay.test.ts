@@ -1,0 +1,107 @@
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import type { Ledger } from '../../../src/model/index.js'
+import { Backlog } from '../../../src/replication/execution/backlog.js'
+import { pause } from '../../../src/replication/pause.js'
+
+const PERIOD_MS = 400
+
+interface Scene {
+  missed: number
+  /** What the nth execution takes. */
+  executionMs: (count: number) => number
+  /** What a copy takes that passes over so many ledgers. */
+  copyMs: (ledgers: number) => number
+  /** The first ledger that this node can execute. */
+  executesFrom?: number
+}
+
+beforeEach(() => void vi.useFakeTimers())
+afterEach(() => void vi.useRealTimers())
+
+/** Drives a backlog as the executor does, in virtual time, beside a network that goes on closing ledgers. */
+async function follow({ missed, executionMs, copyMs, executesFrom = 0 }: Scene, forMs: number, inStep = 1) {
+  const stop = new AbortController()
+  const backlog = new Backlog({ target: 0 }, stop.signal)
+  const seen = { inStepMs: Number.POSITIVE_INFINITY, copies: 0, executions: 0, longest: 0 }
+  const startMs = performance.now()
+  backlog.startAt(1, missed)
+  const closing = setInterval(() => backlog.add({ header: { seq: backlog.newest + 1 } } as Ledger), PERIOD_MS)
+  const copy = async (signal: AbortSignal): Promise<boolean> => {
+    const seq = backlog.newest
+    await pause(copyMs(backlog.size), signal)
+    if (signal.aborted) return false
+    seen.copies++
+    backlog.skipTo(seq)
+    return true
+  }
+  const running = (async () => {
+    while (!stop.signal.aborted && backlog.size > inStep) {
+      if (performance.now() - startMs > forMs / 2) seen.longest = Math.max(seen.longest, backlog.size)
+      if (backlog.isTooLong() && (await backlog.tryCopy(copy))) continue
+      const seq = backlog.next as number
+      backlog.began()
+      await pause(seq < executesFrom ? 2000 : executionMs(seen.executions++), stop.signal)
+      if (seq >= executesFrom) backlog.executed(seq)
+    }
+    if (!stop.signal.aborted) seen.inStepMs = performance.now() - startMs
+    clearInterval(closing)
+  })()
+  await vi.advanceTimersByTimeAsync(forMs)
+  stop.abort()
+  await running
+  return seen
+}
+
+/** The state changes by 1.3 MB in each ledger, up to all of it. */
+const link = (stateMb: number, mbPerSecond: number) => (ledgers: number) =>
+  100 + (1000 * Math.min(stateMb, 1.3 * ledgers)) / mbPerSecond
+
+/** The time in which replay alone gets in step. */
+const replayMs = (missed: number, executionMs: number) => (missed * executionMs) / (1 - executionMs / PERIOD_MS)
+
+describe('a node that executes faster than its network', () => {
+  const scenes = [25, 150, 600].flatMap((missed) =>
+    [20, 150, 300].flatMap((executionMs) =>
+      [link(8, 1), link(8, 100), link(1000, 1), link(1000, 100)].map((copyMs) => ({ missed, executionMs, copyMs }))
+    )
+  )
+
+  it('gets in step on every link, within three times what replay alone takes', async () => {
+    for (const { missed, executionMs, copyMs } of scenes) {
+      const limitMs = 3 * replayMs(missed, executionMs) + 5000
+      const { inStepMs } = await follow({ missed, executionMs: () => executionMs, copyMs }, limitMs)
+      expect(inStepMs, `${missed} ledgers of ${executionMs} ms, a copy of ${copyMs(missed)} ms`).toBeLessThan(limitMs)
+    }
+  })
+
+  it('copies where that is quicker, as after a join', async () => {
+    const { inStepMs } = await follow({ missed: 100_000, executionMs: () => 150, copyMs: link(8, 1) }, 60_000)
+    // The copy takes 8 s, a second one is given up after 3 s, and the rest is replayed.
+    expect(inStepMs).toBeLessThan(20_000)
+  })
+
+  it('does not go on copying because it was stopped in one execution', async () => {
+    const executionMs = (count: number) => (count === 0 ? 10_000 : 150)
+    const { inStepMs, copies } = await follow({ missed: 2, executionMs, copyMs: link(8, 1) }, 60_000)
+    expect(copies).toBe(1)
+    expect(inStepMs).toBeLessThan(30_000)
+  })
+
+  it('takes a long copy if it cannot execute the ledgers that it missed', async () => {
+    const scene = { missed: 150, executionMs: () => 20, copyMs: link(60, 1), executesFrom: 150 }
+    expect((await follow(scene, 200_000)).inStepMs).toBeLessThan(3 * 60_000)
+  })
+})
+
+it.for([1, 100])('a node that executes slower than its network follows by copies, at %i MB/s', async (speed) => {
+  const { longest, copies } = await follow({ missed: 3, executionMs: () => 900, copyMs: link(8, speed) }, 600_000, 0)
+  expect(copies).toBeGreaterThan(10)
+  expect(longest).toBeLessThan(40)
+})
+
+it('a node that executes just as fast as its network tries a copy again', async () => {
+  let tries = 0
+  const copyMs = () => (++tries < 3 ? 600_000 : 100)
+  const { inStepMs } = await follow({ missed: 150, executionMs: () => PERIOD_MS, copyMs }, 1_200_000)
+  expect(inStepMs).toBeLessThan(1_200_000)
+})
