@@ -182,7 +182,7 @@ const layers = {
   contract: {
     order: [
       'process',
-      ['party-line', 'sandbox', 'portable'],
+      ['party-line', 'sandbox', 'posix-fallback'],
       'start launcher',
       'run fdlist',
       ['hotpocket', 'resident']
@@ -191,7 +191,8 @@ const layers = {
       process: "Limits, watches and ends the contract's processes",
       'party-line': 'Orders and delivers messages between contracts',
       sandbox: "bubblewrap's layout and the seccomp filter",
-      portable: 'Follows and ends processes with POSIX alone, where the node [cannot use Linux](../reference/macos.md)',
+      'posix-fallback':
+        'Follows and ends processes with POSIX alone, where the node [cannot use Linux](../reference/macos.md)',
       start: 'Starts the program, directly or through the launcher',
       launcher: "The node's side of the launcher",
       run: 'Supervises a run of any interface',
@@ -202,7 +203,7 @@ const layers = {
   },
   network: {
     order: [
-      'errors handicaps limits members scores types',
+      'errors non-voting-reasons limits members scores types',
       'addresses wire patches',
       'tasks context endpoint',
       'peers',

@@ -56,7 +56,7 @@ export interface AdaptedCommand {
 }
 
 /** Says what is wrong with an option, or returns null. */
-export function findOptionFault(key: string, value: unknown): string | null {
+export function checkOption(key: string, value: unknown): string | null {
   if (SWITCHES.includes(key)) return typeof value === 'boolean' ? null : `${key} must be true or false`
   if (key === 'writes') {
     const isList = Array.isArray(value) && value.length <= WRITING_PATHS_MAX && value.every(isPathPattern)
@@ -109,14 +109,14 @@ export function parseArguments([given, ...rest]: readonly string[]): AdaptedComm
   const pairs = rest.slice(0, end)
   const listOf = (start: string) => pairs.flatMap((pair) => (pair.startsWith(start) ? pair.slice(start.length) : []))
   const [data, writes] = [listOf('data='), listOf('writes=')]
-  if (findOptionFault('writes', writes) !== null) return null
+  if (checkOption('writes', writes) !== null) return null
   if (writes.length > 0) options.writes = writes
   if (data.length > DATA_PATHS_MAX || !data.every(isDataPath)) return null
   if (data.length > 0) options.data = data
   for (const pair of pairs.filter((each) => !/^(data|writes)=/.test(each))) {
     const [, key = '', text = ''] = /^(\w+)=(\w+)$/.exec(pair) ?? []
     const value = text === 'true' || text === 'false' ? text === 'true' : Number(text)
-    if (pair !== 'survey=true' && findOptionFault(key, value) !== null) return null
+    if (pair !== 'survey=true' && checkOption(key, value) !== null) return null
     options[key] = value
   }
   return { name, options, words: rest.slice(end + 1) }

@@ -2,7 +2,7 @@ import { type FileHandle, open, readdir, readFile, stat } from 'node:fs/promises
 import { join, resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { makeDirs, statOrNull, withOpen } from '../base/files.js'
-import { findFormatProblem, readFormatFile } from '../base/storage-format.js'
+import { checkFormat, readFormatFile } from '../base/storage-format.js'
 import { errorCodeOf, isDiskFull } from '../base/thrown.js'
 import { tryLock } from '../system/file-lock.js'
 import { usesLinux } from '../system/platform.js'
@@ -88,7 +88,7 @@ export async function findNodeProcess(dir: string): Promise<number | null> {
 /** @throws AdminError 'refused' if a newer release has used the directory */
 export async function refuseNewerFormat(dir: string): Promise<void> {
   const hist = resolve(dir, 'hist')
-  const problem = findFormatProblem(hist, await readFormatFile(hist))
+  const problem = checkFormat(hist, await readFormatFile(hist))
   if (problem !== null) throw new AdminError('refused', problem)
 }
 

@@ -21,11 +21,12 @@ import {
 import type { OpenConnection } from './handshake.js'
 import { type KeyPair, webKeyTools } from './keys.js'
 import { readNotice } from './messages.js'
+import { warnOfMisspeltOptions } from './misspelt-options.js'
 import { type ClientOptions, checkKeyPair, checkUrls, type Settings, withDefaults } from './options.js'
 import { afterOf, type ReadHost, type ReadOptions, readAnywhere } from './reading.js'
 import { PendingRequests, sendRequest } from './requests.js'
 import { BatchMaker, type Executed } from './signed/batch.js'
-import { Echoes } from './signed/echoes.js'
+import { LegacyEvents } from './signed/legacy-events.js'
 import { Outbox } from './signed/outbox.js'
 import {
   lifeOf,
@@ -37,7 +38,6 @@ import {
   type WithReceipt
 } from './signed/request.js'
 import { Sends } from './signed/sends.js'
-import { checkSlips } from './slips.js'
 import { type Ending, withDeadline } from './waiting.js'
 import { OPEN } from './web-socket.js'
 
@@ -62,7 +62,7 @@ export class HotPocketClient {
   readonly #maker: BatchMaker
   readonly #outbox: Outbox
   readonly #sends: Sends
-  readonly #echoes: Echoes
+  readonly #echoes: LegacyEvents
   readonly #subscriptions: Subscriptions
   readonly #readHost: ReadHost
   readonly #connector: Connector
@@ -98,7 +98,7 @@ export class HotPocketClient {
       maxUnsentBytes,
       lostLedger: (notice) => this.#emitter.emitNotice(notice)
     })
-    this.#echoes = new Echoes(this.#emitter, this.#options)
+    this.#echoes = new LegacyEvents(this.#emitter, this.#options)
     LINES.set(this, this.#line)
     const listens = () => this.#emitter.hasListeners('message') || this.#emitter.hasListeners('output')
     const otherNodes = reconnect ? urls.length - 1 : 0
@@ -132,7 +132,7 @@ export class HotPocketClient {
    */
   static async connect(urls: string | string[], options: ClientOptions = {}): Promise<HotPocketClient> {
     const list = checkUrls(urls)
-    checkSlips(options)
+    warnOfMisspeltOptions(options)
     if (options.signal?.aborted) throw new HotPocketClientError('aborted', 'connecting was aborted')
     const keyPair = options.keyPair ?? (await (options.keyTools ?? webKeyTools).createKeyPair())
     checkKeyPair(keyPair)

@@ -1,6 +1,6 @@
 import { HotPocketClientError } from './errors.js'
 import { isUnavailable, type PendingReads } from './reads.js'
-import type { Doubts } from './signed/doubts.js'
+import type { InDoubtBatches } from './signed/in-doubt-batches.js'
 import type { CallOptions, Ending } from './waiting.js'
 
 /** The options of `read` and `readRaw`. */
@@ -13,7 +13,7 @@ export interface ReadOptions extends CallOptions {
 export interface ReadHost {
   /** How many other nodes the client can move to. */
   otherNodes: number
-  doubts: Doubts
+  doubts: InDoubtBatches
   /** Waits for a connection. */
   connect(ending: Ending): PendingReads | Promise<PendingReads>
   /** Gives up the node of these reads. Returns false if the client stays there. */

@@ -1,4 +1,4 @@
-import { findKeyFault } from '../crypto/index.js'
+import { checkKey } from '../crypto/index.js'
 import { numberOf } from '../model/config-numbers.js'
 import type { ConfigNumber, ConsensusConfig, Genesis, PublicKey } from '../model/index.js'
 import { WIRE, wireOf } from '../model/wire.js'
@@ -50,7 +50,7 @@ export function checkConsensusConfig(config: ConsensusConfig): void {
  */
 export function findWeakValidator({ unl }: ConsensusConfig): { key: PublicKey; fault: string } | null {
   for (const key of unl) {
-    const fault = findKeyFault(key)
+    const fault = checkKey(key)
     if (fault !== null) return { key, fault }
   }
   return null

@@ -9,10 +9,10 @@ import {
   HASH_BYTES,
   hexToBytes
 } from './canonical.js'
+import { fromPbDedupLink, toPbDedupLink } from './dedup-record.js'
 import { checkVersion } from './genesis.js'
 import { LIMITS } from './limits.js'
 import * as pb from './pb/ledger.js'
-import { fromPbTakenLink, toPbTakenLink } from './taken-record.js'
 
 /** Version of the ledger header. */
 const LEDGER_VERSION = 3
@@ -49,7 +49,7 @@ export function encodeLedgerHeader(header: LedgerHeader): Uint8Array {
     support: header.support,
     proposals: header.proposals.map((hash) => bytes(hash, 'hash in proposals')),
     isSalted: header.isSalted ?? false,
-    taken: toPbTakenLink(header.taken),
+    taken: toPbDedupLink(header.taken),
     retry: header.retry && { ...header.retry, hash: bytes(header.retry.hash, 'hash of the groups') }
   })
 }
@@ -83,7 +83,7 @@ export function decodeLedgerHeader(bytes: Uint8Array): LedgerHeader {
     support: message.support,
     proposals: message.proposals.map((hash) => hex(hash, 'hash in proposals')),
     ...(message.isSalted && { isSalted: true }),
-    ...(message.taken && { taken: fromPbTakenLink(message.taken) }),
+    ...(message.taken && { taken: fromPbDedupLink(message.taken) }),
     ...(message.retry && { retry: { ...message.retry, hash: hex(message.retry.hash, 'hash of the groups') } })
   }
   checkHeader(header)

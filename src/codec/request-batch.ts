@@ -25,7 +25,7 @@ export interface RequestBatch {
   /** The contract gets the only message without a frame. */
   isRaw: boolean
   /** Ledgers take at most one sole batch of a user with one expiry. */
-  isSole?: boolean
+  isIdempotent?: boolean
   messages: Uint8Array[]
 }
 
@@ -33,7 +33,7 @@ export interface RequestBatch {
 const PREFIX = Uint8Array.of(...new TextEncoder().encode('hp-p2p/request/1'), 0xff)
 const AT = { networkId: 17, expiryMs: 49, nonce: 57, flags: 73 }
 const RAW_FLAG = 1
-const SOLE_FLAG = 2
+const IDEMPOTENT_FLAG = 2
 
 /** True if the bytes begin as a batch does. An unsigned input may begin so too: in a ledger, ask for `input.kind`. */
 export function isRequestBatch(bytes: Uint8Array): boolean {
@@ -41,7 +41,14 @@ export function isRequestBatch(bytes: Uint8Array): boolean {
 }
 
 /** @throws CodecError */
-export function encodeRequestBatch({ networkId, expiryMs, nonce, isRaw, isSole, messages }: RequestBatch): Uint8Array {
+export function encodeRequestBatch({
+  networkId,
+  expiryMs,
+  nonce,
+  isRaw,
+  isIdempotent,
+  messages
+}: RequestBatch): Uint8Array {
   if (!/^[0-9a-f]{64}$/.test(networkId)) throw malformed('the network id must be 64 lower-case hex digits')
   if (nonce.length !== REQUEST_BATCH.nonceBytes)
     throw malformed(`the nonce must have ${REQUEST_BATCH.nonceBytes} bytes`)
@@ -56,7 +63,7 @@ export function encodeRequestBatch({ networkId, expiryMs, nonce, isRaw, isSole, 
   }
   view.setBigUint64(AT.expiryMs, BigInt(expiryMs))
   bytes.set(nonce, AT.nonce)
-  bytes[AT.flags] = (isRaw ? RAW_FLAG : 0) + (isSole ? SOLE_FLAG : 0)
+  bytes[AT.flags] = (isRaw ? RAW_FLAG : 0) + (isIdempotent ? IDEMPOTENT_FLAG : 0)
   let at: number = headBytes
   for (const message of messages) {
     view.setUint32(at, message.length)
@@ -83,7 +90,7 @@ export function scanRequestBatch(
   if (bytes.length < headBytes) throw malformed(`it ends within its first ${headBytes} bytes`)
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   const flags = view.getUint8(AT.flags)
-  if (flags > RAW_FLAG + SOLE_FLAG) throw malformed(`flags ${flags} are not known`)
+  if (flags > RAW_FLAG + IDEMPOTENT_FLAG) throw malformed(`flags ${flags} are not known`)
   const isRaw = (flags & RAW_FLAG) !== 0
   const expiryMs = Number(view.getBigUint64(AT.expiryMs))
   checkExpiry(expiryMs)
@@ -98,7 +105,7 @@ export function scanRequestBatch(
   let networkId = ''
   for (let at = AT.networkId; at < AT.expiryMs; at += 4) networkId += view.getUint32(at).toString(16).padStart(8, '0')
   const nonce = bytes.subarray(AT.nonce, AT.flags)
-  return { networkId, expiryMs, nonce, isRaw, ...((flags & SOLE_FLAG) !== 0 && { isSole: true }), count }
+  return { networkId, expiryMs, nonce, isRaw, ...((flags & IDEMPOTENT_FLAG) !== 0 && { isIdempotent: true }), count }
 }
 
 function checkExpiry(expiryMs: number): void {

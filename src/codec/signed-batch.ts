@@ -13,7 +13,7 @@ export function batchIdOf(user: PublicKey, content: Uint8Array): Hash {
   return taggedHash(ID_DOMAIN, hexToBytes(user, KEY_BYTES, 'user key'), content)
 }
 
-function claimOf(user: PublicKey, expiryMs: number): Hash {
+function dedupKeyOf(user: PublicKey, expiryMs: number): Hash {
   const expiry = new DataView(new ArrayBuffer(8))
   expiry.setBigUint64(0, BigInt(expiryMs))
   return taggedHash(CLAIM_DOMAIN, hexToBytes(user, KEY_BYTES, 'user key'), new Uint8Array(expiry.buffer))
@@ -26,8 +26,8 @@ export function openBatch(
   signature: Uint8Array
 ): Pick<Input<'batch'>, 'kind' | 'id' | 'batch'> {
   checkLength(signature, SIGNATURE_BYTES, 'request batch: signature')
-  const { networkId, expiryMs, nonce, isSole, count } = scanRequestBatch(content)
-  const claim = isSole && { claim: claimOf(user, expiryMs) }
+  const { networkId, expiryMs, nonce, isIdempotent, count } = scanRequestBatch(content)
+  const claim = isIdempotent && { claim: dedupKeyOf(user, expiryMs) }
   const batch = { signature, networkId, expiryMs, nonce: toHex(nonce), requests: count, ...claim }
   return { kind: 'batch', id: batchIdOf(user, content), batch }
 }

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { messageOf } from '../base/thrown.js'
-import { findKeyFault } from '../crypto/index.js'
+import { checkKey } from '../crypto/index.js'
 
 /** A JSON schema fragment. */
 export type JsonFragment = { [name: string]: unknown }
@@ -99,7 +99,7 @@ export function hexKey(options: KeyOptions & { bytes: number; secret?: boolean }
 /** Parses a public key, and refuses weak keys. */
 function readPublicKey(value: unknown): string {
   const key = readHex(value, 64, false)
-  const fault = findKeyFault(key)
+  const fault = checkKey(key)
   if (fault === null) return key
   throw new WrongValue(`is no node's public key (${key}): it ${fault}; take it out`)
 }

@@ -8,14 +8,14 @@ export const CLOCK_MARGIN_MS = 60_000
 export type AbstentionReason =
   /** The journal is gone. The validator had closed no ledger with a time after `untilMs`. */
   | { cause: 'journal-lost'; untilMs: number }
-  /** These reasons hold for the ledgers below `speaksFrom`. */
-  | { cause: 'ledgers-lost' | 'parent-replaced' | 'history-incomplete' | 'lock-unreadable'; speaksFrom: number }
+  /** These reasons hold for the ledgers below `mayVoteFrom`. */
+  | { cause: 'ledgers-lost' | 'parent-replaced' | 'history-incomplete' | 'lock-unreadable'; mayVoteFrom: number }
 
 /** The others are a quorum without this validator, or they need its vote, or there are no others. */
 type Position = 'spare' | 'needed' | 'alone'
 
 /**
- * A needed validator mostly speaks: no ledger would close without it, and its equivocation cannot fork a unanimous vote.
+ * A needed validator mostly mayVote: no ledger would close without it, and its equivocation cannot fork a unanimous vote.
  * A lone validator abstains where it may have lost a ledger that added other validators.
  */
 const RULES: Record<AbstentionReason['cause'], { abstainsWhen: Position[]; words: string }> = {
@@ -57,7 +57,7 @@ export function describeAbstention(reason: AbstentionReason, validators: number,
   const { words } = RULES[reason.cause]
   if (validators === 1) return `this validator does not vote: ${words}. ${ALONE_ADVICE}`
   if (reason.cause !== 'journal-lost')
-    return `this validator does not vote before ledger ${reason.speaksFrom}: ${words}`
+    return `this validator does not vote before ledger ${reason.mayVoteFrom}: ${words}`
   const until = isTimeAhead ? 'until a quorum of the others has reported its latest votes' : 'for about a minute'
   return `this validator does not vote ${until}: ${words}`
 }
@@ -131,7 +131,7 @@ export class Abstention {
   }
 
   #holds(reason: AbstentionReason, seq: number): boolean {
-    return reason.cause === 'journal-lost' ? this.#endedBy === null : seq < reason.speaksFrom
+    return reason.cause === 'journal-lost' ? this.#endedBy === null : seq < reason.mayVoteFrom
   }
 
   #isLater(timeMs: number): boolean {

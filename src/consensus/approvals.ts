@@ -1,7 +1,7 @@
 import { CodecError } from '../codec/canonical.js'
 import { checkConsensusConfig } from '../codec/genesis.js'
 import { CONFIG_NUMBERS } from '../codec/limits.js'
-import { findKeyFault } from '../crypto/index.js'
+import { checkKey } from '../crypto/index.js'
 import { numberOf, withNumber } from '../model/config-numbers.js'
 import type { ApprovalList, ConfigApproval, ConsensusConfig, Hash, Proposal } from '../model/index.js'
 import { quorumOf } from './quorum.js'
@@ -142,7 +142,7 @@ function applyApproval(config: ConsensusConfig, approval: ConfigApproval): Conse
 
 /** Anybody could vote with a weak key, and nodes would disagree on whether the vote counts. */
 function addsWeakKey(approval: ConfigApproval): boolean {
-  return approval.kind === 'add-validator' && findKeyFault(approval.key) !== null
+  return approval.kind === 'add-validator' && checkKey(approval.key) !== null
 }
 
 function isValid(config: ConsensusConfig): boolean {

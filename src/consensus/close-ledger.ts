@@ -25,12 +25,12 @@ import { carriedIn, workOf } from '../model/retry.js'
 import { WIRE, wireOf } from '../model/wire.js'
 import { changeConfig } from './approvals.js'
 import { keepStrictAnswers } from './certainty.js'
+import { advanceDedupLog, type DedupLog, dedupLogAt, linkAfter } from './dedup-log.js'
 import { roomBeside } from './input-room.js'
 import { advanceNonces, isPremature, isStale, NO_NONCES, type Nonces, orderByNonce } from './nonces.js'
 import { quorumOf, safeFaults, supportNeeded } from './quorum.js'
 import { admitBatches, orderBatches } from './request-batches.js'
 import { chooseLanes, planRetries, type RetryPlan, type Unsettled, unsettledOf } from './retries.js'
-import { advanceTaken, linkAfter, type TakenLog, takenLogAt } from './taken-log.js'
 import { applyTrial, isOnTrial } from './trial.js'
 
 /** The facts about the last ledger that the next ledger builds on. */
@@ -48,7 +48,7 @@ export interface LedgerTip {
   forwarded: ReadonlyMap<Hash, number>
   nonces: Nonces
   hasSignedInputs: boolean
-  taken: TakenLog
+  taken: DedupLog
   /** Without this, nothing is run again. */
   unsettled?: Unsettled
 }
@@ -56,7 +56,7 @@ export interface LedgerTip {
 const NONE: ReadonlyMap<Hash, number> = new Map()
 
 /**
- * Builds the tip for `ledger`. Its log of taken batches has no records yet: `extendTaken` adds them.
+ * Builds the tip for `ledger`. Its log of taken batches has no records yet: `extendDedupLog` adds them.
  *
  * @param before the previous `LIMITS.forwardLedgers` ledgers, in any order; older ledgers are not needed
  */
@@ -69,14 +69,14 @@ export function tipOf(ledger: Ledger, before: readonly Pick<Ledger, 'header' | '
   const nonces = [...before]
     .sort((a, b) => a.header.seq - b.header.seq)
     .reduce((known, { header, inputs }) => advanceNonces(known, header.seq, inputs), NO_NONCES)
-  return describeTip(ledger, forwarded.size === 0 ? NONE : forwarded, nonces, takenLogAt(ledger.header.taken))
+  return describeTip(ledger, forwarded.size === 0 ? NONE : forwarded, nonces, dedupLogAt(ledger.header.taken))
 }
 
 /** Advances `tip` by `ledger`. */
 export function nextTip(tip: LedgerTip, ledger: Ledger): LedgerTip {
   const { seq } = ledger.header
   const hasNew = ledger.inputs.some(({ untilSeq }) => untilSeq > seq)
-  const taken = advanceTaken(tip.taken, ledger)
+  const taken = advanceDedupLog(tip.taken, ledger)
   if (!hasNew && tip.forwarded.size === 0) return describeTip(ledger, NONE, tip.nonces, taken)
   const forwarded = new Map<Hash, number>()
   for (const [id, untilSeq] of tip.forwarded) if (untilSeq > seq) forwarded.set(id, untilSeq)
@@ -88,7 +88,7 @@ function describeTip(
   ledger: Ledger,
   forwarded: ReadonlyMap<Hash, number>,
   noncesBefore: Nonces,
-  taken: TakenLog
+  taken: DedupLog
 ): LedgerTip {
   return {
     networkId: ledger.header.networkId,

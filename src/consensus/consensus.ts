@@ -16,6 +16,7 @@ import { Abstention, type AbstentionReason } from './abstention.js'
 import { isCurrent } from './approvals.js'
 import { type LedgerTip, nextTip } from './close-ledger.js'
 import { Decision } from './decision.js'
+import { extendDedupLog, knowsLiveBatches } from './dedup-log.js'
 import { EarlyMessages } from './early.js'
 import {
   type ConsensusEffect,
@@ -26,12 +27,11 @@ import {
   type Timeouts,
   type Timer
 } from './events.js'
-import { Pace } from './pace.js'
-import { Punctuality } from './punctuality.js'
+import { ProposalScheduler } from './proposal-scheduler.js'
 import { quorumOf } from './quorum.js'
 import { ResultTally } from './result-tally.js'
-import { extendTaken, knowsLiveBatches } from './taken-log.js'
-import { Tempo } from './tempo.js'
+import { RoundTimeouts } from './round-timeouts.js'
+import { SlowValidatorDetector } from './slow-validator-detector.js'
 import { Timers } from './timers.js'
 
 /**
@@ -48,7 +48,7 @@ export class Consensus {
   /** This validator's messages from before a restart, for the current seq or a later seq. */
   readonly #journaled: Journaled | null
   readonly #abstention: Abstention
-  readonly #pace: Pace
+  readonly #scheduler: ProposalScheduler
   readonly #emit = (effect: ConsensusEffect): void => {
     this.#effects.push(effect)
   }
@@ -63,8 +63,8 @@ export class Consensus {
   #timers: Timers
   #decision: Decision
   #results: ResultTally
-  readonly #punctuality: Punctuality
-  readonly #tempo: Tempo
+  readonly #slowValidators: SlowValidatorDetector
+  readonly #timeouts: RoundTimeouts
   #hasHeardProposal = false
   /** Whether this validator's proposal in the last ledger named users. The others' attestations may be deferred if not. */
   #hadUsers = false
@@ -75,16 +75,16 @@ export class Consensus {
     this.#self = options.self
     this.#config = options.config
     this.#baseTimeouts = options.timeouts ?? DEFAULT_TIMEOUTS
-    this.#tempo = new Tempo(this.#baseTimeouts)
-    this.#punctuality = new Punctuality(options.self, options.tip.seq + 1)
+    this.#timeouts = new RoundTimeouts(this.#baseTimeouts)
+    this.#slowValidators = new SlowValidatorDetector(options.self, options.tip.seq + 1)
     this.#adoptConfig(options.config)
     this.#journaled = options.journaled ?? null
     const latestMs = options.latestMs ?? Number.POSITIVE_INFINITY
     // A journal that begins with a later ledger hides the locks before it.
-    const hidden: AbstentionReason = { cause: 'lock-unreadable', speaksFrom: this.#journaled?.seq ?? 0 }
+    const hidden: AbstentionReason = { cause: 'lock-unreadable', mayVoteFrom: this.#journaled?.seq ?? 0 }
     this.#abstention = new Abstention([...(options.abstentionReasons ?? []), hidden], latestMs, options.tip)
     this.#tip = options.tip
-    this.#pace = new Pace(this.#config, this.#tip.inputCount)
+    this.#scheduler = new ProposalScheduler(this.#config, this.#tip.inputCount)
     this.#timers = new Timers(this.seq, this.#emit)
     this.#results = new ResultTally(this.#config)
     this.#decision = this.#beginDecision()
@@ -144,11 +144,11 @@ export class Consensus {
 
   /** True if the last ledger closed without this validator's proposal, so that the next may too. */
   get isLeftOut(): boolean {
-    return this.#punctuality.isLeftOut
+    return this.#slowValidators.isLeftOut
   }
   /** The validators that are up but keep coming late, this one included. */
   get slowValidators(): PublicKey[] {
-    return this.#punctuality.reported
+    return this.#slowValidators.reported
   }
 
   /** True once this node has voted on the ledger being decided. If a peer has closed it, the rest is due in `graceMs`. */
@@ -156,12 +156,12 @@ export class Consensus {
     return this.isValidator && this.#decision.hasVoted
   }
   get graceMs(): number {
-    return this.#tempo.graceMs
+    return this.#timeouts.graceMs
   }
 
   /** Returns the core's first effects. Call this once. */
   start(): ConsensusEffect[] {
-    this.#pace.setTimers(this.#timers)
+    this.#scheduler.setTimers(this.#timers)
     this.#progress()
     return this.#take()
   }
@@ -176,11 +176,11 @@ export class Consensus {
   #apply(event: ConsensusEvent): void {
     switch (event.type) {
       case 'executed':
-        if (event.measures !== undefined) this.#tempo.noteMeasures(event.measures)
-        if (event.seq === this.#tip.seq) this.#pace.noteResult(event.result)
+        if (event.measures !== undefined) this.#timeouts.noteMeasures(event.measures)
+        if (event.seq === this.#tip.seq) this.#scheduler.noteResult(event.result)
         break
       case 'inputs-waiting':
-        this.#pace.noteInputs()
+        this.#scheduler.noteInputs()
         break
       case 'proposal':
         this.#onProposal(event.proposal)
@@ -192,10 +192,10 @@ export class Consensus {
         this.#onVote(event.vote)
         break
       case 'announcement':
-        this.#punctuality.noteAnnouncement(event.validator, event.seq)
+        this.#slowValidators.noteAnnouncement(event.validator, event.seq)
         break
       case 'late-vote':
-        this.#punctuality.noteVote(event.validator)
+        this.#slowValidators.noteVote(event.validator)
         break
       case 'candidate':
         this.#onCandidate(event.candidate)
@@ -210,7 +210,7 @@ export class Consensus {
         if (event.validator !== this.#self) this.#abstention.noteVotedUntil(event.validator, event.seq)
         break
       case 'taken-records':
-        this.#tip = { ...this.#tip, taken: extendTaken(this.#tip.taken, event.records) }
+        this.#tip = { ...this.#tip, taken: extendDedupLog(this.#tip.taken, event.records) }
         break
       case 'certified':
         if (event.ledger.header.seq !== this.seq || event.ledger.header.prevHash !== this.#tip.hash) break
@@ -228,20 +228,20 @@ export class Consensus {
       if (closed !== null) this.#close(closed.ledger, closed.certificate, this.#decision.rollCall.finish())
       else isSettled = !this.#decision.leaveLostRound()
     }
-    if (!this.#timers.isSet('tick') && this.#findLate().length > 0) this.#timers.set('tick', this.#tempo.tickMs)
+    if (!this.#timers.isSet('tick') && this.#findLate().length > 0) this.#timers.set('tick', this.#timeouts.tickMs)
   }
 
   /** The validators whose proposals, votes or attestations are missing, although those of a quorum have come. */
   #findLate(): PublicKey[] {
     const { counted } = this.#results
-    const isAttested = this.#hadUsers && this.#pace.awaitsAttestations && counted.size >= this.#quorum
+    const isAttested = this.#hadUsers && this.#scheduler.awaitsAttestations && counted.size >= this.#quorum
     const late = isAttested ? this.#unl.filter((validator) => !counted.has(validator)) : this.#decision.late
-    return late.filter((validator) => this.#punctuality.isWatched(validator))
+    return late.filter((validator) => this.#slowValidators.isWatched(validator))
   }
 
   #onTick(): void {
     this.#timers.release('tick')
-    for (const validator of this.#findLate()) this.#punctuality.noteWait(validator)
+    for (const validator of this.#findLate()) this.#slowValidators.noteWait(validator)
   }
 
   #take(): ConsensusEffect[] {
@@ -264,7 +264,7 @@ export class Consensus {
       return
     // Without the live records, this node cannot tell which of the batches a ledger may take.
     if (!knowsLiveBatches(this.#tip) && proposal.inputs.some(isBatch)) return
-    this.#punctuality.noteProposal(proposal.validator, bytes)
+    this.#slowValidators.noteProposal(proposal.validator, bytes)
     this.#hasHeardProposal = true
     this.#decision.addProposal(proposal)
     this.#countResult(proposal)
@@ -288,7 +288,7 @@ export class Consensus {
       if (vote.seq === this.seq + 1) this.#early.keepVote(vote)
       return
     }
-    this.#punctuality.noteVote(vote.validator)
+    this.#slowValidators.noteVote(vote.validator)
     if (vote.seq === this.seq) this.#decision.addVote(vote)
   }
 
@@ -312,32 +312,32 @@ export class Consensus {
     if (seq !== this.seq) return
     if (kind === 'tick') this.#onTick()
     else if (kind === 'min-pace' || kind === 'idle-pace' || kind === 'attest' || kind === 'confirm')
-      this.#pace.noteTimer(kind)
+      this.#scheduler.noteTimer(kind)
     else this.#decision.endTimer(kind, round)
   }
 
   #tryPropose(): void {
-    if (!this.#pace.hasTurn || !this.#speaks()) return
+    if (!this.#scheduler.hasTurn || !this.#mayVote()) return
     // The answer to a signed input names the ledger that agrees on it, so an attestation would not do.
     const isWanted = this.#hasHeardProposal || this.#tip.hasSignedInputs
-    const expected = this.#unl.filter((validator) => !this.#punctuality.isSlow(validator))
+    const expected = this.#unl.filter((validator) => !this.#slowValidators.isSlow(validator))
     const outlook = this.wire < WIRE.attestations ? 'hopeless' : this.#results.outlook(expected)
-    const turn = this.#pace.takeTurn(isWanted, outlook)
+    const turn = this.#scheduler.takeTurn(isWanted, outlook)
     if (turn === null) return
     const stated = { seq: this.seq, lcl: this.#tip.hash, result: turn.result }
     if (turn.type === 'propose') {
       const namesMax = this.wire < WIRE.slowValidators ? 0 : this.#unl.length - this.#quorum
-      this.#emit({ type: 'propose', ...stated, slow: this.#punctuality.slowest(namesMax) })
-      this.#timers.set('resend', this.#tempo.firstResendMs(this.#punctuality.hasLaggard))
+      this.#emit({ type: 'propose', ...stated, slow: this.#slowValidators.slowest(namesMax) })
+      this.#timers.set('resend', this.#timeouts.firstResendMs(this.#slowValidators.hasLaggard))
     } else {
       this.#emit({ type: 'attest', ...stated })
-      this.#timers.set('attest', this.#tempo.timeouts.proposeMs / 2)
+      this.#timers.set('attest', this.#timeouts.timeouts.proposeMs / 2)
       // Attestations are not resent. An observer that missed one answers with the next ledger, however long a round is.
       this.#timers.set('confirm', this.#baseTimeouts.resendMs)
     }
   }
 
-  #speaks(): boolean {
+  #mayVote(): boolean {
     return this.isValidator && this.abstention === null
   }
 
@@ -347,14 +347,14 @@ export class Consensus {
     const own = this.#decision.rollCall.proposalOf(this.#self)
     const isIncluded = own !== undefined && ledger.header.proposals.includes(own.hash)
     this.#hadUsers = isIncluded && (own.users.length > 0 || own.inputs.length > 0)
-    this.#punctuality.ledgerClosed(proposers, this.#speaks() && !isIncluded)
+    this.#slowValidators.ledgerClosed(proposers, this.#mayVote() && !isIncluded)
     this.#tip = nextTip(this.#tip, ledger)
     this.#abstention.ledgerClosed(this.#tip, this.#members, this.#quorum)
     if (ledger.config !== null) this.#adoptConfig(ledger.config)
     this.#hasHeardProposal = false
     this.#timers = new Timers(this.seq, this.#emit)
-    this.#pace.reset(this.#tip.inputCount, this.#config)
-    this.#pace.setTimers(this.#timers)
+    this.#scheduler.reset(this.#tip.inputCount, this.#config)
+    this.#scheduler.setTimers(this.#timers)
     this.#results = new ResultTally(this.#config)
     this.#decision = this.#beginDecision()
     const early = this.#early
@@ -369,26 +369,26 @@ export class Consensus {
     this.#config = config
     this.#unl = [...config.unl].sort()
     this.#members = new Set(this.#unl)
-    this.#punctuality.setValidators(this.#unl)
+    this.#slowValidators.setValidators(this.#unl)
     this.#quorum = quorumOf(this.#unl.length, config.threshold)
-    this.#tempo.setValidators(this.#unl.length)
+    this.#timeouts.setValidators(this.#unl.length)
   }
 
   #beginDecision(): Decision {
     const journaled = this.#journaled?.seq === this.seq ? this.#journaled : null
-    if (journaled !== null && journaled.proposal !== null) this.#pace.noteProposal()
-    if (journaled?.attested !== undefined) this.#pace.noteAttested(journaled.attested)
+    if (journaled !== null && journaled.proposal !== null) this.#scheduler.noteProposal()
+    if (journaled?.attested !== undefined) this.#scheduler.noteAttested(journaled.attested)
     return new Decision({
       self: this.#self,
       config: this.#config,
       unl: this.#unl,
       quorum: this.#quorum,
       wire: this.wire,
-      speaks: this.#speaks(),
+      mayVote: this.#mayVote(),
       tip: () => this.#tip,
-      punctuality: this.#punctuality,
+      punctuality: this.#slowValidators,
       journaled,
-      tempo: this.#tempo,
+      tempo: this.#timeouts,
       timers: this.#timers,
       emit: this.#emit
     })

@@ -1,8 +1,8 @@
 import type { CandidateBook } from './candidates.js'
 import type { ContentFinder } from './content-finder.js'
 import type { Lock } from './events.js'
-import type { Punctuality } from './punctuality.js'
-import type { Tempo } from './tempo.js'
+import type { RoundTimeouts } from './round-timeouts.js'
+import type { SlowValidatorDetector } from './slow-validator-detector.js'
 import type { Timers } from './timers.js'
 import type { VoteBook } from './vote-book.js'
 
@@ -11,9 +11,9 @@ const OPEN_WAIT = 4
 
 export interface CoordinationOptions {
   quorum: number
-  tempo: Tempo
+  tempo: RoundTimeouts
   timers: Timers
-  punctuality: Punctuality
+  punctuality: SlowValidatorDetector
   candidates: CandidateBook
   contents: ContentFinder
   votes: VoteBook

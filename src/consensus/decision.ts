@@ -7,9 +7,9 @@ import { Coordination } from './coordination.js'
 import { Dissent } from './dissent.js'
 import type { ConsensusEffect, Journaled, Lock, Timeouts, TimerKind } from './events.js'
 import { type Content, ProposalBook } from './proposal-book.js'
-import type { Punctuality } from './punctuality.js'
 import { RollCall } from './roll-call.js'
-import type { Tempo } from './tempo.js'
+import type { RoundTimeouts } from './round-timeouts.js'
+import type { SlowValidatorDetector } from './slow-validator-detector.js'
 import type { Timers } from './timers.js'
 import { type Tally, VoteBook } from './vote-book.js'
 
@@ -22,13 +22,13 @@ export interface DecisionOptions {
   /** The wire version in force. */
   wire: number
   /** False for an observer and for an abstaining validator, which both follow without voting. */
-  speaks: boolean
+  mayVote: boolean
   /** The last closed ledger. */
   tip: () => LedgerTip
-  punctuality: Punctuality
+  punctuality: SlowValidatorDetector
   /** This validator's messages for this seq from before a restart. */
   journaled: Journaled | null
-  tempo: Tempo
+  tempo: RoundTimeouts
   timers: Timers
   emit: (effect: ConsensusEffect) => void
 }
@@ -208,8 +208,8 @@ export class Decision {
    * 14-19). Another validator nominates its valid value, because it may be the only one that has seen that quorum.
    */
   #tryCandidate(): void {
-    const { self, speaks } = this.#options
-    if (this.#round === 0 || this.#candidateMade || !speaks || this.#valid?.round === this.#round) return
+    const { self, mayVote } = this.#options
+    if (this.#round === 0 || this.#candidateMade || !mayVote || this.#valid?.round === this.#round) return
     if (this.#candidates.coordinator(this.#round) === self) {
       this.#valid = this.#coordination.findNewest(this.#round, this.#valid)
       if (this.#coordination.awaitsNominations(this.#round, this.#valid)) return
@@ -328,7 +328,7 @@ export class Decision {
 
   #vote(kind: VoteKind, hash: Hash | null): void {
     this.#step = kind
-    if (!this.#options.speaks) return
+    if (!this.#options.mayVote) return
     const key = `${this.#round} ${kind}`
     if (this.#voted.has(key)) return
     this.#voted.set(key, hash)

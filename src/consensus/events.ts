@@ -3,12 +3,12 @@ import type {
   Candidate,
   Certificate,
   ConsensusConfig,
+  DedupRecord,
   ExecutionResult,
   Hash,
   Ledger,
   Proposal,
   PublicKey,
-  TakenRecord,
   Vote,
   VoteKind,
   VoteSet
@@ -35,11 +35,11 @@ export interface ConsensusOptions {
 }
 
 /** 'attest' ends the wait for the others' attestations. 'confirm' makes the ledger after an attestation due. */
-export type PaceTimerKind = 'min-pace' | 'idle-pace' | 'attest' | 'confirm'
+export type SchedulerTimerKind = 'min-pace' | 'idle-pace' | 'attest' | 'confirm'
 /** 'open' ends the wait for a quorum to reach a round, and 'nominations' the coordinator's wait after that. */
 export type RoundTimerKind = 'open' | 'nominations' | 'propose' | 'unanimity' | 'prevote' | 'precommit'
 /** 'tick' measures how long a validator is waited for. */
-export type TimerKind = PaceTimerKind | RoundTimerKind | 'resend' | 'tick'
+export type TimerKind = SchedulerTimerKind | RoundTimerKind | 'resend' | 'tick'
 
 export interface Timer {
   kind: TimerKind
@@ -76,7 +76,7 @@ export type ConsensusEvent =
   /** The validator has told this process that it voted on no ledger after `seq`. It matters only during an abstention. */
   | { type: 'voted-until'; validator: PublicKey; seq: number }
   /** Older records of the log of taken batches, newest first. The core checks them. Send held proposals again after it. */
-  | { type: 'taken-records'; records: readonly TakenRecord[] }
+  | { type: 'taken-records'; records: readonly DedupRecord[] }
   /** A ledger from a peer, whose certificate has been checked. */
   | { type: 'certified'; ledger: Ledger; certificate: Certificate }
 

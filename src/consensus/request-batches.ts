@@ -6,7 +6,7 @@
 import { REQUEST_BATCH } from '../codec/request-batch.js'
 import type { Hash, Input, LedgerInput, Proposal, PublicKey } from '../model/index.js'
 import { isBatch } from '../model/inputs/index.js'
-import { findTaken, isCrowded, loggedIdOf, type TakenLog } from './taken-log.js'
+import { type DedupLog, findTaken, isCrowded, loggedIdOf } from './dedup-log.js'
 
 export type BatchInput = LedgerInput<'batch'>
 
@@ -15,7 +15,7 @@ interface Tip {
   networkId: Hash
   seq: number
   timeMs: number
-  taken: TakenLog
+  taken: DedupLog
 }
 
 export type BatchObstacle = 'other-network' | 'expired' | 'premature' | 'taken'

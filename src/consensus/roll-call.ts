@@ -1,8 +1,8 @@
 import type { Proposal, PublicKey, VoteKind } from '../model/index.js'
 import type { ProposalBook } from './proposal-book.js'
-import type { Punctuality } from './punctuality.js'
+import type { RoundTimeouts } from './round-timeouts.js'
 import { type Selection, selectProposals } from './selection.js'
-import type { Tempo } from './tempo.js'
+import type { SlowValidatorDetector } from './slow-validator-detector.js'
 import type { VoteBook } from './vote-book.js'
 
 export interface RollCallOptions {
@@ -11,8 +11,8 @@ export interface RollCallOptions {
   unl: readonly PublicKey[]
   quorum: number
   wire: number
-  punctuality: Punctuality
-  tempo: Tempo
+  punctuality: SlowValidatorDetector
+  tempo: RoundTimeouts
   proposals: ProposalBook
   votes: VoteBook
 }

@@ -1,8 +1,8 @@
 import type { Proposal, PublicKey } from '../model/index.js'
 import { WIRE } from '../model/wire.js'
 import { countApprovals } from './approvals.js'
-import type { Punctuality } from './punctuality.js'
-import type { Tempo } from './tempo.js'
+import type { RoundTimeouts } from './round-timeouts.js'
+import type { SlowValidatorDetector } from './slow-validator-detector.js'
 
 /** Release 0.3 holds its hearings in the ledgers whose seq is a multiple of this. */
 const HEARING_EVERY = 8
@@ -18,8 +18,8 @@ export interface SelectionOptions {
   unl: readonly PublicKey[]
   quorum: number
   wire: number
-  punctuality: Pick<Punctuality, 'awaitsProposalOf' | 'isPresent' | 'deservesTick'>
-  tempo: Pick<Tempo, 'isExecutionBound'>
+  punctuality: Pick<SlowValidatorDetector, 'awaitsProposalOf' | 'isPresent' | 'deservesTick'>
+  tempo: Pick<RoundTimeouts, 'isExecutionBound'>
 }
 
 /**

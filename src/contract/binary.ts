@@ -44,7 +44,7 @@ function isFile(path: string): boolean {
 const NOT_STARTED: (number | null)[] = [126, 127]
 
 /** The shims of pyenv, rbenv and asdf need their manager's files and the user's home, which a contract lacks. */
-export function findShimFault(binary: string, exitCode: number | null): string | null {
+export function checkShim(binary: string, exitCode: number | null): string | null {
   if (!NOT_STARTED.includes(exitCode) || basename(dirname(binary)) !== 'shims') return null
   const name = basename(binary)
   return `${name} is a shim of a version manager such as pyenv: set "binary" to the real program, such as /usr/bin/${name}`

@@ -1,5 +1,5 @@
 import { errorCodeOf, messageOf } from '../base/thrown.js'
-import { findShebangFault } from './shebang.js'
+import { checkShebang } from './shebang.js'
 
 export type ContractErrorCode =
   | 'invalid-options'
@@ -51,7 +51,7 @@ const EXEC_FAULTS: Record<string, string> = {
 
 /** Words a system error of execve(2). */
 export function execError(code: string, binary: string): ContractError {
-  const why = (code === 'ENOENT' ? findShebangFault(binary) : null) ?? EXEC_FAULTS[code] ?? findRemedy(code)
+  const why = (code === 'ENOENT' ? checkShebang(binary) : null) ?? EXEC_FAULTS[code] ?? findRemedy(code)
   const message = `the contract ${binary} could not be started (${code})`
   return new ContractError('start-failed', why === null ? message : `${message}: ${why}`)
 }

@@ -125,8 +125,8 @@ export class ContractRunner {
   }
 
   /** True if the last ledger ran a server whose generators agree with other nodes' only after a common start. */
-  get needsCommonStart(): boolean {
-    return this.#world.needsCommonStart
+  get needsCoordinatedRestart(): boolean {
+    return this.#world.needsCoordinatedRestart
   }
 
   /** Whether the tracer works here. No execution may be under way. */

@@ -4,7 +4,7 @@ import { closeSync, constants, openSync, readSync } from 'node:fs'
 const LINE_BYTES = 256
 
 /** Detects a shebang line with a Windows line ending. The carriage return is invisible in the system's error. */
-export function findShebangFault(path: string): string | null {
+export function checkShebang(path: string): string | null {
   const buffer = Buffer.alloc(LINE_BYTES)
   try {
     // The contract may have left a named pipe there, which would keep the node waiting for ever.

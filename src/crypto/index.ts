@@ -10,4 +10,4 @@ export {
   Signer,
   verifySignature
 } from './keys.js'
-export { findKeyFault, isPublicKey } from './weak-keys.js'
+export { checkKey, isPublicKey } from './weak-keys.js'

@@ -34,12 +34,12 @@ export function isSmallOrder(point: string): boolean {
 }
 
 /** Returns the reason why a key is unfit for a node or a user, or null. The reason completes the sentence "it ...". */
-export function findKeyFault(key: PublicKey): string | null {
+export function checkKey(key: PublicKey): string | null {
   if (isSmallOrder(key)) return 'is of small order, so that anybody could sign for it'
   return NOT_CANONICAL.test(key) ? 'is not in its canonical form' : null
 }
 
 /** True for a lower-case hex ed25519 key that may name a node or a user. */
 export function isPublicKey(key: PublicKey): boolean {
-  return HEX_KEY.test(key) && findKeyFault(key) === null
+  return HEX_KEY.test(key) && checkKey(key) === null
 }

@@ -5,7 +5,7 @@ import * as pb from '../codec/pb/join.js'
 import type { Ledger, PublicKey } from '../model/index.js'
 import { WIRE } from '../model/wire.js'
 import type { Network } from '../network/index.js'
-import type { Chain, LedgerFollower } from '../replication/driver/chain.js'
+import type { Chain, LedgerListener } from '../replication/driver/chain.js'
 import { JOIN_SERVICES } from '../replication/fetch/services.js'
 import { pause } from '../replication/pause.js'
 import type { Invitations } from './invitations.js'
@@ -53,7 +53,7 @@ export interface GuestsOptions {
 
 type GuestNetwork = Pick<Network, 'handle' | 'request' | 'on' | 'connected' | 'peer' | 'reviewGuests'>
 
-export class Guests implements LedgerFollower {
+export class Guests implements LedgerListener {
   readonly lists: GuestLists
   readonly #options: GuestsOptions
   /** The peers that have asked for this node's list on their present connection. */

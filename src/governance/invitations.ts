@@ -2,7 +2,7 @@ import * as v from 'valibot'
 import { AdminError, type InvitationRequest } from '../admin/index.js'
 import type { ConfigApproval, Hash, Ledger, PublicKey } from '../model/index.js'
 import { type Network, RequestError } from '../network/index.js'
-import type { Chain, LedgerFollower } from '../replication/driver/chain.js'
+import type { Chain, LedgerListener } from '../replication/driver/chain.js'
 import { JOIN_SERVICES } from '../replication/fetch/services.js'
 import { type MetaStore, readStored, writeStored } from '../replication/stored-json.js'
 import type { ApprovalSource } from './approvals.js'
@@ -41,7 +41,7 @@ export interface InvitationsOptions {
 }
 
 /** The invitations that this operator has approved. Each is this validator's approval for one node, while that node is ready. */
-export class Invitations implements LedgerFollower, ApprovalSource {
+export class Invitations implements LedgerListener, ApprovalSource {
   host: Host | null = null
   readonly #options: InvitationsOptions
   #entries: Entry[]

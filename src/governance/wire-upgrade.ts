@@ -3,14 +3,14 @@ import { abbreviate } from '../base/format.js'
 import type { ConfigApproval, Ledger, PublicKey } from '../model/index.js'
 import { WIRE, wireOf, YOUNG_LEDGERS } from '../model/wire.js'
 import type { Network } from '../network/index.js'
-import type { Chain, LedgerFollower } from '../replication/driver/chain.js'
+import type { Chain, LedgerListener } from '../replication/driver/chain.js'
 import { NodeError } from '../replication/errors.js'
 import type { ApprovalSource } from './approvals.js'
 
 type WireNetwork = Pick<Network, 'peer' | 'dropOutdated'>
 
 /** Moves the network to the newest wire version that every validator speaks. */
-export class WireUpgrade implements LedgerFollower, ApprovalSource {
+export class WireUpgrade implements LedgerListener, ApprovalSource {
   readonly #chain: Pick<Chain, 'agreed' | 'isValidator'>
   readonly #self: PublicKey
   readonly #log: Logger

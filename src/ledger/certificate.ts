@@ -8,7 +8,7 @@ import type { Certificate, Hash, PublicKey } from '../model/index.js'
  * `unl` must have signed a precommit for its network, seq, round and hash. A unanimous certificate needs the
  * prevotes of all members in round 0 instead. Every signature must be valid.
  *
- * Only `findClosingProblem` also checks that such prevotes were pledges, so callers must use that for a ledger.
+ * Only `checkClosing` also checks that such prevotes were pledges, so callers must use that for a ledger.
  */
 export function findCertificateProblem(
   certificate: Certificate,

@@ -21,7 +21,7 @@ export interface LedgerLink {
 }
 
 /** Checks the hash against the header, and the header against the body. Returns the problem, or null. */
-export function findBodyProblem(ledger: Ledger): string | null {
+export function checkBody(ledger: Ledger): string | null {
   const { header, hash, users, inputs, retry, config } = ledger
   if (ledgerHashOf(header) !== hash) return 'hash is not that of the header'
   if (usersHashOf(users) !== header.usersHash) return 'users are not those of the header'
@@ -59,7 +59,7 @@ function findResultProblem({ result }: LedgerHeader, config: ConsensusConfig): s
  * Checks that `certificate` closes the ledger under the previous ledger's `config`, or that the ledger is an accepted
  * recovery. Returns the problem, or null.
  */
-export function findClosingProblem(
+export function checkClosing(
   link: LedgerLink & Partial<Pick<Ledger, 'config'>>,
   certificate: Certificate,
   config: ConsensusConfig,
@@ -89,10 +89,10 @@ export function findLedgerProblem(
   recoveries: AcceptedRecoveries = NO_RECOVERIES
 ): string | null {
   return (
-    findBodyProblem(ledger) ??
+    checkBody(ledger) ??
     findLinkProblem(ledger.header, previous) ??
     findConfigProblem(ledger, previous) ??
     findResultProblem(ledger.header, config) ??
-    findClosingProblem(ledger, certificate, config, recoveries)
+    checkClosing(ledger, certificate, config, recoveries)
   )
 }

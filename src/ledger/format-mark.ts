@@ -1,12 +1,6 @@
 /** The ledger store's part in marking the storage format. storage-format.ts says why there are two marks. */
 import { dirname } from 'node:path'
-import {
-  findFormatProblem,
-  parseFormat,
-  readFormatFile,
-  STORAGE_FORMAT,
-  writeFormatFile
-} from '../base/storage-format.js'
+import { checkFormat, parseFormat, readFormatFile, STORAGE_FORMAT, writeFormatFile } from '../base/storage-format.js'
 import { messageOf } from '../base/thrown.js'
 import { LedgerStoreError } from './errors.js'
 import { KEYS } from './keys.js'
@@ -50,6 +44,6 @@ export async function writeFormatMarks(db: LedgerDb, table: LedgerTable): Promis
 }
 
 function refuseNewer(path: string, format: number | null): void {
-  const problem = findFormatProblem(dirname(path), format)
+  const problem = checkFormat(dirname(path), format)
   if (problem !== null) throw new LedgerStoreError('newer-layout', problem)
 }

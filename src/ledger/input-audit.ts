@@ -1,8 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { inputsHashOf, isForged, LIMITS, REQUEST_BATCH } from '../codec/index.js'
+import { advanceDedupLog, type DedupLog, dedupLogAt, linkAfter, loggedIdOf } from '../consensus/dedup-log.js'
 import { advanceNonces, isPremature, isStale, NO_NONCES } from '../consensus/nonces.js'
 import { type BatchObstacle, compareBatches, findObstacle } from '../consensus/request-batches.js'
-import { advanceTaken, linkAfter, loggedIdOf, type TakenLog, takenLogAt } from '../consensus/taken-log.js'
 import type { ConsensusConfig, Hash, Ledger, LedgerInput } from '../model/index.js'
 import { isBatch, isSigned, isUnsigned, requestsIn } from '../model/inputs/index.js'
 import { carriedIn, hasEffect, sortByOutcome } from '../model/retry.js'
@@ -22,11 +22,11 @@ const OBSTACLES: Record<BatchObstacle, string> = {
 /** Checks the signed inputs of consecutive ledgers without trusting their certificates. */
 export class InputAudit {
   #nonces = NO_NONCES
-  #taken: TakenLog
+  #taken: DedupLog
   #previous: Ledger | null = null
 
   /** @param taken the log before the first ledger. A repeat of a batch whose record it lacks is not found. */
-  constructor(taken = takenLogAt(undefined)) {
+  constructor(taken = dedupLogAt(undefined)) {
     this.#taken = taken
   }
 
@@ -44,10 +44,10 @@ export class InputAudit {
         return `input ${input.id} has expired, or its nonce is not above its user's last`
       }
     }
-    const problem = this.#findBatchProblem(ledger, config) ?? findRetryProblem(ledger, this.#previous, config)
+    const problem = this.#findBatchProblem(ledger, config) ?? checkRetry(ledger, this.#previous, config)
     this.#previous = ledger
     this.#nonces = advanceNonces(this.#nonces, seq, inputs)
-    this.#taken = advanceTaken(this.#taken, ledger)
+    this.#taken = advanceDedupLog(this.#taken, ledger)
     return problem
   }
 
@@ -79,7 +79,7 @@ export class InputAudit {
 }
 
 /** A ledger may carry only inputs that were taken and have had no effect, or one of them could take effect twice. */
-function findRetryProblem(ledger: Ledger, previous: Ledger | null, config: ConsensusConfig): string | null {
+function checkRetry(ledger: Ledger, previous: Ledger | null, config: ConsensusConfig): string | null {
   const { retry, result } = ledger.header
   if (retry === undefined) return null
   if (wireOf(config) < WIRE.retries) return `its waiting inputs need wire version ${WIRE.retries}`

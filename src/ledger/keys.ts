@@ -13,7 +13,7 @@ import type { Hash } from '../model/index.js'
  *     /inputs/<seq>      LedgerBody without users; absent when the ledger has no inputs
  *     /execution/<seq>   ExecutionRecord: attempts, own result, and the users who were told
  *     /outputs/<seq>     OutputList, the body of that record; agreed for every ledger below the tip
- *     /taken/<seq>       TakenRecord of a ledger with batches of requests; kept by their expiry, not by the history
+ *     /taken/<seq>       DedupRecord of a ledger with batches of requests; kept by their expiry, not by the history
  *     /hash/<hash>       seq (8 bytes), BLAKE3-256 of the value of /ledger/<seq>, that of the genesis without
  *     /users/<hash>      LedgerBody without inputs, once for all ledgers with these users
  *     /users-until/<h>   seq (8 bytes) of the last ledger with these users; absent while the tip has them

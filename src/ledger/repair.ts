@@ -1,7 +1,7 @@
 import type { Key } from 'interface-datastore'
 import { CodecError, decodeLedgerBody, usersHashOf } from '../codec/index.js'
 import type { ConsensusConfig, Genesis, Hash, Ledger } from '../model/index.js'
-import { findClosingProblem, findLedgerProblem, findLinkProblem, type LedgerLink } from './check.js'
+import { checkClosing, findLedgerProblem, findLinkProblem, type LedgerLink } from './check.js'
 import { isDamage, orNull } from './errors.js'
 import { decodeSeq, encodeSeq, KEYS } from './keys.js'
 import type { LedgerDb, WriteOp } from './leveldb/db.js'
@@ -81,7 +81,7 @@ async function isClosedByOne(options: StartOptions, seq: number): Promise<boolea
   if (entry === null) return false
   const config = await configBefore(options, seq)
   if (config?.unl.length !== 1) return false
-  return findClosingProblem(entry, entry.certificate(config.unl), config, ALL_RECOVERIES) === null
+  return checkClosing(entry, entry.certificate(config.unl), config, ALL_RECOVERIES) === null
 }
 
 /** The last milestone must be stored, and must have set the tip's config. */
@@ -114,7 +114,7 @@ async function findChainProblem(
 ): Promise<{ seq: number; what: string } | null> {
   let at = seq
   try {
-    const what = await findTipProblem(options, seq, withBody)
+    const what = await checkTip(options, seq, withBody)
     if (what !== null) return { seq, what }
     let above = await linkAt(options, seq)
     for (at = seq - 1; at >= Math.max(options.first - 1, seq - LINKS_CHECKED); at--) {
@@ -130,7 +130,7 @@ async function findChainProblem(
   }
 }
 
-async function findTipProblem(options: StartOptions, seq: number, withBody: boolean): Promise<string | null> {
+async function checkTip(options: StartOptions, seq: number, withBody: boolean): Promise<string | null> {
   const { table, first } = options
   if (seq === 0) return null
   const entry = await table.entry(seq)
@@ -138,7 +138,7 @@ async function findTipProblem(options: StartOptions, seq: number, withBody: bool
   if (seq < first) {
     const config = await configBefore(options, seq)
     if (config === null) return 'the config in force for it is missing'
-    return findClosingProblem(entry, entry.certificate(config.unl), config, ALL_RECOVERIES)
+    return checkClosing(entry, entry.certificate(config.unl), config, ALL_RECOVERIES)
   }
   const previous = await linkAt(options, seq - 1)
   if (previous === null) return `ledger ${seq - 1} before it is missing`
@@ -147,7 +147,7 @@ async function findTipProblem(options: StartOptions, seq: number, withBody: bool
   if (config === null) return `the config ${configHash} is missing`
   const certificate = entry.certificate(config.unl)
   if (withBody) return findLedgerProblem(await table.body(entry), certificate, previous, config, ALL_RECOVERIES)
-  return findLinkProblem(entry.header, previous) ?? findClosingProblem(entry, certificate, config, ALL_RECOVERIES)
+  return findLinkProblem(entry.header, previous) ?? checkClosing(entry, certificate, config, ALL_RECOVERIES)
 }
 
 /** Returns the config in force for ledger `seq`, according to the list of milestones. */

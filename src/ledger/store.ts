@@ -12,6 +12,7 @@ import {
   networkIdOf
 } from '../codec/index.js'
 import type { Certificate, ConsensusConfig, Genesis, Hash, Ledger, UserOutput } from '../model/index.js'
+import { DedupRecords } from './dedup-records.js'
 import { LedgerStoreError } from './errors.js'
 import { Executions } from './executions.js'
 import { checkFormatFile, FORMAT_MARK, readFormatMark, writeFormatMarks } from './format-mark.js'
@@ -26,7 +27,6 @@ import { NamedRecoveries } from './recovery.js'
 import { setAsideValues } from './set-aside-values.js'
 import { loadChain } from './start.js'
 import { checkStart, type Start, writeStart } from './start-from.js'
-import { TakenRecords } from './taken-records.js'
 import { appendOps, assertNext, dropUsersOps, pruneOps, replaceOps, usersBefore } from './writing.js'
 
 export interface LedgerStoreOptions {
@@ -57,7 +57,7 @@ const META_BYTES = 64 * 1024
  */
 export class LedgerStore extends LedgerReader {
   readonly executions = new Executions(this.db, this.table, this, (write) => this.#exclusive(write))
-  readonly taken = new TakenRecords(this.db, (write) => this.#exclusive(write))
+  readonly taken = new DedupRecords(this.db, (write) => this.#exclusive(write))
   readonly #log: Logger
   readonly #history: number
   #writes: Promise<unknown> = Promise.resolve()

@@ -1,6 +1,6 @@
 import { configHashOf, genesisLedger } from '../codec/index.js'
 import type { ConsensusConfig, Genesis, Hash } from '../model/index.js'
-import { findClosingProblem, findLinkProblem, type LedgerLink } from './check.js'
+import { checkClosing, findLinkProblem, type LedgerLink } from './check.js'
 import type { LedgerEntry } from './link-record.js'
 import { type AcceptedRecoveries, NO_RECOVERIES, type Recovery } from './recovery.js'
 
@@ -51,7 +51,7 @@ export class TrustChain {
     if (config === null) return 'it does not change the config'
     if (configHashOf(config) !== header.result.configHash) return 'config is not that of the header'
     if (header.result.configHash === this.configHash) return 'it has a config, and does not change it'
-    const problem = this.#findClosingProblem(entry)
+    const problem = this.#checkClosing(entry)
     if (problem !== null) return problem
     this.#last = { header, hash }
     this.#config = config
@@ -74,10 +74,10 @@ export class TrustChain {
     if (entry.config !== null || header.result.configHash !== this.configHash) {
       return 'it has another config than the last ledger that changed it'
     }
-    return this.#findClosingProblem(entry)
+    return this.#checkClosing(entry)
   }
 
-  #findClosingProblem(entry: LedgerEntry): string | null {
+  #checkClosing(entry: LedgerEntry): string | null {
     const { header } = entry
     const last = this.#last
     const before = last.header
@@ -89,7 +89,7 @@ export class TrustChain {
     if (header.seq <= before.seq) return `seq ${header.seq} is not after ${before.seq}`
     if (header.timeMs - before.timeMs < header.seq - before.seq) return `time ${header.timeMs} is too early for its seq`
     const { unl } = this.#config
-    const problem = findClosingProblem(entry, entry.certificate(unl), this.#config, this.#accepted)
+    const problem = checkClosing(entry, entry.certificate(unl), this.#config, this.#accepted)
     // A ledger takes one proposal from each validator at most.
     if (problem !== null || header.seq === before.seq + 1 || header.proposals.length <= unl.length) return problem
     return `it is built from ${header.proposals.length} proposals, and the UNL before it has ${unl.length}: changes of the config are left out`

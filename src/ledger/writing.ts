@@ -3,16 +3,16 @@ import {
   configHashOf,
   EMPTY_USERS_HASH,
   encodeConsensusConfig,
+  encodeDedupRecord,
   encodeInputsPart,
-  encodeTakenRecord,
   encodeUsersPart,
   HASH_BYTES,
   hexToBytes
 } from '../codec/index.js'
-import { recordOf } from '../consensus/taken-log.js'
+import { recordOf } from '../consensus/dedup-log.js'
 import { blake3Hex } from '../crypto/index.js'
 import type { Certificate, ConsensusConfig, Hash, Ledger } from '../model/index.js'
-import { findBodyProblem, findConfigProblem, findLinkProblem, type LedgerLink } from './check.js'
+import { checkBody, findConfigProblem, findLinkProblem, type LedgerLink } from './check.js'
 import { orNull } from './errors.js'
 import { decodeSeq, encodeSeq, KEYS } from './keys.js'
 import type { LedgerDb, WriteOp } from './leveldb/db.js'
@@ -23,7 +23,7 @@ import type { LedgerTable } from './records.js'
 export function assertNext(ledger: Ledger, certificate: Certificate, previous: LedgerLink): void {
   const { header } = ledger
   assert.equal(header.seq, previous.header.seq + 1, `append: ledger ${header.seq} after tip ${previous.header.seq}`)
-  const problem = findBodyProblem(ledger) ?? findLinkProblem(header, previous) ?? findConfigProblem(ledger, previous)
+  const problem = checkBody(ledger) ?? findLinkProblem(header, previous) ?? findConfigProblem(ledger, previous)
   assert.equal(problem, null, `append: ledger ${header.seq}: ${problem}`)
   assert.equal(certificate.seq, header.seq, `append: ledger ${header.seq}: certificate of another seq`)
   assert.equal(certificate.hash, ledger.hash, `append: ledger ${header.seq}: certificate of another ledger`)
@@ -54,7 +54,7 @@ export async function appendOps(
     ops.push({ type: 'put', key: KEYS.inputs(seq), value: encodeInputsPart(ledger) })
   const before = previous.header
   const taken = recordOf(before.taken, seq, ledger.inputs)
-  if (taken !== null) ops.push({ type: 'put', key: KEYS.taken(seq), value: encodeTakenRecord(taken) })
+  if (taken !== null) ops.push({ type: 'put', key: KEYS.taken(seq), value: encodeDedupRecord(taken) })
   // The users of a base that came without its body are not here.
   const isFirst = seq === first
   const key = KEYS.users(header.usersHash)

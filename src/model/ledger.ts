@@ -21,26 +21,26 @@ export interface LedgerHeader {
   /** One of the proposals has a salt. Their hashes then make the ledger's secret, and must reach no user. */
   isSalted?: true
   /** Absent until a ledger has taken a batch of requests. */
-  taken?: TakenLink
+  taken?: DedupLink
   /** Present while inputs of earlier ledgers wait to run again. */
   retry?: RetryLink
 }
 
 /** Names a record of the log of taken batches, and through it all earlier records. */
-export interface TakenLink {
+export interface DedupLink {
   hash: Hash
   /** That of the record. */
   untilMs: number
 }
 
 /** The batches of requests that one ledger has taken. */
-export interface TakenRecord {
+export interface DedupRecord {
   seq: number
   /** The latest expiry of all batches in this record and the earlier ones. */
   untilMs: number
   ids: Hash[]
   /** Absent in the first record. */
-  before?: TakenLink
+  before?: DedupLink
 }
 
 export type LedgerInput<Kind extends InputKind = InputKind> = Input<Kind> & {

@@ -29,7 +29,7 @@ export const WIRE = {
   fullInvitations: 7,
   unforeseenOrder: 7,
   strictAnswers: 7,
-  soleBatches: 7,
+  idempotentBatches: 7,
   declaredFrames: 7
 } as const
 

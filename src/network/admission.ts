@@ -5,7 +5,7 @@ import { chooseEvicted, groupOf } from './addresses/eviction.js'
 import type { Context } from './context.js'
 import type { Dialer } from './dialing/dialer.js'
 import { remoteOf } from './patches/socket.js'
-import type { HelloVerdict } from './peers/hello.js'
+import type { HelloDecision } from './peers/hello.js'
 import type { Peer } from './peers/link.js'
 import type { Peers } from './peers/peers.js'
 import { isRestricted, RESTRICTED } from './peers/restriction.js'
@@ -59,7 +59,7 @@ export class Admission {
     return isRestricted(this.#parts, peer)
   }
 
-  refuse(peer: PublicKey, remote: string): HelloVerdict | null {
+  refuse(peer: PublicKey, remote: string): HelloDecision | null {
     if (this.isRestricted(peer)) return RESTRICTED
     if (this.#parts.members.isTrusted(peer) || this.#parts.peers.countObservers() < this.#parts.limits.maxObservers)
       return null

@@ -9,9 +9,9 @@ export {
   RequestError,
   type RequestErrorCode
 } from './errors.js'
-export type { Handicap } from './handicaps.js'
 export { DEFAULT_LIMITS, type NetworkLimits } from './limits.js'
 export { createNetwork, type Network, openNetwork } from './network.js'
+export type { NonVotingReason } from './non-voting-reasons.js'
 export { DUPLICATE_KEY_ADVICE } from './peers/duplicate-keys.js'
 export { askForInvitation, MAX_INVITATION_BYTES } from './protocols/invitation.js'
 export type { RequestOptions } from './requests/client.js'
@@ -20,6 +20,7 @@ export { PENALTIES, type ScoreRule } from './scores.js'
 export type {
   Ban,
   GossipHandler,
+  GossipValidation,
   HelloInfo,
   NetworkEvents,
   NetworkOptions,
@@ -32,7 +33,6 @@ export type {
   Role,
   SelfDescription,
   Topic,
-  TransportName,
-  Verdict
+  TransportName
 } from './types.js'
 export { withDeadline } from './wire/deadline.js'

@@ -1,8 +1,8 @@
 import type { Logger } from 'pino'
 import type { KeyPair } from '../crypto/index.js'
 import type { Hash, PublicKey } from '../model/index.js'
-import type { Handicap } from './handicaps.js'
 import type { NetworkLimits } from './limits.js'
+import type { NonVotingReason } from './non-voting-reasons.js'
 
 export type Role = 'validator' | 'observer'
 
@@ -26,7 +26,7 @@ export interface SelfDescription {
   /** The recoveries that the operator has named. One that is not in the ledgers yet has the number 0. */
   recoveries?: { hash: Hash; seq: number }[]
   /** What keeps the node from voting, or would if it were a validator. Releases before wire version 6 do not tell. */
-  handicaps?: Handicap[]
+  handicaps?: NonVotingReason[]
   /** The node has every ledger, and deletes none. Those releases do not tell this either. */
   fullHistory?: boolean
 }
@@ -64,7 +64,7 @@ export interface PeerStatus {
   relay: boolean
   /** Members of the UNL to which the node has no working connection. */
   unreached: PublicKey[]
-  handicaps?: Handicap[]
+  handicaps?: NonVotingReason[]
   fullHistory?: boolean
 }
 
@@ -102,7 +102,7 @@ export interface PeerInfo {
   /** The same in its last hello, even a refused one; null if there was none. */
   lastWireVersion: number | null
   /** What it says keeps it from voting; null while not connected, and if its release does not tell. */
-  handicaps: Handicap[] | null
+  handicaps: NonVotingReason[] | null
   /** Whether it says that it keeps every ledger; null in the same cases. */
   fullHistory: boolean | null
   seq: number | null
@@ -179,9 +179,9 @@ export type Topic = 'consensus' | 'npl'
  * ledger.
  * The time is not charged to the peer, so the handler must bound it.
  */
-export type Verdict = 'accept' | 'uncharged' | 'ignore' | 'reject'
+export type GossipValidation = 'accept' | 'uncharged' | 'ignore' | 'reject'
 /** `from` is the peer that delivered the message, which need not be its author. */
-export type GossipHandler = (content: Uint8Array, from: PublicKey) => Verdict
+export type GossipHandler = (content: Uint8Array, from: PublicKey) => GossipValidation
 
 export interface PublishOptions {
   /** The content was published before, and must also reach the peers that have seen it. */

@@ -5,7 +5,7 @@ import type { Guests } from '../governance/guests.js'
 import { invitationOf } from '../governance/join/join-services.js'
 import type { WireUpgrade } from '../governance/wire-upgrade.js'
 import type { NetworkOptions } from '../network/index.js'
-import type { OwnHandicaps } from '../operator/own-handicaps.js'
+import type { OwnNonVotingReasons } from '../operator/own-non-voting-reasons.js'
 import type { Disk } from '../replication/disk.js'
 import { describeNetwork } from '../replication/genesis.js'
 import { keepsFullHistory } from '../replication/history/full-history.js'
@@ -15,7 +15,12 @@ import type { UserInputs } from '../replication/inputs/user-inputs.js'
 export function networkOptions(
   config: NodeConfig,
   disk: Disk,
-  { users, wire, handicaps, guests }: { users: UserInputs; wire: WireUpgrade; handicaps: OwnHandicaps; guests: Guests },
+  {
+    users,
+    wire,
+    handicaps,
+    guests
+  }: { users: UserInputs; wire: WireUpgrade; handicaps: OwnNonVotingReasons; guests: Guests },
   log: Logger
 ): NetworkOptions {
   const { networkId, genesis, ledgers, chain } = disk

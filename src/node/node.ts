@@ -22,7 +22,7 @@ import { wireOf } from '../model/wire.js'
 import { DEFAULT_LIMITS as NETWORK_LIMITS, openNetwork } from '../network/index.js'
 import { serveOperator } from '../operator/index.js'
 import type { NodeView } from '../operator/node-view.js'
-import { OwnHandicaps } from '../operator/own-handicaps.js'
+import { OwnNonVotingReasons } from '../operator/own-non-voting-reasons.js'
 import { findReasonToWait } from '../operator/quorum-guard.js'
 import { CloseTimes } from '../replication/close-times.js'
 import { Differences } from '../replication/differences/differences.js'
@@ -36,9 +36,9 @@ import { Backlog } from '../replication/execution/backlog.js'
 import { connectContractPeers } from '../replication/execution/contract-peers.js'
 import { DeliveredMark } from '../replication/execution/delivered.js'
 import { Executor } from '../replication/execution/executor.js'
+import { FastForward } from '../replication/execution/fast-forward.js'
 import type { NplBridge } from '../replication/execution/npl-bridge.js'
 import { connectPartyLine } from '../replication/execution/party-line.js'
-import { PassedOver } from '../replication/execution/passed-over.js'
 import { StateRepair } from '../replication/execution/state-repair.js'
 import { StateScrub } from '../replication/execution/state-scrub.js'
 import { PeerChoice } from '../replication/fetch/peer-choice.js'
@@ -48,8 +48,8 @@ import { serveState } from '../replication/fetch/state-copy.js'
 import { serveVotedUntil, VotedUntilPoll } from '../replication/fetch/voted-until.js'
 import { Forwarding } from '../replication/forwarding/forwarding.js'
 import { Checkpoints } from '../replication/history/checkpoints.js'
+import { DedupLogKeeper } from '../replication/history/dedup-log-keeper.js'
 import { createCatchUp, createScrub } from '../replication/history/index.js'
-import { TakenKeeper } from '../replication/history/taken-keeper.js'
 import { drainInputs } from '../replication/inputs/drain.js'
 import { LeftOutListeners } from '../replication/inputs/left-out-listeners.js'
 import { ProposalSource } from '../replication/inputs/proposal-source.js'
@@ -102,7 +102,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const { signal } = lifecycle
   const wire = new WireUpgrade(chain, signer.publicKey, log, disk.tip.seq)
   const users = new UserInputs({ config, networkId, chain, wire, tip: { ...disk.tip, knownFrom }, log })
-  const handicaps = new OwnHandicaps()
+  const handicaps = new OwnNonVotingReasons()
   const lists = await GuestLists.open({ self: signer.publicKey, ledgers, chain })
   const guests = new Guests({ lists, chain, isClosed: config.network.restrict, signal, log })
   const network = await openNetwork(networkOptions(config, disk, { users, wire, handicaps, guests }, log))
@@ -144,7 +144,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   )
   const catchUp = createCatchUp({ ...base, driver, recoveries: disk.recoveries })
   const closes = new CloseTimes()
-  const taken = new TakenKeeper({ ...consensus, driver })
+  const taken = new DedupLogKeeper({ ...consensus, driver })
 
   // New programs and new validators
   const programs = await openPrograms({ ...baseFor('deploy'), approvals })
@@ -171,7 +171,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const signed = createSignedRequests({ ...baseFor('requests'), driver, backlog, wire })
   const { requests, results } = signed
   const answers = new Answers({ users, proofs, events, requests: results, chain }, ledgers.executions, delivered)
-  const passedOver = new PassedOver({ ...baseFor('execution'), answers })
+  const passedOver = new FastForward({ ...baseFor('execution'), answers })
   const stateRepair = new StateRepair(baseFor('state'))
   const differences = new Differences(baseFor('differences'))
   const checkpoints = new Checkpoints(baseFor('state'))
@@ -203,7 +203,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
 
   // These two lines close the circle: what consensus draws on, and what follows from each closed ledger, in order.
   driver.connect({ source, executor, catchUp })
-  chain.addFollowers(
+  chain.addListeners(
     joinedId,
     disk.recoveries,
     wire,

@@ -1,11 +1,11 @@
 /** Names the validators that do not vote, each with its remedy. All words are this node's own; none come from a peer. */
 import type { Absentee } from '../admin/index.js'
 import { explainAbstention, isAbstentionCause } from '../consensus/abstention.js'
-import type { Handicap } from '../network/index.js'
+import type { NonVotingReason } from '../network/index.js'
 import { type Obstacle, Voters, type VotersView } from './voters.js'
 
 /** `forget-votes` ends these. */
-const FORGETFUL: readonly Handicap[] = ['journal-lost', 'ledgers-lost', 'parent-replaced']
+const FORGETFUL: readonly NonVotingReason[] = ['journal-lost', 'ledgers-lost', 'parent-replaced']
 
 const ASK_IT = '`hp-p2p doctor` on that node'
 
@@ -69,11 +69,11 @@ export function describeObstacle(obstacle: Obstacle): string {
     case 'unheard':
       return 'is connected, but sends no votes'
     case 'handicap':
-      return describeHandicap(obstacle.handicap)
+      return describeNonVotingReason(obstacle.handicap)
   }
 }
 
-function describeHandicap(handicap: Handicap): string {
+function describeNonVotingReason(handicap: NonVotingReason): string {
   if (isAbstentionCause(handicap)) return `abstains: ${explainAbstention(handicap)}`
   return {
     'no-state': 'lacks the agreed state',
@@ -112,11 +112,11 @@ function adviseOn(obstacle: Obstacle, outlook: Outlook): string {
     case 'unheard':
       return `run ${ASK_IT}, and read its log`
     case 'handicap':
-      return adviseOnHandicap(obstacle.handicap, outlook)
+      return adviseOnNonVoting(obstacle.handicap, outlook)
   }
 }
 
-function adviseOnHandicap(handicap: Handicap, outlook: Outlook): string {
+function adviseOnNonVoting(handicap: NonVotingReason, outlook: Outlook): string {
   if (FORGETFUL.includes(handicap)) {
     if (outlook === 'closes') return 'wait, and keep the other validators running: it votes again within about a minute'
     if (outlook === 'stands')

@@ -1,6 +1,6 @@
 /** Shows the guests of a closed network, and takes the operator's changes to them. */
 import { AdminError, type GuestRow } from '../admin/index.js'
-import { findKeyFault } from '../crypto/index.js'
+import { checkKey } from '../crypto/index.js'
 import { OBSERVERS_MAX } from '../governance/join/guest-lists.js'
 import type { PublicKey } from '../model/index.js'
 import type { NodeView } from './node-view.js'
@@ -26,7 +26,7 @@ export function describeLostGuests({ config, guests }: NodeView, validator: Publ
 }
 
 export async function admitGuest(node: NodeView, publicKey: PublicKey): Promise<{ publicKey: PublicKey }> {
-  const fault = findKeyFault(publicKey)
+  const fault = checkKey(publicKey)
   if (fault !== null) throw new AdminError('bad-request', `that key cannot be a node's: it ${fault}`)
   if (!node.driver.isValidator) throw new AdminError('refused', 'this node is an observer: only validators have guests')
   if (node.chain.isValidator(publicKey)) throw new AdminError('refused', 'that node is a validator, and needs no host')

@@ -12,7 +12,7 @@ import {
 } from '../admin/index.js'
 import { CodecError, configHashOf, LIMITS } from '../codec/index.js'
 import { isFulfilled } from '../consensus/approvals.js'
-import { findKeyFault } from '../crypto/index.js'
+import { checkKey } from '../crypto/index.js'
 import type { PendingChange } from '../governance/approvals.js'
 import { targetOfApproval } from '../model/approval-target.js'
 import type { ConfigApproval, PublicKey } from '../model/index.js'
@@ -141,7 +141,7 @@ function isSame(a: ConfigApproval, b: ConfigApproval): boolean {
 }
 
 function checkPossible(node: NodeView, wanted: ConfigApproval): void {
-  const fault = wanted.kind === 'add-validator' ? findKeyFault(wanted.key) : null
+  const fault = wanted.kind === 'add-validator' ? checkKey(wanted.key) : null
   if (fault !== null) throw new AdminError('bad-request', `that key cannot be a validator's: it ${fault}`)
   if (node.approvals.isPossible(wanted, node.chain.agreed)) return
   const { unl, minRoundtimeMs, roundtimeMs } = node.chain.agreed

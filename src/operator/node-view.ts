@@ -18,7 +18,7 @@ import type { ConsensusDriver } from '../replication/driver/consensus-driver.js'
 import type { ProposalPool } from '../replication/driver/proposal-pool.js'
 import type { Backlog } from '../replication/execution/backlog.js'
 import type { Executor } from '../replication/execution/executor.js'
-import type { PassedOver } from '../replication/execution/passed-over.js'
+import type { FastForward } from '../replication/execution/fast-forward.js'
 import type { StateRepair } from '../replication/execution/state-repair.js'
 import type { PeerChoice } from '../replication/fetch/peer-choice.js'
 import type { CatchUp } from '../replication/history/catch-up.js'
@@ -27,7 +27,7 @@ import type { UserInputs } from '../replication/inputs/user-inputs.js'
 import type { Recoveries } from '../replication/recovery/recoveries.js'
 import type { ContractReads } from '../services/reads/contract-reads.js'
 import type { StateStore } from '../state/index.js'
-import type { OwnHandicaps } from './own-handicaps.js'
+import type { OwnNonVotingReasons } from './own-non-voting-reasons.js'
 
 /** The parts of a running node that operators see. */
 export interface NodeView {
@@ -42,7 +42,7 @@ export interface NodeView {
   readonly trials: Trials
   readonly invitations: Invitations
   readonly guests: Guests
-  readonly handicaps: OwnHandicaps
+  readonly handicaps: OwnNonVotingReasons
   readonly wire: WireUpgrade
   readonly state: StateStore
   readonly log: Logger
@@ -57,7 +57,7 @@ export interface NodeView {
   readonly differences: Differences
   readonly backlog: Backlog
   readonly stateRepair: StateRepair
-  readonly passedOver: PassedOver
+  readonly passedOver: FastForward
   readonly catchUp: CatchUp
   readonly scrub: Scrub
   readonly users: UserInputs

@@ -2,7 +2,7 @@
 import { forcesAbstention, isAbstentionCause } from '../consensus/abstention.js'
 import type { PublicKey } from '../model/index.js'
 import { WIRE, wireOf } from '../model/wire.js'
-import type { Handicap, PeerInfo } from '../network/index.js'
+import type { NonVotingReason, PeerInfo } from '../network/index.js'
 import type { NodeView } from './node-view.js'
 
 /** Validators resend their messages until the ledger closes: every second, or every four in a large network. */
@@ -16,7 +16,7 @@ export type Obstacle =
   | { cause: 'refused'; by: 'us' | 'peer'; isOverRecovery: boolean }
   | { cause: 'too-old'; speaks: number; needed: number }
   | { cause: 'lagging'; seq: number | null; tip: number }
-  | { cause: 'handicap'; handicap: Handicap }
+  | { cause: 'handicap'; handicap: NonVotingReason }
 
 export interface UnlSize {
   validators: number
@@ -42,11 +42,11 @@ export class Voters {
 
   /** Returns why the node would not vote in a UNL of this size, or null if nothing speaks against it. */
   findObstacle(key: PublicKey, size: UnlSize): Obstacle | null {
-    if (key === this.#node.publicKey) return findHandicap(this.#node.handicaps.current, size)
+    if (key === this.#node.publicKey) return findNonVotingReason(this.#node.handicaps.current, size)
     const peer = this.#peer(key)
     if (!peer.connected) return this.#explainAbsence(peer)
     if (!peer.isResponsive) return { cause: 'frozen' }
-    const handicap = findHandicap(peer.handicaps ?? [], size)
+    const handicap = findNonVotingReason(peer.handicaps ?? [], size)
     if (handicap !== null) return handicap
     if (this.#isStill && this.#isCutOff(peer, size)) return { cause: 'cut-off' }
     // A message about a recent ledger is newer than any status.
@@ -119,7 +119,7 @@ function connectedMs({ connectedSince }: PeerInfo): number {
   return connectedSince === null ? 0 : Date.now() - connectedSince
 }
 
-function findHandicap(handicaps: readonly Handicap[], { validators, quorum }: UnlSize): Obstacle | null {
+function findNonVotingReason(handicaps: readonly NonVotingReason[], { validators, quorum }: UnlSize): Obstacle | null {
   const handicap = handicaps.find((name) => !isAbstentionCause(name) || forcesAbstention(name, validators, quorum))
   return handicap === undefined ? null : { cause: 'handicap', handicap }
 }

@@ -86,7 +86,7 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   await migrateLastRun(paths.lastRun, ledgers, aside)
   journal.carryResults(() => ledgers.executions.unsynced)
   const { tip, knownFrom } = await readTip(ledgers, log)
-  if (knownFrom > tip.seq + 1) abstentionReasons.push({ cause: 'history-incomplete', speaksFrom: knownFrom })
+  if (knownFrom > tip.seq + 1) abstentionReasons.push({ cause: 'history-incomplete', mayVoteFrom: knownFrom })
   const opened = { lock, aside, ledgers, chain, recoveries, state, runner, genesis, networkId }
   return { ...opened, journal, journalRecords: records, tip, knownFrom, abstentionReasons }
 }

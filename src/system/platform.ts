@@ -12,7 +12,7 @@ export function usesLinux(): boolean {
 }
 
 /** Says why the node goes the portable way, for the middle of a sentence. */
-export function explainPortable(): string {
+export function explainPosixFallback(): string {
   if (process.platform !== 'linux')
     return `this system is ${process.platform === 'darwin' ? 'macOS' : process.platform}`
   return existsSync('/proc/self/stat') ? 'HP_P2P_PORTABLE is set' : '/proc is not mounted'

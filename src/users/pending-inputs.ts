@@ -7,7 +7,7 @@ import { DEFAULT_PENDING_LIMITS, type PendingLimits } from './limits.js'
 import { PipeliningThrottle } from './pipelining-throttle.js'
 import { inputIdOf } from './proof.js'
 import { StableUserList } from './stable-user-list.js'
-import type { ClosedInput, InputSource, PendingInput, PendingVerdict, Selection } from './types.js'
+import type { ClosedInput, InputSource, PendingInput, QueueAdmission, Selection } from './types.js'
 import { type Entry, inputsOfOldestSession, oldestSessionOf, type Session, type UserQueue } from './user-queue.js'
 
 /** The fair share grows by this factor while no user waits for answers. */
@@ -94,7 +94,7 @@ export class PendingInputs {
     source: InputSource,
     content: Uint8Array,
     signature?: Pick<PendingInput<'signed'>, 'kind' | 'id' | 'signed'>
-  ): PendingVerdict {
+  ): QueueAdmission {
     const { user, sessionId, ordinal } = source
     const named = signature ?? { kind: 'unsigned' as const, id: inputIdOf(user, sessionId, ordinal, content) }
     if (source.address !== undefined) this.costs.arrived(user, source.address)
@@ -102,7 +102,7 @@ export class PendingInputs {
   }
 
   /** Queues an input that has its id. A batch of requests has no session. */
-  addInput(input: PendingInput, session: Session | null): PendingVerdict {
+  addInput(input: PendingInput, session: Session | null): QueueAdmission {
     const { user, id, content } = input
     const reason = this.#closedReason ?? this.#reasonToRefuse(this.#queues.get(user), content.length)
     if (reason !== null) return { taken: false, reason }
@@ -198,7 +198,7 @@ export class PendingInputs {
       this.#queues.delete(user)
       this.#queues.set(user, queue)
       // Other nodes now take this user for patient, and hold back their own inputs. The next ledger corrects them.
-      if (queue.entries.size > 1 && this.#throttle.seemsPatient(user)) continue
+      if (queue.entries.size > 1 && this.#throttle.seemsClosedLoop(user)) continue
       this.#countFree(queue, -1)
       queue.isPipelined = true
       this.#countFree(queue, 1)
@@ -277,7 +277,7 @@ export class PendingInputs {
   }
 
   get #factor(): number {
-    return this.#free.patient > 0 || this.#throttle.hasPatient(this.#isPipelining) ? 1 : PIPELINED_FACTOR
+    return this.#free.patient > 0 || this.#throttle.hasClosedLoopUser(this.#isPipelining) ? 1 : PIPELINED_FACTOR
   }
 
   #pipelinedWaitMs(): number {

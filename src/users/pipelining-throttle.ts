@@ -4,12 +4,12 @@ import type { PublicKey } from '../model/index.js'
 /** A user counts as a sender for this many ledgers after their last input. */
 const REMEMBERED_LEDGERS = 64
 /**
- * Patient users are remembered for `PATIENT_MS` or `PATIENT_LEDGERS`, whichever lasts longer. A user who pauses for
+ * Patient users are remembered for `CLOSED_LOOP_MS` or `CLOSED_LOOP_LEDGERS`, whichever lasts longer. A user who pauses for
  * longer will not notice a delay of half a ledger.
  */
-const PATIENT_MAX = 64
-const PATIENT_MS = 2000
-const PATIENT_LEDGERS = 4
+const CLOSED_LOOP_MAX = 64
+const CLOSED_LOOP_MS = 2000
+const CLOSED_LOOP_LEDGERS = 4
 /** The fraction of time for ledgers with pipelined inputs, and how much of it may be used in one burst. */
 const PIPELINED_SHARE = 1 / 3
 const PIPELINED_BURST_MS = 300
@@ -72,16 +72,16 @@ export class PipeliningThrottle {
   waitMs(isPipelining: (user: PublicKey) => boolean): number {
     if (this.#patient.size === 0) return 0
     const waitMs = Math.min(this.#pipelined.spend(0), this.#servedMs + PIPELINED_WAIT_MS - this.#now())
-    return waitMs > 0 && this.hasPatient(isPipelining) ? waitMs : 0
+    return waitMs > 0 && this.hasClosedLoopUser(isPipelining) ? waitMs : 0
   }
 
   /** True if the ledgers so far show this user as patient. */
-  seemsPatient(user: PublicKey): boolean {
+  seemsClosedLoop(user: PublicKey): boolean {
     return this.#patient.has(user)
   }
 
   /** True while a patient user is active. */
-  hasPatient(isPipelining: (user: PublicKey) => boolean): boolean {
+  hasClosedLoopUser(isPipelining: (user: PublicKey) => boolean): boolean {
     for (const [user, last] of this.#patient) if (this.#isThere(last) && !isPipelining(user)) return true
     return false
   }
@@ -106,7 +106,7 @@ export class PipeliningThrottle {
         this.#patient.set(user, { ledger: this.#ledgers, atMs: this.#now() })
     }
     for (const [user, last] of this.#patient) {
-      if (this.#patient.size <= PATIENT_MAX && this.#isThere(last)) break
+      if (this.#patient.size <= CLOSED_LOOP_MAX && this.#isThere(last)) break
       this.#patient.delete(user)
     }
     this.#authors = new Set(counts.keys())
@@ -115,7 +115,7 @@ export class PipeliningThrottle {
   }
 
   #isThere({ ledger, atMs }: { ledger: number; atMs: number }): boolean {
-    return ledger > this.#ledgers - PATIENT_LEDGERS || atMs > this.#now() - PATIENT_MS
+    return ledger > this.#ledgers - CLOSED_LOOP_LEDGERS || atMs > this.#now() - CLOSED_LOOP_MS
   }
 
   /** Charges the last ledger's duration to the pipelined share, if its pipelined inputs may have delayed anybody. */

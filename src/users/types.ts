@@ -5,7 +5,7 @@ import type { UserLimits } from './limits.js'
 import type { TlsFiles } from './port.js'
 import type { InputHandler, UserProtocol } from './user-protocol.js'
 
-export type { InputSource, InputVerdict } from './user-protocol.js'
+export type { InputAdmission, InputSource } from './user-protocol.js'
 
 export interface HotPocketPort {
   port: number
@@ -81,7 +81,7 @@ export type PendingInput<Kind extends InputKind = InputKind> = Readonly<Input<Ki
   readonly account?: string
 }
 
-export type PendingVerdict = { taken: true; id: Hash } | { taken: false; reason: string }
+export type QueueAdmission = { taken: true; id: Hash } | { taken: false; reason: string }
 
 /** Users ascending by key; inputs grouped by user in that order, each user's in their own order. Batches of requests come last. */
 export interface Selection {

@@ -13,9 +13,9 @@ export interface InputSource {
 }
 
 /** Whether the node took an input; a reason is for the user to read. */
-export type InputVerdict = { taken: true } | { taken: false; reason: string }
+export type InputAdmission = { taken: true } | { taken: false; reason: string }
 
-export type InputHandler = (source: InputSource, content: Uint8Array) => InputVerdict
+export type InputHandler = (source: InputSource, content: Uint8Array) => InputAdmission
 
 /** A JSON object that tells a user what became of their input or of a ledger. */
 export interface UserNotice {

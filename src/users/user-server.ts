@@ -16,7 +16,7 @@ import { Port, type TlsFiles } from './port.js'
 import { challengeOf, NONCE_BYTES, verifyUserProof } from './proof.js'
 import { ReadBatching } from './read-batching.js'
 import { UserTable } from './session-table.js'
-import type { InputVerdict, UserServerOptions, UserServerStatus } from './types.js'
+import type { InputAdmission, UserServerOptions, UserServerStatus } from './types.js'
 import type { InputHandler, ProtocolSession, UserNotice, UserProtocol } from './user-protocol.js'
 import type { UserWebSocket } from './web-socket.js'
 import { prototypeProtocol } from './websocket/protocol.js'
@@ -328,7 +328,7 @@ export class UserServer {
     this.#pacer.count(connection)
     const ordinal = connection.inputs
     connection.inputs += 1
-    let verdict: InputVerdict
+    let verdict: InputAdmission
     try {
       const source = { user: connection.user, proof: connection.proof, sessionId, ordinal, address: connection.address }
       verdict = handler(source, ownBytes(content))

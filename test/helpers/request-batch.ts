@@ -7,7 +7,7 @@ export interface BatchParts {
   networkId: Hash
   expiryMs: number
   nonce?: number
-  isSole?: boolean
+  isIdempotent?: boolean
   messages?: string[]
 }
 

@@ -103,7 +103,7 @@ const FIRST_MUTANTS: Mutant[] = [
   },
   {
     name: 'journaled proposal ignored at restart',
-    replacements: [{ file: CORE, from: 'this.#pace.noteProposal()', to: 'void 0' }],
+    replacements: [{ file: CORE, from: 'this.#scheduler.noteProposal()', to: 'void 0' }],
     firstSeed: 1,
     seedsMax: 400,
     expected: ['double-proposal']
@@ -210,8 +210,8 @@ const FIRST_MUTANTS: Mutant[] = [
     replacements: [
       {
         file: CORE,
-        from: 'speaksFrom: this.#journaled?.seq ?? 0',
-        to: 'speaksFrom: 0'
+        from: 'mayVoteFrom: this.#journaled?.seq ?? 0',
+        to: 'mayVoteFrom: 0'
       }
     ],
     firstSeed: 19,

@@ -71,8 +71,8 @@ export const RULE_MUTANTS: Mutant[] = [
     replacements: [
       {
         file: 'consensus.ts',
-        from: 'if (event.seq === this.#tip.seq) this.#pace',
-        to: 'this.#pace'
+        from: 'if (event.seq === this.#tip.seq) this.#scheduler',
+        to: 'this.#scheduler'
       }
     ],
     firstSeed: 37,
@@ -110,7 +110,7 @@ export const RULE_MUTANTS: Mutant[] = [
   },
   {
     name: 'proposal with another result than the attested one',
-    replacements: [{ file: 'pace.ts', from: 'this.#attested ?? this.#result', to: 'this.#result' }],
+    replacements: [{ file: 'proposal-scheduler.ts', from: 'this.#attested ?? this.#result', to: 'this.#result' }],
     firstSeed: 748,
     seedsMax: 400,
     expected: ['double-result'],

@@ -2,7 +2,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { shellWord } from '../../base/shell-word.js'
 import { LIMITS } from '../../codec/limits.js'
 import { loadConfig } from '../../config/index.js'
-import { findKeyFault } from '../../crypto/index.js'
+import { checkKey } from '../../crypto/index.js'
 import type { Hash, PublicKey } from '../../model/index.js'
 import type { RecoveryReport } from '../../node/index.js'
 import { usageError } from '../errors.js'
@@ -25,7 +25,7 @@ function collectKeys(text: string, previous: PublicKey[] = []): PublicKey[] {
     if (key === '') {
       throw new InvalidArgumentError('It must be public keys of 64 hex digits, as `hp-p2p id` shows, split by commas.')
     }
-    const fault = findKeyFault(key)
+    const fault = checkKey(key)
     if (fault !== null) throw new InvalidArgumentError(`The key ${key} ${fault}.`)
   }
   if (keys.length > LIMITS.validators) throw new InvalidArgumentError(`A UNL has at most ${LIMITS.validators} keys.`)

@@ -8,7 +8,7 @@ import { errorCodeOf } from '../../base/thrown.js'
 import { loadConfig } from '../../config/index.js'
 import { isWithin } from '../../contract/sandbox/programs.js'
 import type { LedgerSource } from '../../debug/replay/ledgers.js'
-import type { ReplayReport, VERDICTS, Verdict } from '../../debug/replay/replay.js'
+import type { ReplayOutcome, ReplayReport, VERDICTS } from '../../debug/replay/replay.js'
 import { CliError, usageError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
 import { loadBackup, orOffline, readLedger, readLedgers } from '../operator/node-api.js'
@@ -72,7 +72,7 @@ function printReport({ from, to, counts, findings, printed, notes }: ReplayRepor
   }
   if (from < to) printLine(`ledgers ${from} to ${to}:`)
   for (const [verdict, { words }] of Object.entries(verdicts)) {
-    const count = counts[verdict as Verdict]
+    const count = counts[verdict as ReplayOutcome]
     if (count === undefined) continue
     if (from < to) printLine(`  ${formatCount(count, 'ledger')} ${words}`)
     else if (findings.at(-1)?.seq !== from) printLine(`ledger ${from} ${words}`)

@@ -6,7 +6,7 @@ import { isFile, isReachable, statOrNull } from '../../base/files.js'
 import { shellWord } from '../../base/shell-word.js'
 import { findInPath } from '../../config/index.js'
 import { isInSystem } from '../../contract/sandbox/system-paths.js'
-import { findShebangFault } from '../../contract/shebang.js'
+import { checkShebang } from '../../contract/shebang.js'
 import { CliError } from '../errors.js'
 
 /** Matches a path in the new contract directory, where the operator will put the program later. */
@@ -25,7 +25,7 @@ export async function checkProgram(option: string, path: string): Promise<void> 
   await access(path, constants.X_OK).catch(() => {
     throw new CliError(`${option} is not executable: ${adviseOnNotExecutable(path)}`)
   })
-  const fault = findShebangFault(path)
+  const fault = checkShebang(path)
   if (fault !== null) throw new CliError(`${option} cannot be started: ${fault}`)
 }
 

@@ -13,7 +13,7 @@ const SEARCHED_BYTES = 64 * 1024 * 1024
 
 const readHead = (place: string) => withOpen(open(place, 'r'), (file) => readRange(file, 0, SQLITE_HEAD.length))
 
-async function findKeyFileFault(name: string, place: string): Promise<string | null> {
+async function checkKeyFile(name: string, place: string): Promise<string | null> {
   if (!name.endsWith('.json'))
     return /\.json(\.txt)?$/i.test(name) ? 'would be passed over: end its name with .json, in small letters' : null
   if (name.includes('/')) return `lies in a subfolder: name it ${KEY_FILES}${name.replaceAll('/', '%2F')}`
@@ -26,7 +26,7 @@ async function findKeyFileFault(name: string, place: string): Promise<string | n
 }
 
 async function findFault(path: string, place: string): Promise<string | null> {
-  if (path.startsWith(KEY_FILES)) return await findKeyFileFault(path.slice(KEY_FILES.length), place)
+  if (path.startsWith(KEY_FILES)) return await checkKeyFile(path.slice(KEY_FILES.length), place)
   if (path === 'state/db.sqlite') {
     const isDatabase = ['', SQLITE_HEAD].includes((await readHead(place)).toString('latin1'))
     return isDatabase ? null : 'is no SQLite database: if it holds SQL, make a migration of it'

@@ -2,7 +2,7 @@
 import { stat } from 'node:fs/promises'
 import { basename, isAbsolute, join, normalize, relative, resolve } from 'node:path'
 import { isFile } from '../../base/files.js'
-import { findShebangFault } from '../../contract/shebang.js'
+import { checkShebang } from '../../contract/shebang.js'
 import { isLeftOut } from '../../program/left-out.js'
 import type { Listing } from '../../program/listing.js'
 import type { ContractFile, ProgramCommand } from '../../program/manifest.js'
@@ -111,6 +111,6 @@ export function checkCommand(
   if (isAdapted && binary.endsWith('.wasm')) return
   if (!entry.executable)
     throw new CliError(`${basename(binary)} is not executable: \`chmod +x\` it, or start it with its interpreter`)
-  const fault = findShebangFault(sources.get(entry.path) as string)
+  const fault = checkShebang(sources.get(entry.path) as string)
   if (fault !== null) throw new CliError(`${basename(binary)} cannot be started: ${fault}`)
 }

@@ -1,6 +1,6 @@
 import type { ContractEvent, HotPocketClient, SubscribeOptions } from '../../client/node.js'
 import { BAD_CURSOR, parseCursor } from '../../codec/events/cursor.js'
-import { findPatternsFault } from '../../codec/events/topics.js'
+import { checkPatterns } from '../../codec/events/topics.js'
 import { usageError } from '../errors.js'
 import { formatJson, printable, printLine, printNote } from '../terminal/output.js'
 
@@ -23,7 +23,7 @@ export function checkSubscribeFlags({ subscribe, cursor, count, read = [] }: Sub
     if (cursor !== undefined || count !== undefined) throw usageError('--cursor and --count need --subscribe')
     return
   }
-  const fault = findPatternsFault(subscribe) ?? (parseCursor(cursor ?? '0') === null ? BAD_CURSOR : null)
+  const fault = checkPatterns(subscribe) ?? (parseCursor(cursor ?? '0') === null ? BAD_CURSOR : null)
   if (fault !== null) throw usageError(fault)
   if (read.length > 1) throw usageError('--subscribe takes only one --read')
 }

@@ -1,5 +1,5 @@
 import { BAD_CURSOR, parseCursor } from '../../codec/events/cursor.js'
-import { findPatternsFault } from '../../codec/events/topics.js'
+import { checkPatterns } from '../../codec/events/topics.js'
 import { HotPocketClientError } from '../errors.js'
 import { encodeMessage, type Message } from '../frames.js'
 import { type CallOptions, type Ending, withDeadline } from '../waiting.js'
@@ -50,7 +50,7 @@ export class Subscription<Value = unknown> implements AsyncIterable<ContractEven
   constructor(host: FeedHost, topics: readonly string[], options: SubscribeOptions, onEnd: () => void) {
     const { cursor = null, read, onState } = options
     this.#cursor = cursor === null ? null : String(cursor)
-    const fault = findPatternsFault(topics) ?? (parseCursor(this.#cursor ?? '0') === null ? BAD_CURSOR : null)
+    const fault = checkPatterns(topics) ?? (parseCursor(this.#cursor ?? '0') === null ? BAD_CURSOR : null)
     if (fault !== null) throw new TypeError(fault)
     if ((read === undefined) !== (onState === undefined)) throw new TypeError('give both read and onState, or neither')
     this.#options = options

@@ -3,7 +3,7 @@ import { tryParseJson } from '../../base/json.js'
 import { ANSWER_KINDS } from '../../codec/receipts/answer-hashes.js'
 import { RECEIPT_FORMAT, RECEIPT_LIMITS, toReceiptBytes } from '../../codec/receipts/receipt.js'
 import type { Hash, LedgerProof, PublicKey, ReceiptLink, RequestAnswer } from '../../model/index.js'
-import type { Verdict } from '../../model/verdict.js'
+import type { NoEffectProof } from '../../model/no-effect-proof.js'
 import { malformed } from './error.js'
 
 const VALIDATORS_MAX = 128
@@ -104,7 +104,7 @@ function ledgerOf(value: unknown): LedgerProof {
 }
 
 /** @throws ReceiptError */
-export function parseVerdict(value: unknown): Verdict {
+export function parseNoEffectProof(value: unknown): NoEffectProof {
   const fields = objectOf(value, 'the verdict', ['genesis', 'milestones', 'signatures'])
   return {
     genesis: textOf(fields.genesis, 'genesis'),
@@ -113,7 +113,7 @@ export function parseVerdict(value: unknown): Verdict {
   }
 }
 
-function milestoneOf(value: unknown): Verdict['milestones'][number] {
+function milestoneOf(value: unknown): NoEffectProof['milestones'][number] {
   const fields = objectOf(value, 'a milestone', [...LINK_FIELDS, 'config'])
   return { ...linkOf(fields), config: textOf(fields.config, 'config') }
 }

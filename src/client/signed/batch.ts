@@ -8,7 +8,7 @@ import type { Calls } from '../calls/calls.js'
 import { HotPocketClientError, withTicket } from '../errors.js'
 import type { KeyPair } from '../keys.js'
 import type { Settings } from '../options.js'
-import { checkVerdict } from '../receipts/verdict.js'
+import { checkNoEffectProof } from '../receipts/no-effect-proof.js'
 import { verifyReceipt } from '../receipts/verify.js'
 import { type Answers, decodeAnswers, type NoAnswers, type Reply, readRefusal } from './outcome.js'
 import { ProvenClock } from './proven-clock.js'
@@ -189,7 +189,7 @@ export class SignedBatch {
     try {
       if (reply.verdict === undefined)
         throw new Error('it has no signatures of validators, who may be away or not updated')
-      checkVerdict(reply.verdict, { user: this.user, content: this.content }, { network, recoveries, validators })
+      checkNoEffectProof(reply.verdict, { user: this.user, content: this.content }, { network, recoveries, validators })
       return reply
     } catch (error) {
       const reason = `it says that the request had no effect (${reply.reason}), but does not prove that: ${messageOf(error)}`

@@ -5,8 +5,8 @@ import { HotPocketClientError, isUncertain } from '../errors.js'
 import type { Notice } from '../messages.js'
 import { type Ending, TIMER_MS_MAX, withDeadline } from '../waiting.js'
 import { type BatchMaker, batchBytesOf, type Executed, type SignedBatch } from './batch.js'
-import { Doubts } from './doubts.js'
 import { type Flight, Flights } from './flights.js'
+import { InDoubtBatches } from './in-doubt-batches.js'
 import { type OutcomeOptions, outcomeOf } from './request.js'
 import { type Caller, type Outgoing, RequestQueue, type Sender } from './request-queue.js'
 import { cannotSign, Terms } from './terms.js'
@@ -29,7 +29,7 @@ export interface OutboxOptions {
 
 /** A client's requests, from the call until the outcome. It signs them in batches, wherever the node takes those. */
 export class Outbox {
-  readonly doubts = new Doubts((batch, ending) =>
+  readonly doubts = new InDoubtBatches((batch, ending) =>
     this.#ask(this.options.maker.resume(batch.ticketOf(0), false), ending)
   )
   readonly #queue = new RequestQueue()

@@ -4,7 +4,7 @@ import { bareIdOf } from '../../model/network-id.js'
 import { type Calls, REFUSAL_BOUNDS } from '../calls/calls.js'
 import { decodeText } from '../frames.js'
 import type { Settings } from '../options.js'
-import { checkTimeProof } from '../receipts/verdict.js'
+import { checkTimeProof } from '../receipts/no-effect-proof.js'
 
 const TIME_CALL = 3
 

@@ -5,7 +5,7 @@ import type { KeyPair } from '../keys.js'
 import type { Settings } from '../options.js'
 import { type Ending, Waiters } from '../waiting.js'
 import { BatchMaker, type Executed, type SignedBatch } from './batch.js'
-import { Doubts } from './doubts.js'
+import { InDoubtBatches } from './in-doubt-batches.js'
 import type { Reply } from './outcome.js'
 import type { Outgoing } from './request-queue.js'
 import { Terms } from './terms.js'
@@ -20,7 +20,7 @@ const OPEN_MAX = 128
 
 /** Signs a QuorumClient's request once, and gives it to every node. No single node can then drop or deny it. */
 export class QuorumSigner {
-  readonly doubts: Doubts
+  readonly doubts: InDoubtBatches
   readonly #maker: BatchMaker
   /** The batch of each call that has sent one. */
   readonly #sent = new WeakMap<Ending, SignedBatch>()
@@ -36,7 +36,7 @@ export class QuorumSigner {
     ask: (ticket: string, ending: Ending) => Promise<unknown>
   ) {
     this.#maker = new BatchMaker(keyPair, settings)
-    this.doubts = new Doubts((batch, ending) => ask(batch.ticketOf(0), ending))
+    this.doubts = new InDoubtBatches((batch, ending) => ask(batch.ticketOf(0), ending))
   }
 
   get knowsNetwork(): boolean {

@@ -17,20 +17,20 @@ export function splitEvents(list: Uint8Array): string[] {
 }
 
 /** Returns why an execution that has written these bytes fails, or null. */
-export function findEventsFault(list: Uint8Array): string | null {
+export function checkEvents(list: Uint8Array): string | null {
   if (list.length > EVENT_LIMITS.bytes) return TOO_MANY_EVENT_BYTES
   const lines = splitEvents(list)
   if (lines.length > EVENT_LIMITS.count) return `limit of ${EVENT_LIMITS.count} events`
   if (list.length > 0 && list.at(-1) !== 0x0a) return 'its last event lacks the line end'
   if (!isUtf8(list)) return 'its events are not UTF-8'
   for (const [index, line] of lines.entries()) {
-    const fault = findLineFault(line)
+    const fault = checkLine(line)
     if (fault !== null) return `its event ${index + 1} ${fault}`
   }
   return null
 }
 
-function findLineFault(line: string): string | null {
+function checkLine(line: string): string | null {
   if (line.length >= EVENT_LIMITS.lineBytes) return `has more than ${EVENT_LIMITS.lineBytes} bytes`
   if (!HEAD.test(line)) return 'does not begin with a topic and a space'
   // In server-sent events, a carriage return would end the line.

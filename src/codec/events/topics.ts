@@ -4,7 +4,7 @@ const PATTERNS_MAX = 32
 const PATTERN = /^(?:[\w./:-]{1,200}\*?|\*)$/
 
 /** Returns what is wrong with a subscription's topics, or null. */
-export function findPatternsFault(patterns: unknown): string | null {
+export function checkPatterns(patterns: unknown): string | null {
   if (!Array.isArray(patterns) || patterns.length === 0 || patterns.length > PATTERNS_MAX)
     return `name 1 to ${PATTERNS_MAX} topics`
   if (patterns.every((pattern) => typeof pattern === 'string' && PATTERN.test(pattern))) return null

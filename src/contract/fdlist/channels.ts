@@ -1,5 +1,5 @@
 import { constants, fstatSync, openSync } from 'node:fs'
-import { EVENT_LIMITS, findEventsFault, TOO_MANY_EVENT_BYTES } from '../../codec/events/list.js'
+import { checkEvents, EVENT_LIMITS, TOO_MANY_EVENT_BYTES } from '../../codec/events/list.js'
 import type { PublicKey, UserOutput } from '../../model/index.js'
 import type { ContractLimits } from '../limits.js'
 import { takesEvents, withEvents } from '../run/events.js'
@@ -107,7 +107,7 @@ export class FdListChannels {
       if (size > 0 && user) outputs.push({ user, content: readWhole(fd, size) })
     }
     const events = eventBytes === 0 ? new Uint8Array() : readWhole(this.#events as number, eventBytes)
-    const fault = findEventsFault(events)
+    const fault = checkEvents(events)
     return { outputs: fault === null ? withEvents(outputs, events) : [], reason: fault }
   }
 

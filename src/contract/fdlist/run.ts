@@ -1,6 +1,6 @@
 import { dirname, join, relative, resolve } from 'node:path'
 import { assertRequiredCalls } from '../../system/libc.js'
-import { findShimFault, resolveBinary } from '../binary.js'
+import { checkShim, resolveBinary } from '../binary.js'
 import { startError } from '../errors.js'
 import { MessageChannel } from '../party-line/message-channel.js'
 import { describeExit, type Exit } from '../process/start.js'
@@ -8,7 +8,7 @@ import { withAgreedPath } from '../run/agreed-world.js'
 import { linkOwnFiles } from '../run/own-files.js'
 import type { RunContext, RunResult } from '../run/types.js'
 import { isWithin } from '../sandbox/programs.js'
-import { findShebangFault } from '../shebang.js'
+import { checkShebang } from '../shebang.js'
 import type { StartSpec } from '../start/types.js'
 import { FdListChannels } from './channels.js'
 import { ReadingEnd } from './reading-end.js'
@@ -111,6 +111,6 @@ function usualSpecOf({ spec, options: { readOnly }, tools }: RunContext): StartS
 export function findFailure(exit: Exit, binary: string): string | null {
   if (exit.exitCode === 0) return null
   // With `#!/usr/bin/env`, a broken shebang shows as an exit code and not as a failed start.
-  const fault = exit.signal === null ? (findShebangFault(binary) ?? findShimFault(binary, exit.exitCode)) : null
+  const fault = exit.signal === null ? (checkShebang(binary) ?? checkShim(binary, exit.exitCode)) : null
   return `${describeExit(exit)}${fault === null ? '' : `: ${fault}`}`
 }

@@ -1,5 +1,5 @@
 import { LIMITS } from '../../codec/limits.js'
-import { findKeyFault } from '../../crypto/index.js'
+import { checkKey } from '../../crypto/index.js'
 import type { PublicKey } from '../../model/index.js'
 
 export type Mode = 'public' | 'private'
@@ -103,7 +103,7 @@ export class PatchFields {
     const keys = [...new Set(value.map((key: string) => key.slice(2).toLowerCase()))].sort()
     if (keys.length === 0 || keys.length > LIMITS.validators) throw this.#wrong(name, `1 to ${LIMITS.validators} keys`)
     for (const key of keys) {
-      const fault = before.includes(key) ? null : findKeyFault(key)
+      const fault = before.includes(key) ? null : checkKey(key)
       if (fault !== null) throw new PatchError(`ed${key} in ${name} is no node's public key: it ${fault}`)
     }
     return keys

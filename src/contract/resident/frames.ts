@@ -1,5 +1,5 @@
 /** The frames between the node and a resident program. protocols/resident.md specifies them. */
-import { EVENT_LIMITS, findEventsFault, TOO_MANY_EVENT_BYTES } from '../../codec/events/list.js'
+import { checkEvents, EVENT_LIMITS, TOO_MANY_EVENT_BYTES } from '../../codec/events/list.js'
 import type { PublicKey, UserOutput } from '../../model/index.js'
 import type { ContractLimits } from '../limits.js'
 import { takesEvents, withEvents } from '../run/events.js'
@@ -167,7 +167,7 @@ export class AnswerReader {
   }
 
   #finish(): void {
-    const fault = this.#events === null ? null : findEventsFault(this.#events.content)
+    const fault = this.#events === null ? null : checkEvents(this.#events.content)
     if (fault !== null) throw new FrameFault(fault)
     this.isDone = true
   }

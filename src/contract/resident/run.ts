@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { WrittenFile } from '../../system/file-writes.js'
 import { findFailure, specOf } from '../fdlist/run.js'
 import type { Exit } from '../process/start.js'
-import { adapterOf, needsCommonStart } from '../run/agreed-world.js'
+import { adapterOf, needsCoordinatedRestart } from '../run/agreed-world.js'
 import type { RunContext, RunResult } from '../run/types.js'
 import type { RunningContract, StartSpec } from '../start/types.js'
 import { AnswerReader, encodeExecution, FrameFault, headOf, usersOfEach } from './frames.js'
@@ -73,7 +73,7 @@ export class ResidentInterface {
       supervisor.settleLogs(process.logs, exit)
       if (!isRead && process.isAdapter) context.tools.adapterWarnings.pass(process.logs[1].tail, execution.seq)
       // A server that starts anew on one node alone gets other random bytes there.
-      const isKept = options.keepsResident !== false || needsCommonStart(execution, options)
+      const isKept = options.keepsResident !== false || needsCoordinatedRestart(execution, options)
       if (!last.isDone || supervisor.failure !== null || !isKept) await this.stop()
     }
   }

@@ -30,7 +30,7 @@ export function adapterOf({ settings = [] }: Program): string | null {
 }
 
 /** A server seeds its runtime's generators when it starts. They agree only if all nodes start it for the same request. */
-export const needsCommonStart = ({ secret, program }: Execution, original: Program): boolean =>
+export const needsCoordinatedRestart = ({ secret, program }: Execution, original: Program): boolean =>
   secret !== undefined && adapterOf(program ?? original) === 'http'
 
 /**
@@ -48,7 +48,7 @@ export function withAgreedPath(spec: StartSpec, { execution, options, tools }: R
 /** Its fields tell of the last execution. */
 export class AgreedWorld {
   lack: WorldLack | null = null
-  needsCommonStart = false
+  needsCoordinatedRestart = false
   readonly #options: RunnerOptions
   readonly #tools: RunTools
   #canTrace: boolean | null = null
@@ -68,7 +68,7 @@ export class AgreedWorld {
     const isWanted = adapterOf(program) !== null && this.#options.readOnly === undefined
     const cause = isWanted ? await this.#findCause(execution, makeRoom) : null
     const traced = isWanted && cause === null ? { tracing: { offersWorld: true } } : {}
-    this.needsCommonStart = needsCommonStart(execution, this.#options)
+    this.needsCoordinatedRestart = needsCoordinatedRestart(execution, this.#options)
     const lack = cause && {
       found: `the adapted program gets no agreed clock and random bytes, because ${LACKS[cause][0]}`,
       remedy: LACKS[cause][1]

@@ -1,9 +1,9 @@
 import { tmpdir } from 'node:os'
 import { loadLibc } from '../../system/libc.js'
-import { explainPortable, usesLinux } from '../../system/platform.js'
+import { explainPosixFallback, usesLinux } from '../../system/platform.js'
 import { OutputFiles } from '../fdlist/output-files.js'
 import { LogFile } from '../log-files.js'
-import { PortableWay } from '../portable/portable-way.js'
+import { PosixFallback } from '../posix-fallback/posix-fallback.js'
 import { CONTRACT_PATH } from '../process/command.js'
 import { ControlGroup } from '../process/control-group.js'
 import { Sandbox } from '../sandbox/sandbox.js'
@@ -25,12 +25,12 @@ export function createRunTools(options: RunnerOptions) {
     ? new TempFiles(tmpdir(), libc, false)
     : new TempFiles(chooseTempDir(4 * limits.ledgerOutputBytes), libc)
   const group = isPortable ? null : ControlGroup.open(logDir, libc)
-  const shared = { libc, files, group, portable: isPortable ? new PortableWay(libc) : undefined }
+  const shared = { libc, files, group, portable: isPortable ? new PosixFallback(libc) : undefined }
   const sandbox = new Sandbox({
     ...DEFAULT_SANDBOX,
     ...options.sandbox,
     ...shared,
-    obstacle: isPortable ? `the portable way has none, and ${explainPortable()}` : null,
+    obstacle: isPortable ? `the portable way has none, and ${explainPosixFallback()}` : null,
     dir,
     secretPaths: [logDir, ...(options.secretPaths ?? [])],
     searchPath: CONTRACT_PATH,

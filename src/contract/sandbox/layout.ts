@@ -175,7 +175,7 @@ function hide(path: string, at: string, host: HostFiles): string[] {
 }
 
 /** Why this directory cannot be shown to a contract without showing the system or the node, or null. */
-export function findLayoutProblem(dir: string): string | null {
+export function checkLayout(dir: string): string | null {
   const real = realPathOrNull(dir) ?? dir
   if (dirname(real) === real || ['/usr', '/etc', '/proc', '/dev', '/tmp', '/var', '/home', '/root'].includes(real)) {
     return `the contract directory cannot be ${real}: move it to a directory of its own`

@@ -10,7 +10,7 @@ import type { TempFiles } from '../temp-files.js'
 import { type BwrapFacts, findBwrap } from './bwrap.js'
 import { explainHidden } from './hidden.js'
 import { SandboxLaunch } from './launch.js'
-import { buildLayout, findLayoutProblem, findPathProblem, type Layout, type LayoutOptions } from './layout.js'
+import { buildLayout, checkLayout, findPathProblem, type Layout, type LayoutOptions } from './layout.js'
 import { findPrograms } from './programs.js'
 import { findRuntimes } from './runtimes.js'
 import { buildSyscallFilter, type FilterPart } from './seccomp.js'
@@ -135,7 +135,7 @@ export class Sandbox {
     const problems = paths.map((path) => findPathProblem(dir, path))
     this.#paths = paths.filter((_, index) => problems[index] === null)
     this.#leftOut = problems.filter((problem) => problem !== null)
-    this.#reason = this.#config.obstacle ?? findLayoutProblem(dir)
+    this.#reason = this.#config.obstacle ?? checkLayout(dir)
     if (mode === 'on') this.#reason ??= this.#leftOut[0] ?? null
     if (this.#reason === null) {
       const found = await findBwrap([process.env.PATH ?? '', this.#config.searchPath].join(delimiter))

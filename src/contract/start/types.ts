@@ -1,6 +1,6 @@
 import type { BoundLibc } from '../../system/libc.js'
 import type { ContractLimits } from '../limits.js'
-import type { PortableWay } from '../portable/portable-way.js'
+import type { PosixFallback } from '../posix-fallback/posix-fallback.js'
 import type { ControlGroup } from '../process/control-group.js'
 import type { Processes } from '../process/process-group.js'
 import type { Exit } from '../process/start.js'
@@ -41,7 +41,7 @@ export interface StartTools {
   /** Null if the contract runs without a sandbox. */
   sandbox: Sandbox | null
   /** This is set on the portable way, which has neither a group nor a sandbox. */
-  portable?: PortableWay | undefined
+  portable?: PosixFallback | undefined
 }
 
 /** Records the process through which a restarted node can end this contract. If it throws, the start fails. */

@@ -35,7 +35,7 @@ export const VERDICTS = {
   noState: { passes: false, words: 'could not run, because the state of that time was not reached' }
 } as const
 
-export type Verdict = keyof typeof VERDICTS
+export type ReplayOutcome = keyof typeof VERDICTS
 
 /** The verdict on a run that confirms what was agreed. */
 const CONFIRMED = { ok: 'same', failed: 'failed', 'state-only': 'stateOnly' } as const
@@ -66,9 +66,9 @@ export interface ReplayReport {
   ok: boolean
   from: number
   to: number
-  counts: Partial<Record<Verdict, number>>
+  counts: Partial<Record<ReplayOutcome, number>>
   /** The first ledgers that did not pass, or the only ledger. A ledger before `from` is among them if it blocked the way. */
-  findings: { seq: number; verdict: Verdict; lines: string[] }[]
+  findings: { seq: number; verdict: ReplayOutcome; lines: string[] }[]
   /** The end of what the contract printed, if a single ledger was replayed. */
   printed: string
   notes: string[]
@@ -165,7 +165,7 @@ class Replay {
     report.ok &&= VERDICTS[verdict].passes
   }
 
-  async #judge(entry: AgreedLedger): Promise<Verdict> {
+  async #judge(entry: AgreedLedger): Promise<ReplayOutcome> {
     const { ledger, config, nextConfig, agreed, contractId } = entry
     const { seq, result: before } = ledger.header
     const { from, to } = this.report
@@ -202,7 +202,8 @@ class Replay {
       )
     }
     let verdict = verdictOf(run, agreed, configs)
-    const lacksStart = node.runner.needsCommonStart && !this.#starts.isInStep && this.#options.debug === undefined
+    const lacksStart =
+      node.runner.needsCoordinatedRestart && !this.#starts.isInStep && this.#options.debug === undefined
     if (verdict === 'differs' && lacksStart) [verdict, this.lacksStart] = ['noStart', true]
     const isReported = seq >= from ? isSingle || !VERDICTS[verdict].passes : run.stateRoot !== agreed.stateRoot
     if (isReported)
@@ -214,14 +215,14 @@ class Replay {
     return verdict
   }
 
-  async #find(seq: number, verdict: Verdict, describe: () => Promise<string[]>): Promise<Verdict> {
+  async #find(seq: number, verdict: ReplayOutcome, describe: () => Promise<string[]>): Promise<ReplayOutcome> {
     const { findings } = this.report
     if (findings.length < FINDINGS_MAX) findings.push({ seq, verdict, lines: await describe() })
     else this.note(`only the first ${FINDINGS_MAX} findings are shown: --from shows later ones`)
     return verdict
   }
 
-  async #describe({ result, stateRoot }: ScratchRun, verdict: Verdict, entry: AgreedLedger): Promise<string[]> {
+  async #describe({ result, stateRoot }: ScratchRun, verdict: ReplayOutcome, entry: AgreedLedger): Promise<string[]> {
     const { ledger, config, agreed, outputs } = entry
     const { failure } = result.parts
     if (VERDICTS[verdict].passes) {
@@ -242,7 +243,7 @@ function verdictOf(
   { status, stateRoot, outputsRoot, outcome }: ScratchRun,
   agreed: AgreedResult,
   configs: ConfigComparison
-): Verdict {
+): ReplayOutcome {
   if (agreed.status === 'void') return 'void'
   const isSame = isConfirmed({ status, stateRoot, outputsRoot }, agreed)
   if (isSame && configs.verdict === 'same') return CONFIRMED[agreed.status]

@@ -5,7 +5,7 @@ import { periodOf } from '../../contract/resident/run.js'
 import { adapterOf } from '../../contract/run/agreed-world.js'
 import { findProgram } from '../../governance/deploy/store.js'
 import type { Hash, LedgerHeader } from '../../model/index.js'
-import { ASK_LIFE_MS, StartRequests } from '../../replication/execution/common-start.js'
+import { ASK_LIFE_MS, StartRequests } from '../../replication/execution/coordinated-restart.js'
 import type { ScratchNode } from '../scratch-node.js'
 import type { AgreedLedger } from './ledgers.js'
 

@@ -9,7 +9,7 @@ import { isOnTrial } from '../../consensus/trial.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import { LOG_FILES, readLastLines } from '../../logs/index.js'
 import type { ConfigApproval, ConsensusConfig, Ledger } from '../../model/index.js'
-import type { Chain, LedgerFollower } from '../../replication/driver/chain.js'
+import type { Chain, LedgerListener } from '../../replication/driver/chain.js'
 import { readStored, writeStored } from '../../replication/stored-json.js'
 import { findLastDeploy, isUndone, readDeployments } from './history.js'
 
@@ -32,7 +32,7 @@ export interface TrialsOptions {
 }
 
 /** Follows the trials of deployed programs, to tell the operator why one has failed and to keep it from coming back. */
-export class Trials implements LedgerFollower {
+export class Trials implements LedgerListener {
   readonly #options: TrialsOptions
   #undone: Undone | null = null
   #failure: Failure | null = null

@@ -2,7 +2,7 @@
 import * as v from 'valibot'
 import type { Ledger, PublicKey } from '../../model/index.js'
 import { prefixOf } from '../../model/network-id.js'
-import type { Chain, LedgerFollower } from '../../replication/driver/chain.js'
+import type { Chain, LedgerListener } from '../../replication/driver/chain.js'
 import { type MetaStore, readStored, writeStored } from '../../replication/stored-json.js'
 
 /** A node has as many places for observers. */
@@ -49,7 +49,7 @@ export function saveInviter(store: MetaStore, key: PublicKey, untilSeq: number):
 const isLive = ({ untilMs }: Guest): boolean => untilMs === 0 || Date.now() < untilMs
 
 /** Keeps this node's guests, and the last list of each other validator, which holds while that one is away. */
-export class GuestLists implements LedgerFollower {
+export class GuestLists implements LedgerListener {
   /** The holders of this node's open invitations. */
   invited: () => Guest[] = () => []
   readonly #options: GuestListsOptions

@@ -2,7 +2,7 @@ import type { Logger } from 'pino'
 import * as v from 'valibot'
 import type { LedgerStore } from '../../ledger/index.js'
 import { parseNetworkId, prefixOf } from '../../model/network-id.js'
-import type { LedgerFollower } from '../../replication/driver/chain.js'
+import type { LedgerListener } from '../../replication/driver/chain.js'
 import { NodeError } from '../../replication/errors.js'
 import { type MetaStore, readStored, writeStored } from '../../replication/stored-json.js'
 
@@ -38,7 +38,7 @@ const describeWait = (since: number): string =>
   `the node serves no users until its ledgers have passed ledger ${since}, and show the validators that the id names`
 
 /** Keeps users from a joined node whose ledgers may still be a former quorum's invention. */
-export class JoinedId implements LedgerFollower {
+export class JoinedId implements LedgerListener {
   #serve = async (): Promise<void> => {}
 
   /** @param id null if there is nothing left to check */

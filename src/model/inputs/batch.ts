@@ -30,5 +30,5 @@ export const BATCH_RULES: InputRules<BatchInput> = {
   // The id covers the content, and not the signature.
   hashedBytesOf: ({ batch }) => batch.signature,
   requestsIn: ({ batch }) => batch.requests,
-  featureOf: ({ batch }) => (batch.claim === undefined ? 'requestBatches' : 'soleBatches')
+  featureOf: ({ batch }) => (batch.claim === undefined ? 'requestBatches' : 'idempotentBatches')
 }

@@ -23,5 +23,5 @@ export interface InputRules<Input> {
   /** How many messages the contract gets of it. */
   requestsIn(input: Input): number
   /** The key of `WIRE` that names the oldest version with such an input. */
-  featureOf(input: Input): 'oldest' | 'signedInputs' | 'requestBatches' | 'soleBatches'
+  featureOf(input: Input): 'oldest' | 'signedInputs' | 'requestBatches' | 'idempotentBatches'
 }

@@ -32,7 +32,7 @@ function describeParts(parts: readonly Part[]): string {
 }
 
 /** What is wrong with the host and the protocols of a direct address, or null. */
-function findDirectFault(parts: readonly Part[]): string | null {
+function checkDirect(parts: readonly Part[]): string | null {
   const [host, ...stack] = parts
   if (host?.name === 'dnsaddr') return stack.length === 0 ? null : 'after /dnsaddr/NAME it may have /p2p only'
   if (host === undefined || !HOSTS.has(host.name)) return 'it must begin with /ip4, /ip6, /dns or /dnsaddr'
@@ -47,12 +47,12 @@ function findDirectFault(parts: readonly Part[]): string | null {
 /** What is wrong with an address without its last /p2p part, or null. */
 function findFault(parts: readonly Part[], peerId: string | null): string | null {
   const circuit = parts.findIndex(({ name }) => name === 'p2p-circuit')
-  if (circuit === -1) return findDirectFault(parts)
+  if (circuit === -1) return checkDirect(parts)
   const after = parts.slice(circuit + 1).map(({ name }) => name)
   if (parts[circuit - 1]?.name !== 'p2p') return 'before /p2p-circuit it must have /p2p with the id of the relay'
   if (after.length > 0 && after.join('/') !== 'webrtc') return 'after /p2p-circuit it may have /p2p only'
   if (peerId === null) return 'after /p2p-circuit it must have /p2p with the id of the node behind the relay'
-  return findDirectFault(parts.slice(0, circuit - 1))
+  return checkDirect(parts.slice(0, circuit - 1))
 }
 
 /**

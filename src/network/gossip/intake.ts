@@ -6,7 +6,7 @@ import type { PublicKey } from '../../model/index.js'
 import type { Context } from '../context.js'
 import type { Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
-import type { GossipHandler, Topic, Verdict } from '../types.js'
+import type { GossipHandler, GossipValidation, Topic } from '../types.js'
 import { chooseForwards, type Reach } from './forwarding.js'
 import type { FramePart } from './gossip-frame.js'
 import { findProblem, HEADER_BYTES, messageIdOf, TOPICS } from './gossip-message.js'
@@ -125,7 +125,7 @@ export class Intake {
     return this.#acceptUnlessWithdrawn(topic)
   }
 
-  #handle(from: PublicKey, topic: Topic, data: Uint8Array): Verdict {
+  #handle(from: PublicKey, topic: Topic, data: Uint8Array): GossipValidation {
     try {
       return this.#handlers.get(topic)?.(data.subarray(HEADER_BYTES), from) ?? 'ignore'
     } catch (error) {

@@ -5,7 +5,7 @@ import { bytesToHex, CodecError, checkInteger } from '../../codec/canonical.js'
 import { LIMITS } from '../../codec/limits.js'
 import { Hello, Verdict } from '../../codec/pb/network.js'
 import type { Hash, PublicKey } from '../../model/index.js'
-import { decodeHandicaps, encodeHandicaps } from '../handicaps.js'
+import { decodeNonVotingReasons, encodeNonVotingReasons } from '../non-voting-reasons.js'
 import type { HelloInfo, SelfDescription } from '../types.js'
 import type { Deadline } from '../wire/deadline.js'
 import { decodeLenient, fromHex, wellFormed } from '../wire/decode.js'
@@ -19,7 +19,7 @@ const MAX_HELLO_BYTES = 16 * 1024
 const MAX_TEXT = 256
 const MAX_TOLD_ADDRESSES = 32
 
-export interface HelloVerdict {
+export interface HelloDecision {
   accepted: boolean
   /** 'ok', 'other-network', 'banned', 'full', 'restricted', 'version' */
   code: string
@@ -68,7 +68,7 @@ export function encodeHello(info: HelloInfo): Uint8Array {
     relay: info.relay,
     recoveries: (info.recoveries ?? []).map(({ hash, seq }) => ({ hash: fromHex(hash), seq })),
     observed: info.observed,
-    handicaps: encodeHandicaps(info.handicaps),
+    handicaps: encodeNonVotingReasons(info.handicaps),
     fullHistory: info.fullHistory
   })
 }
@@ -102,7 +102,7 @@ export function decodeHello(body: Uint8Array, from: PublicKey): HelloInfo {
     relay: hello.relay,
     ...(hello.recoveries.length > 0 && { recoveries: hello.recoveries.map(readRecovery) }),
     observed: text('observed', hello.observed),
-    ...decodeHandicaps(hello.handicaps),
+    ...decodeNonVotingReasons(hello.handicaps),
     fullHistory: hello.fullHistory
   }
 }
@@ -132,7 +132,7 @@ function sentence(whose: string, things: string[]): string {
 }
 
 /** What to tell the peer, or null when it may stay. 'your UNL differs' */
-export function judgeHello(ours: HelloInfo, theirs: HelloInfo): HelloVerdict | null {
+export function judgeHello(ours: HelloInfo, theirs: HelloInfo): HelloDecision | null {
   const gap = findVersionGap(ours, theirs)
   if (gap !== null) return { accepted: false, code: 'version', reason: gap }
   const differences = findDifferences(ours, theirs)
@@ -158,9 +158,9 @@ export async function exchangeHello(
   dialled: boolean,
   own: (theirs: HelloInfo | null) => HelloInfo,
   from: PublicKey,
-  decide: (ours: HelloInfo, theirs: HelloInfo) => HelloVerdict,
+  decide: (ours: HelloInfo, theirs: HelloInfo) => HelloDecision,
   deadline: Deadline
-): Promise<{ ours: HelloInfo; theirs: HelloInfo; given: HelloVerdict; received: HelloVerdict }> {
+): Promise<{ ours: HelloInfo; theirs: HelloInfo; given: HelloDecision; received: HelloDecision }> {
   const reader = new FrameReader(stream)
   const read = async (): Promise<Uint8Array> => {
     const frame = await reader.read(MAX_HELLO_BYTES, deadline)
@@ -180,11 +180,11 @@ export async function exchangeHello(
   }
   const given = decide(ours, theirs)
   await write(Verdict.encode(given))
-  return { ours, theirs, given, received: decodeVerdict(await read()) }
+  return { ours, theirs, given, received: decodeHelloDecision(await read()) }
 }
 
 /** @throws CodecError */
-export function decodeVerdict(body: Uint8Array): HelloVerdict {
+export function decodeHelloDecision(body: Uint8Array): HelloDecision {
   const { accepted, code, reason } = decodeLenient(Verdict, body, 'verdict')
   return { accepted, code: text('code', code), reason: text('reason', reason) }
 }

@@ -6,11 +6,11 @@ import { toPublicKey } from '../addresses/peer-id.js'
 import type { Context } from '../context.js'
 import type { HelloInfo } from '../types.js'
 import { interceptStreams } from '../wire/registrar.js'
-import type { HelloVerdict } from './hello.js'
+import type { HelloDecision } from './hello.js'
 
 type Rules = Pick<Context, 'options' | 'members'>
 
-export const RESTRICTED: HelloVerdict = {
+export const RESTRICTED: HelloDecision = {
   accepted: false,
   code: 'restricted',
   reason: 'this node takes only validators and their guests: a validator can admit you with `hp-p2p peers admit`'

@@ -15,7 +15,7 @@ import {
   exchangeHello,
   GOODBYE_PROTOCOL,
   HELLO_PROTOCOL,
-  type HelloVerdict,
+  type HelloDecision,
   judgeHello
 } from '../peers/hello.js'
 import { type Link, statusOf } from '../peers/link.js'
@@ -177,7 +177,7 @@ export class Greeter {
     }
   }
 
-  #decide(ours: HelloInfo, theirs: HelloInfo, remote: string): HelloVerdict {
+  #decide(ours: HelloInfo, theirs: HelloInfo, remote: string): HelloDecision {
     // This comes before the versions, so that an older release hears of the recovery too.
     const branch = ours.networkId === theirs.networkId ? this.#parts.options.node.judgeBranch?.(theirs) : null
     if (typeof branch === 'string') return { accepted: false, code: 'recovery', reason: branch }
@@ -240,7 +240,7 @@ export class Greeter {
     this.#parts.peers.cut(link, new Error('hello failed'))
   }
 
-  #refused(publicKey: PublicKey, verdict: HelloVerdict, by: 'us' | 'peer'): void {
+  #refused(publicKey: PublicKey, verdict: HelloDecision, by: 'us' | 'peer'): void {
     const reason = verdict.reason === '' ? verdict.code : verdict.reason
     this.#parts.peers.notes.rememberRefusal(publicKey, { by, code: verdict.code }, reason)
     if (this.#parts.peers.notes.isNews(`${publicKey} ${by} ${reason}`)) {

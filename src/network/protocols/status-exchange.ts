@@ -8,7 +8,7 @@ import type { Context } from '../context.js'
 import type { Liveness } from '../dialing/liveness.js'
 import type { Upgrades } from '../dialing/upgrades.js'
 import type { Gossip } from '../gossip/gossip.js'
-import { decodeHandicaps, encodeHandicaps } from '../handicaps.js'
+import { decodeNonVotingReasons, encodeNonVotingReasons } from '../non-voting-reasons.js'
 import { remoteOf } from '../patches/socket.js'
 import type { Contacts } from '../peers/contacts.js'
 import type { Link } from '../peers/link.js'
@@ -51,7 +51,7 @@ function encodeStatus(status: PeerStatus): Uint8Array {
     addresses: addresses.slice(0, MAX_STATUS_ADDRESSES),
     relay,
     unreached: unreached.slice(0, MAX_UNREACHED).map(fromHex),
-    handicaps: encodeHandicaps(handicaps),
+    handicaps: encodeNonVotingReasons(handicaps),
     fullHistory
   })
 }
@@ -73,7 +73,7 @@ export function decodeStatus(body: Uint8Array): PeerStatus {
     addresses: addresses.map(wellFormed),
     relay,
     unreached: unreached.map((key) => bytesToHex(key, 32, 'unreached')),
-    ...decodeHandicaps(handicaps),
+    ...decodeNonVotingReasons(handicaps),
     fullHistory
   }
 }

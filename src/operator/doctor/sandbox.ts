@@ -9,14 +9,14 @@ export function examineSurroundings({ sandbox, capabilities, worldLack }: Contra
   return [
     ...(portable === null
       ? [examineSandbox(sandbox), examineProcessBound(processBound)]
-      : [examinePortable(portable, sandbox)]),
+      : [examinePosixFallback(portable, sandbox)]),
     ...(worldLack ? [check('agreed world', 'warning', worldLack.found, worldLack.remedy)] : []),
     ...lacks.map((lack) => check('C library', 'warning', lack, advice))
   ]
 }
 
 /** Nothing that the operator could install would bring a sandbox or a control group. */
-function examinePortable(lack: string, { mode }: SandboxFact): DoctorCheck {
+function examinePosixFallback(lack: string, { mode }: SandboxFact): DoctorCheck {
   if (mode === 'on') return check('sandbox', 'problem', lack, 'set `sandbox` to auto, or run the node on Linux')
   return check('sandbox', 'warning', lack, 'run only contracts that you trust here, and all others on Linux')
 }

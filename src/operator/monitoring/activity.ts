@@ -3,7 +3,7 @@ import { BoundedMap } from '../../base/collections/index.js'
 import type { LedgerRow, Participation } from '../../console/index.js'
 import { orNull } from '../../ledger/index.js'
 import type { Certificate, Ledger, PublicKey } from '../../model/index.js'
-import type { LedgerFollower } from '../../replication/driver/chain.js'
+import type { LedgerListener } from '../../replication/driver/chain.js'
 import type { ExecutionObserver, LastExecution } from '../../replication/execution/executor.js'
 import { missingValidators, type NodeView } from '../node-view.js'
 
@@ -35,7 +35,7 @@ function withRow(rows: LedgerRow[], row: LedgerRow): LedgerRow[] {
 }
 
 /** Keeps the recent ledgers in memory, so that an open console reads no disk. Its events feed the metrics. */
-export class Activity extends EventEmitter<ActivityEvents> implements LedgerFollower, ExecutionObserver {
+export class Activity extends EventEmitter<ActivityEvents> implements LedgerListener, ExecutionObserver {
   ledgers: LedgerRow[] = []
   eventful: LedgerRow[] = []
   readonly participation = new Map<PublicKey, Participation[]>()

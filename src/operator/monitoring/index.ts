@@ -28,7 +28,7 @@ export class Monitoring {
     const monitoring = new Monitoring(node, createConsoleSource(node, admin, activity))
     const address = node.config.admin
     const metrics = address === undefined ? null : (await import('./metrics.js')).createMetrics(node, admin, activity)
-    node.chain.addFollowers(activity)
+    node.chain.addListeners(activity)
     node.driver.observer = activity
     node.executor.observer = activity
     const readiness = cached(PROBE_MS, async () => answerProbe(admin, '/readyz'))

@@ -16,7 +16,7 @@ function listChanges(before: ConsensusConfig, after: ConsensusConfig): string[] 
 }
 
 /** A part that acts on each closed ledger, once the ledger is on disk and its config is in force. */
-export interface LedgerFollower {
+export interface LedgerListener {
   /** @param beganMs when the ledger was first proposed, by performance.now() */
   ledgerClosed(ledger: Ledger, beganMs: number, certificate: Certificate): void | Promise<void>
 }
@@ -27,7 +27,7 @@ export class Chain {
   readonly #ledgers: LedgerStore
   readonly #self: PublicKey
   readonly #log: Logger
-  readonly #followers: LedgerFollower[] = []
+  readonly #followers: LedgerListener[] = []
   #agreed: ConsensusConfig
 
   constructor(ledgers: LedgerStore, agreed: ConsensusConfig, dates: ConfigDates, self: PublicKey, log: Logger) {
@@ -47,7 +47,7 @@ export class Chain {
     return this.#agreed.unl.includes(key)
   }
 
-  addFollowers(...followers: LedgerFollower[]): void {
+  addListeners(...followers: LedgerListener[]): void {
     this.#followers.push(...followers)
   }
 

@@ -13,7 +13,7 @@ export const quorumRuleOf = ({ unl, threshold, recoveredAt }: ConsensusConfig): 
 export class ConfigDates {
   #config: ConsensusConfig
   #validatorsSince = 0
-  #soleAfterMs = 0
+  #idempotentAfterMs = 0
   readonly #removedAt = new Map<PublicKey, number>()
 
   /** @param first the config of the genesis */
@@ -42,8 +42,9 @@ export class ConfigDates {
   note({ seq, timeMs, taken }: Pick<LedgerHeader, 'seq' | 'timeMs' | 'taken'>, config: ConsensusConfig): void {
     if (quorumRuleOf(config) !== quorumRuleOf(this.#config)) this.#validatorsSince = seq
     for (const key of this.#config.unl) if (!config.unl.includes(key)) this.#removedAt.set(key, seq)
-    const bringsSoleBatches = wireOf(this.#config) < WIRE.soleBatches && wireOf(config) >= WIRE.soleBatches
-    if (bringsSoleBatches && taken !== undefined) this.#soleAfterMs = timeMs + REQUEST_BATCH.lifeMs
+    const bringsIdempotentBatches =
+      wireOf(this.#config) < WIRE.idempotentBatches && wireOf(config) >= WIRE.idempotentBatches
+    if (bringsIdempotentBatches && taken !== undefined) this.#idempotentAfterMs = timeMs + REQUEST_BATCH.lifeMs
     this.#config = config
   }
 
@@ -51,8 +52,8 @@ export class ConfigDates {
    * An unsigned HTTP request that expires after this time becomes a sole batch. One that expires earlier may have run
    * as the batch that older releases make of it, so its repetition must be that batch too.
    */
-  get soleAfterMs(): number {
-    return wireOf(this.#config) < WIRE.soleBatches ? Number.POSITIVE_INFINITY : this.#soleAfterMs
+  get idempotentAfterMs(): number {
+    return wireOf(this.#config) < WIRE.idempotentBatches ? Number.POSITIVE_INFINITY : this.#idempotentAfterMs
   }
 
   /** The last ledger that changed who can close a ledger, or 0. */

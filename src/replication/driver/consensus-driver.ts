@@ -1,17 +1,17 @@
 import { type AbstentionReason, CLOCK_MARGIN_MS } from '../../consensus/abstention.js'
 import type { LedgerTip } from '../../consensus/close-ledger.js'
 import { Consensus } from '../../consensus/consensus.js'
+import { knowsLiveBatches } from '../../consensus/dedup-log.js'
 import type { ConsensusEffect, ConsensusEvent } from '../../consensus/events.js'
-import { knowsLiveBatches } from '../../consensus/taken-log.js'
 import type {
   Certificate,
   ConsensusConfig,
+  DedupRecord,
   ExecutionResult,
   Ledger,
-  PublicKey,
-  TakenRecord
+  PublicKey
 } from '../../model/index.js'
-import type { Verdict } from '../../network/index.js'
+import type { GossipValidation } from '../../network/index.js'
 import type { ConsensusDriverOptions, DriverPartners } from './driver-options.js'
 import { Effects } from './effects.js'
 import { GossipIntake } from './gossip-intake.js'
@@ -61,7 +61,7 @@ export class ConsensusDriver {
       own: this.#own,
       intake: this.#intake,
       partners: () => this.#partners,
-      speaks: () => this.speaks,
+      mayVote: () => this.mayVote,
       push: (event) => this.#push(event),
       said: (event) => this.#queue.push(event),
       proposing: (seq) => {
@@ -124,7 +124,7 @@ export class ConsensusDriver {
     return this.abstentionEndedBy === null ? null : Math.max(this.seq, this.#own.restoredSeq)
   }
   /** True for a validator that does not abstain. */
-  get speaks(): boolean {
+  get mayVote(): boolean {
     return this.isValidator && this.abstention === null
   }
   get isValidator(): boolean {
@@ -215,14 +215,14 @@ export class ConsensusDriver {
   }
 
   /** Extends the log of taken batches into the past. The proposals that the core had to ignore then count. */
-  async addTakenRecords(records: readonly TakenRecord[]): Promise<void> {
+  async addDedupRecords(records: readonly DedupRecord[]): Promise<void> {
     this.#push({ type: 'taken-records', records })
     this.#pushHeld()
     await this.#settled()
   }
 
   /** A message from gossip: checked, and queued for the core. */
-  onGossip(bytes: Uint8Array, from: PublicKey): Verdict {
+  onGossip(bytes: Uint8Array, from: PublicKey): GossipValidation {
     return this.#stopped ? 'ignore' : this.#intake.receive(bytes, from)
   }
 

@@ -14,7 +14,7 @@ interface Driver {
   own: OwnMessages
   intake: GossipIntake
   partners(): DriverPartners
-  speaks(): boolean
+  mayVote(): boolean
   push(event: ConsensusEvent): void
   /** Queues an own message that has been sent. */
   said(event: ConsensusEvent): void
@@ -179,7 +179,7 @@ export class Effects {
   #renewApprovals(): void {
     const { pool, peers, approvals } = this.#options
     pool.approvalBook.keepOnly(this.#core.members)
-    if (this.#core.wire < WIRE.approvalLists || !this.#driver.speaks()) return
+    if (this.#core.wire < WIRE.approvalLists || !this.#driver.mayVote()) return
     const signed = pool.approvalBook.renew(this.#core.tip, approvals.own)
     if (signed !== null) peers.publish('consensus', encodeConsensusMessage({ type: 'approvals', signed }), false)
   }

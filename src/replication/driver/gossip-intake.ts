@@ -23,7 +23,7 @@ import { verifySignature } from '../../crypto/index.js'
 import type { Hash, PublicKey, Vote, VoteSet } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
 import { wireNeededBy } from '../../model/wire-needs.js'
-import type { Verdict } from '../../network/index.js'
+import type { GossipValidation } from '../../network/index.js'
 import { HeardMessages } from './heard-messages.js'
 import { openProposal, partNamesOf } from './proposal-parts.js'
 import type { ProposalPool } from './proposal-pool.js'
@@ -100,7 +100,7 @@ export class GossipIntake {
    * Checks a gossip message and queues it for the core. Messages about ledgers too far ahead are not relayed, because
    * their duplicates are not tracked.
    */
-  receive(bytes: Uint8Array, from: PublicKey): Verdict {
+  receive(bytes: Uint8Array, from: PublicKey): GossipValidation {
     try {
       const message = decodeConsensusMessage(bytes, this.#options.maxGossipBytes)
       switch (message.type) {
@@ -136,13 +136,16 @@ export class GossipIntake {
   }
 
   /** Passes on nothing that older peers could not read, although it may be right for the next ledger. */
-  #ifReadable(payload: Pick<ProposalPayload, 'result' | 'slow' | 'approvalLists' | 'salt'>, verdict: Verdict): Verdict {
+  #ifReadable(
+    payload: Pick<ProposalPayload, 'result' | 'slow' | 'approvalLists' | 'salt'>,
+    verdict: GossipValidation
+  ): GossipValidation {
     if (verdict === 'reject') return verdict
     if (payload.approvalLists !== undefined && this.#options.core.wire < WIRE.approvalLists) return 'ignore'
     return wireNeededBy(payload) > this.#options.core.wire ? 'ignore' : verdict
   }
 
-  #onProposal(message: ProposalMessage, payload: ProposalPayload, from: PublicKey): Verdict {
+  #onProposal(message: ProposalMessage, payload: ProposalPayload, from: PublicKey): GossipValidation {
     const { seq } = payload
     const { key } = message.signed
     if (!this.#options.core.members.has(key) || key === this.#options.self || seq < this.#options.core.tip.seq)
@@ -177,7 +180,7 @@ export class GossipIntake {
    *
    * @param isValid checks the whole message, because peers would blame this node for relaying a tampered copy
    */
-  #heardAgain(seq: number, validator: PublicKey, name: string, isValid: () => boolean): Verdict {
+  #heardAgain(seq: number, validator: PublicKey, name: string, isValid: () => boolean): GossipValidation {
     if (seq > this.#options.core.seq) this.#options.onBehind(seq, validator)
     if (!this.#handsOn() || !this.#heard.isDue(seq, name)) return 'ignore'
     if (!isValid()) return 'reject'
@@ -194,7 +197,7 @@ export class GossipIntake {
     return this.#options.handsOn?.() ?? false
   }
 
-  #onAttestation(signed: Signed, from: PublicKey): Verdict {
+  #onAttestation(signed: Signed, from: PublicKey): GossipValidation {
     const { core, self, isFull, push } = this.#options
     const { networkId, seq, lcl, result } = decodeAttestationPayload(signed.payload)
     const validator = signed.key
@@ -211,7 +214,7 @@ export class GossipIntake {
     return isUnchecked ? 'ignore' : this.#ifReadable({ result }, 'accept')
   }
 
-  #onApprovals(signed: Signed): Verdict {
+  #onApprovals(signed: Signed): GossipValidation {
     const { core, self, pool } = this.#options
     if (core.wire < WIRE.approvalLists || !core.members.has(signed.key) || signed.key === self) return 'ignore'
     // A liar can sign ever newer lists, so only one for each ledger is passed on.
@@ -221,7 +224,7 @@ export class GossipIntake {
     return 'accept'
   }
 
-  #onVote(signed: Signed, hint: Hash[], from: PublicKey): Verdict {
+  #onVote(signed: Signed, hint: Hash[], from: PublicKey): GossipValidation {
     const { networkId, self } = this.#options
     const payload = decodeVotePayload(signed.payload)
     if (payload.networkId !== networkId) return 'reject'
@@ -260,7 +263,7 @@ export class GossipIntake {
     this.#options.push({ type: 'late-vote', validator })
   }
 
-  #onCandidate({ signed, prevotes: parsePrevotes }: ParsedCandidate): Verdict {
+  #onCandidate({ signed, prevotes: parsePrevotes }: ParsedCandidate): GossipValidation {
     const { networkId, self, core } = this.#options
     const payload = decodeCandidatePayload(signed.payload)
     if (payload.networkId !== networkId) return 'reject'
@@ -328,7 +331,7 @@ export class GossipIntake {
     )
   }
 
-  #onEvidence(first: Signed, second: Signed): Verdict {
+  #onEvidence(first: Signed, second: Signed): GossipValidation {
     const a = decodeProposalPayload(first.payload)
     const b = decodeProposalPayload(second.payload)
     const { networkId } = this.#options
@@ -345,6 +348,6 @@ export class GossipIntake {
 }
 
 /** A peer is not charged for valid messages that it only relays. */
-function chargeAuthorOnly({ key }: Signed, from: PublicKey, verdict: Verdict): Verdict {
+function chargeAuthorOnly({ key }: Signed, from: PublicKey, verdict: GossipValidation): GossipValidation {
   return verdict === 'accept' && key !== from ? 'uncharged' : verdict
 }

@@ -4,7 +4,7 @@ import { networkIdOf } from '../../codec/index.js'
 import { type AbstentionReason, CLOCK_MARGIN_MS } from '../../consensus/abstention.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { PublicKey } from '../../model/index.js'
-import type { LedgerFollower } from './chain.js'
+import type { LedgerListener } from './chain.js'
 import type { ConsensusDriver } from './consensus-driver.js'
 import { Journal, openJournalFile } from './journal.js'
 
@@ -74,11 +74,11 @@ export function createJournalTrust(
   disk: { ledgers: LedgerStore; journal: Journal; abstentionReasons: readonly AbstentionReason[] },
   driver: ConsensusDriver,
   log: Logger
-): LedgerFollower {
+): LedgerListener {
   let isLost = disk.abstentionReasons.some(({ cause }) => cause === 'journal-lost')
   return {
     async ledgerClosed({ header }) {
-      if (!isLost || !driver.speaks || driver.abstentionEndedBy === null || header.seq < driver.abstentionEndedBy)
+      if (!isLost || !driver.mayVote || driver.abstentionEndedBy === null || header.seq < driver.abstentionEndedBy)
         return
       isLost = false
       await trustJournal(disk.ledgers, disk.journal)

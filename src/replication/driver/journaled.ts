@@ -132,8 +132,8 @@ async function restoreRecords(
   const ofSeq = isBehind ? recordsOf(seq) : newest.records
   const current = saidOn(tip.hash, ofSeq)
   const abstentionReasons: AbstentionReason[] = []
-  if (isBehind) abstentionReasons.push({ cause: 'ledgers-lost', speaksFrom: newestSeq + 1 })
-  if (current.length < ofSeq.length) abstentionReasons.push({ cause: 'parent-replaced', speaksFrom: newestSeq + 1 })
+  if (isBehind) abstentionReasons.push({ cause: 'ledgers-lost', mayVoteFrom: newestSeq + 1 })
+  if (current.length < ofSeq.length) abstentionReasons.push({ cause: 'parent-replaced', mayVoteFrom: newestSeq + 1 })
   const proposals = new Map<Hash, Proposal>()
   let own: Proposal | null = null
   const votes: OwnVote[] = []

@@ -10,8 +10,8 @@ import type { ConsensusDriver } from '../driver/consensus-driver.js'
 import type { Lifecycle } from '../lifecycle.js'
 import type { Answers } from './answers.js'
 import type { Backlog } from './backlog.js'
-import type { CommonStartOptions } from './common-start.js'
-import type { PassedOver } from './passed-over.js'
+import type { CoordinatedRestartOptions } from './coordinated-restart.js'
+import type { FastForward } from './fast-forward.js'
 import type { Run } from './run.js'
 import type { StateRepair } from './state-repair.js'
 
@@ -32,7 +32,7 @@ export interface ExecutionObserver {
   differed(seq: number): void
 }
 
-export interface ExecutorOptions extends Pick<CommonStartOptions, 'networkId' | 'users'> {
+export interface ExecutorOptions extends Pick<CoordinatedRestartOptions, 'networkId' | 'users'> {
   config: NodeConfig
   ledgers: LedgerStore
   state: StateStore
@@ -47,7 +47,7 @@ export interface ExecutorOptions extends Pick<CommonStartOptions, 'networkId' | 
   /** Measures how long a ledger takes until it is executed and answered. */
   pending: PendingInputs
   answers: Answers
-  passedOver: PassedOver
+  passedOver: FastForward
   /** Sees each run before it is committed or rolled back. */
   differences?: { settling(run: Run, agreed: LedgerHeader['result']): Promise<void> }
   /** Hears of each ledger while the state that it builds on is the committed one. */

@@ -1,12 +1,12 @@
 import { isDamage, orNull } from '../../ledger/index.js'
 import type { AgreedResult, ExecutionResult, Ledger, PublicKey } from '../../model/index.js'
 import { workOf } from '../../model/retry.js'
-import type { LedgerFollower } from '../driver/chain.js'
+import type { LedgerListener } from '../driver/chain.js'
 import { readToExecute } from '../driver/read-chain.js'
 import { NodeError } from '../errors.js'
 import { pause } from '../pause.js'
 import { AgreedState } from './agreed-state.js'
-import { CommonStart } from './common-start.js'
+import { CoordinatedRestart } from './coordinated-restart.js'
 import { spentIn } from './costs.js'
 import type { ExecutionObserver, ExecutorOptions, LastExecution } from './executor-options.js'
 import { describeRetry, Failures } from './failures.js'
@@ -23,7 +23,7 @@ const REPAIR_RETRY_MS = 2000
  * Executes the closed ledgers in order. Each ledger first settles the execution before it: the state is committed,
  * rolled back or repaired, and the users are answered. Then the contract runs, and its recorded result goes to consensus.
  */
-export class Executor implements LedgerFollower {
+export class Executor implements LedgerListener {
   readonly failures = new Failures()
   readonly agreedState: AgreedState
   observer: ExecutionObserver | null = null
@@ -31,7 +31,7 @@ export class Executor implements LedgerFollower {
   isInAgreement = false
   readonly #options: ExecutorOptions
   readonly #signal: AbortSignal
-  readonly #commonStart: CommonStart
+  readonly #coordinatedRestart: CoordinatedRestart
   readonly #runs: LedgerRuns
   /** The run that waits for the next ledger. */
   #unsettled: Run | null = null
@@ -49,8 +49,8 @@ export class Executor implements LedgerFollower {
     this.#options = options
     this.agreedState = new AgreedState(options.state)
     this.#signal = options.lifecycle.signal
-    this.#commonStart = new CommonStart({ ...options, signal: this.#signal })
-    this.#runs = new LedgerRuns(options, this.#commonStart, this)
+    this.#coordinatedRestart = new CoordinatedRestart({ ...options, signal: this.#signal })
+    this.#runs = new LedgerRuns(options, this.#coordinatedRestart, this)
   }
 
   get lastExecution(): LastExecution | null {
@@ -66,7 +66,7 @@ export class Executor implements LedgerFollower {
     const { ledgers, state, backlog, passedOver, log } = this.#options
     ledgers.holdFrom(0)
     const tip = ledgers.tip().seq
-    if (tip > 0) this.#commonStart.noteArrival(Date.now())
+    if (tip > 0) this.#coordinatedRestart.noteArrival(Date.now())
     // A store that has only the header of its tip copies the state of a later ledger.
     if (tip > 0 && tip < ledgers.first()) {
       backlog.startAt(tip + 1, tip)
@@ -146,7 +146,7 @@ export class Executor implements LedgerFollower {
     const seq = backlog.next as number
     const unanswered = this.#unsettled?.ledger.header.seq ?? seq
     if (backlog.isTooLong() && performance.now() >= this.#nextPassOverMs) {
-      if (await backlog.tryCopy((limit) => this.#passOver(unanswered, limit))) return
+      if (await backlog.tryCopy((limit) => this.#fastForwardTo(unanswered, limit))) return
       this.#nextPassOverMs = performance.now() + REPAIR_RETRY_MS
     }
     this.#signal.throwIfAborted()
@@ -255,7 +255,7 @@ export class Executor implements LedgerFollower {
     const retry = await orNull(this.#runs.execute(ledger, true))
     if (retry !== null && (await this.#commit(retry, agreed))) return true
     await stateRepair.rollBack()
-    await this.#commonStart.ask(seq)
+    await this.#coordinatedRestart.ask(seq)
     return false
   }
 
@@ -296,14 +296,14 @@ export class Executor implements LedgerFollower {
   async #awaitAgreedState(unanswered: number): Promise<void> {
     while (!this.#signal.aborted) {
       this.#diverged = `the agreed state of ledger ${this.#options.backlog.newest} is not here yet: it is copied from peers`
-      if (await this.#passOver(unanswered)) break
+      if (await this.#fastForwardTo(unanswered)) break
       await pause(REPAIR_RETRY_MS, this.#signal)
     }
     this.#diverged = null
   }
 
   /** Copies a recent agreed state, and answers the ledgers from `unanswered` up to it. @returns false when no peer has one */
-  async #passOver(unanswered: number, signal = this.#signal): Promise<boolean> {
+  async #fastForwardTo(unanswered: number, signal = this.#signal): Promise<boolean> {
     const { backlog, stateRepair, passedOver, log } = this.#options
     // A copy replaces files that a resident program may hold open, even if it comes to the same root.
     this.#runs.agreedRun = null

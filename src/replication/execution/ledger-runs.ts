@@ -3,7 +3,7 @@ import { ATTEMPTS_MAX } from '../../ledger/index.js'
 import type { ConsensusConfig, Hash, Ledger, LedgerHeader } from '../../model/index.js'
 import { contractLimits } from '../disk.js'
 import { readConfig } from '../driver/read-chain.js'
-import type { CommonStart } from './common-start.js'
+import type { CoordinatedRestart } from './coordinated-restart.js'
 import { executeUncut } from './cut-off.js'
 import type { ExecutionObserver, ExecutorOptions, Installed, LastExecution } from './executor-options.js'
 import { describeFailure, type Failures } from './failures.js'
@@ -26,13 +26,13 @@ export class LedgerRuns {
   agreedRun: Hash | null = null
   readonly #options: ExecutorOptions
   readonly #signal: AbortSignal
-  readonly #commonStart: CommonStart
+  readonly #coordinatedRestart: CoordinatedRestart
   readonly #watchers: Watchers
 
-  constructor(options: ExecutorOptions, commonStart: CommonStart, watchers: Watchers) {
+  constructor(options: ExecutorOptions, coordinatedRestart: CoordinatedRestart, watchers: Watchers) {
     this.#options = options
     this.#signal = options.lifecycle.signal
-    this.#commonStart = commonStart
+    this.#coordinatedRestart = coordinatedRestart
     this.#watchers = watchers
   }
 
@@ -77,7 +77,7 @@ export class LedgerRuns {
     if (run.result.status === 'ok') run = await this.#preserve(run)
     await ledgers.executions.finish(ledger, run.result, run.outputs)
     this.unfinished = null
-    await this.#commonStart.askOnArrival(ledger.header)
+    await this.#coordinatedRestart.askOnArrival(ledger.header)
     return run
   }
 
@@ -97,7 +97,7 @@ export class LedgerRuns {
     const { config, runner, lifecycle, log } = this.#options
     const { seq } = ledger.header
     const startMs = performance.now()
-    const renewal = runner.needsCommonStart && (await this.#commonStart.isDue(ledger)) && { renews: true }
+    const renewal = runner.needsCoordinatedRestart && (await this.#coordinatedRestart.isDue(ledger)) && { renews: true }
     this.#signal.throwIfAborted()
     runner.setLimits(contractLimits(config, agreed))
     if (this.#options.stateRepair.takeRewritten()) this.agreedRun = null

@@ -15,7 +15,7 @@ import {
 import type { NplMessage, ReceivedNplMessage } from '../../contract/index.js'
 import type { Signer } from '../../crypto/index.js'
 import type { Hash, PublicKey } from '../../model/index.js'
-import { PeerTimes, type Verdict } from '../../network/index.js'
+import { type GossipValidation, PeerTimes } from '../../network/index.js'
 
 export interface NplBridgeOptions {
   networkId: Hash
@@ -130,7 +130,7 @@ export class NplBridge {
     }, DRAIN_MS)
   }
 
-  receive(bytes: Uint8Array, from: PublicKey): Verdict {
+  receive(bytes: Uint8Array, from: PublicKey): GossipValidation {
     const { networkId, signer, isValidator, tipSeq, deliver, log } = this.#options
     const startMs = performance.now()
     try {

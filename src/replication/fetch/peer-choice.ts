@@ -1,12 +1,12 @@
 import type { Logger } from 'pino'
 import type { Hash, Ledger, PublicKey, UserOutput } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
-import type { Chain, LedgerFollower } from '../driver/chain.js'
+import type { Chain, LedgerListener } from '../driver/chain.js'
 import { Demotions } from './fetch.js'
 import { fetchOutputs } from './outputs.js'
 
 /** Chooses the connected peers to ask, and publishes to all of them. */
-export class PeerChoice implements LedgerFollower {
+export class PeerChoice implements LedgerListener {
   readonly #network: Network
   readonly #chain: Chain
   readonly #log: Logger

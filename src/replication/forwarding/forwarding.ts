@@ -67,7 +67,7 @@ export class Forwarding {
       proposes: () => this.#proposes,
       refusesSigned: () => wireOf(chain.agreed) < WIRE.signedInputs,
       refusesBatches: () => wireOf(chain.agreed) < WIRE.requestBatches,
-      refusesSole: () => wireOf(chain.agreed) < WIRE.soleBatches,
+      refusesIdempotent: () => wireOf(chain.agreed) < WIRE.idempotentBatches,
       refusesUnsigned: () => chain.agreed.signedOnly === true,
       fetch: (observer, hash, bytes) => this.#fetch(observer, hash, bytes),
       sourceOf: (observer) => this.#sourceOf(observer),

@@ -1,9 +1,9 @@
 import type { Logger } from 'pino'
 import { CodecError, LIMITS, PROPOSAL_LIMITS, partHashOf } from '../../codec/index.js'
 import type { LedgerTip } from '../../consensus/close-ledger.js'
+import { knowsLiveBatches } from '../../consensus/dedup-log.js'
 import { isPremature, isStale } from '../../consensus/nonces.js'
 import { findObstacle } from '../../consensus/request-batches.js'
-import { knowsLiveBatches } from '../../consensus/taken-log.js'
 import type { Hash, Ledger, ProposalInput, PublicKey } from '../../model/index.js'
 import { isBatch, isSigned, isUnsigned } from '../../model/inputs/index.js'
 import { type Forward, type ForwardBook, isInTime, type OpenedForward } from '../driver/forward-book.js'
@@ -47,7 +47,7 @@ export interface InboxOptions {
   /** True while the wire version in force has no batches of requests. */
   refusesBatches?: () => boolean
   /** True while the wire version in force has no sole batches. */
-  refusesSole?: () => boolean
+  refusesIdempotent?: () => boolean
   /** True if ledgers take only signed inputs. */
   refusesUnsigned?: () => boolean
   tip: () => LedgerTip
@@ -294,11 +294,11 @@ export class ForwardInbox {
 
   /** An input that ledgers leave out would call for new ledgers, and fill proposals, until its forward expires. */
   #reasonToRefuseInputs({ inputs }: Forward): string | null {
-    const { tip, knownFrom, refusesSigned, refusesBatches, refusesSole, refusesUnsigned } = this.#options
+    const { tip, knownFrom, refusesSigned, refusesBatches, refusesIdempotent, refusesUnsigned } = this.#options
     if (refusesSigned?.() && inputs.some(isSigned)) return 'signed inputs must wait until all validators are updated'
     if (inputs.some(isBatch)) {
       if (refusesBatches?.()) return 'signed requests must wait until all validators are updated'
-      if (refusesSole?.() && inputs.some((input) => isBatch(input) && input.batch.claim !== undefined))
+      if (refusesIdempotent?.() && inputs.some((input) => isBatch(input) && input.batch.claim !== undefined))
         return 'sole batches must wait until all validators are updated'
       if (!knowsLiveBatches(tip())) return 'this validator does not know yet which signed requests were taken'
     }

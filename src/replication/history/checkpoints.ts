@@ -30,7 +30,7 @@ export interface CheckpointsOptions {
   config: Pick<NodeConfig, 'dir' | 'history' | 'historyStateBytes'>
   ledgers: Pick<LedgerStore, 'first'>
   state: Pick<StateStore, 'reader'>
-  runner?: Pick<ContractRunner, 'needsCommonStart'>
+  runner?: Pick<ContractRunner, 'needsCoordinatedRestart'>
   log: Logger
   signal: AbortSignal
 }
@@ -59,7 +59,8 @@ export class Checkpoints {
   /** The executor calls this when the committed state is the one that this ledger builds on. */
   executing({ seq, timeMs, result }: LedgerHeader): void {
     const { log, signal, runner } = this.#options
-    const isStart = runner?.needsCommonStart === true && this.#period !== null && this.#period !== periodOf(timeMs)
+    const isStart =
+      runner?.needsCoordinatedRestart === true && this.#period !== null && this.#period !== periodOf(timeMs)
     this.#period = periodOf(timeMs)
     const isDue = seq >= this.#nextSeq || (isStart && this.#lacksStart)
     if (!isDue || this.#budget === 0 || this.#writing !== null || performance.now() < this.#nextMs) return

@@ -7,7 +7,7 @@ import type { Chain } from '../driver/chain.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
 import { readConfig, readTip } from '../driver/read-chain.js'
 import type { Backlog } from '../execution/backlog.js'
-import type { PassedOver } from '../execution/passed-over.js'
+import type { FastForward } from '../execution/fast-forward.js'
 import type { PeerChoice } from '../fetch/peer-choice.js'
 import { SERVICES } from '../fetch/services.js'
 import type { Lifecycle } from '../lifecycle.js'
@@ -59,7 +59,7 @@ export function createCatchUp(parts: Parts & { config: NodeConfig; chain: Chain;
   return catchUp
 }
 
-export function createScrub(parts: Parts & { backlog: Backlog; passedOver: PassedOver; knownFrom: number }): Scrub {
+export function createScrub(parts: Parts & { backlog: Backlog; passedOver: FastForward; knownFrom: number }): Scrub {
   const { ledgers, network, peers, driver, backlog, passedOver, knownFrom, lifecycle, log } = parts
   const afterRepair = async (): Promise<void> => {
     if (backlog.next !== null) passedOver.resume(backlog.next - 1)

@@ -2,8 +2,8 @@ import type { Logger } from 'pino'
 import { Emitter } from '../../base/collections/index.js'
 import { addressGroupOf } from '../../base/rates/address.js'
 import { CodecError, openBatch, REQUEST_BATCH } from '../../codec/index.js'
+import { coversExpiry, type DedupLog, findTaken, knowsLiveBatches, loggedIdOf } from '../../consensus/dedup-log.js'
 import { type BatchInput, findObstacle } from '../../consensus/request-batches.js'
-import { coversExpiry, findTaken, knowsLiveBatches, loggedIdOf, type TakenLog } from '../../consensus/taken-log.js'
 import type { Hash, Input, Ledger, PublicKey } from '../../model/index.js'
 import { isBatch } from '../../model/inputs/index.js'
 import type { PendingInputs } from '../../users/index.js'
@@ -28,7 +28,7 @@ export type RefusalCode =
   | 'stopping'
 
 /** What this node knows of a batch. */
-export type BatchFate =
+export type BatchStatus =
   /** Ledger `seq` took it, and is stored here unless it was pruned or skipped. */
   | { status: 'taken'; seq: number }
   /** No ledger took it, and none will. */
@@ -43,18 +43,18 @@ interface Offered {
   /** Its id in the log, which for a sole batch is its claim. Fates and events then tell of any batch with that claim. */
   id: Hash
   /** What tells a sole batch from others with its claim. */
-  sole?: SoleBatch
+  sole?: IdempotentBatch
 }
 
-export interface SoleBatch {
+export interface IdempotentBatch {
   id: Hash
   nonce: string
 }
 
-export type OfferVerdict =
+export type OfferResult =
   /** One of the three events will follow. A batch that is offered again while it waits is not queued twice. */
   | ({ status: 'queued' } & Offered)
-  | (Exclude<BatchFate, { status: 'open' }> & Offered)
+  | (Exclude<BatchStatus, { status: 'open' }> & Offered)
   | { status: 'refused'; code: RefusalCode; reason: string }
 
 /** Each queued batch ends with one of these. */
@@ -75,7 +75,7 @@ export interface BatchIntakeOptions {
   /** Whether the wire version in force has batches. */
   isSupported: () => boolean
   /** One-time batches that expire after this time must be sole. Infinite while the wire version has no sole batches. */
-  soleAfterMs: () => number
+  idempotentAfterMs: () => number
   /** The largest input that this node takes. */
   inputBytes: () => number
   onQueued: () => void
@@ -85,7 +85,7 @@ export interface BatchIntakeOptions {
 /** The parts that are built after the intake. */
 export interface BatchPartners {
   /** Its tip is ahead of the store while a ledger is being written. */
-  driver: { readonly tip: { taken: TakenLog } }
+  driver: { readonly tip: { taken: DedupLog } }
   proofs: { isAuthentic(input: BatchInput): boolean }
 }
 
@@ -135,7 +135,7 @@ export class BatchIntake {
    * @param address where the batch came from
    * @param isOneTime the batch takes its origin's share of a proposal, because its key cost the caller nothing
    */
-  offer(user: PublicKey, content: Uint8Array, signature: Uint8Array, address: string, isOneTime = false): OfferVerdict {
+  offer(user: PublicKey, content: Uint8Array, signature: Uint8Array, address: string, isOneTime = false): OfferResult {
     const origin = addressGroupOf(address)
     let input: BatchInput
     try {
@@ -151,7 +151,7 @@ export class BatchIntake {
     if (batch.networkId !== networkId) {
       return refuse('other_network', `the batch is signed for the network ${batch.networkId}, and this is ${networkId}`)
     }
-    const fate = this.takenIn(id, batch.expiryMs)
+    const fate = this.statusOf(id, batch.expiryMs)
     const isOver = fate.status === 'taken' || batch.expiryMs <= this.#last.timeMs
     const isNew = !isOver && !this.#waiting.has(id)
     const refusal = isNew ? this.#findRefusal(input, origin, isOneTime) : null
@@ -165,7 +165,7 @@ export class BatchIntake {
   }
 
   /** Looks a batch up in the stored ledgers. The answer `expired` holds only if `expiryMs` is really the batch's. */
-  takenIn(id: Hash, expiryMs: number): BatchFate {
+  statusOf(id: Hash, expiryMs: number): BatchStatus {
     const { taken } = this.#partners.driver.tip
     const seq = findTaken(taken, id)
     if (seq !== undefined) return seq <= this.#last.seq ? { status: 'taken', seq } : { status: 'open' }
@@ -184,14 +184,14 @@ export class BatchIntake {
     )
   }
 
-  #findRefusal(input: BatchInput, origin: string, isOneTime: boolean): OfferVerdict | null {
+  #findRefusal(input: BatchInput, origin: string, isOneTime: boolean): OfferResult | null {
     const { networkId, pending, isSupported, inputBytes } = this.#options
     const { taken } = this.#partners.driver.tip
     const { length } = input.content
     if (!isSupported()) return refuse('not_updated', NOT_UPDATED)
-    if (input.batch.claim !== undefined && this.#options.soleAfterMs() === Number.POSITIVE_INFINITY)
+    if (input.batch.claim !== undefined && this.#options.idempotentAfterMs() === Number.POSITIVE_INFINITY)
       return refuse('not_updated', 'sole batches must wait until all validators are updated')
-    if (isOneTime && this.#mustBeSole(input)) return refuse('not_updated', UPDATED)
+    if (isOneTime && this.#mustBeIdempotent(input)) return refuse('not_updated', UPDATED)
     if (pending.isClosed) return refuse('stopping', 'the node is stopping: send the batch to another node')
     if (length > inputBytes()) return refuse('too_large', `a batch may have at most ${inputBytes()} bytes`)
     if (!knowsLiveBatches({ taken, timeMs: this.#last.timeMs })) {
@@ -208,11 +208,11 @@ export class BatchIntake {
   }
 
   /** Nodes make a sole batch of this one-time request by now, and ledgers would take both. */
-  #mustBeSole({ batch }: Input<'batch'>): boolean {
-    return batch.claim === undefined && batch.expiryMs > this.#options.soleAfterMs()
+  #mustBeIdempotent({ batch }: Input<'batch'>): boolean {
+    return batch.claim === undefined && batch.expiryMs > this.#options.idempotentAfterMs()
   }
 
-  #queue(input: BatchInput, origin: string, isOneTime: boolean): OfferVerdict | null {
+  #queue(input: BatchInput, origin: string, isOneTime: boolean): OfferResult | null {
     const { kind, user, id, content, batch } = input
     const pending = { kind, user, ordinal: 0, id, content, batch, ...(isOneTime && { account: origin }) }
     const verdict = this.#options.pending.addInput(pending, null)
@@ -232,7 +232,7 @@ export class BatchIntake {
     // The queue knows a batch by its own id, and so misses a rival with the same claim.
     if (this.#justTaken.has(id)) return { status: 'taken' }
     if (expiryMs <= timeMs) return { status: 'expired', cause: 'life' }
-    if (waiting.isOneTime && this.#mustBeSole(input)) return { status: 'dropped', cause: 'updated' }
+    if (waiting.isOneTime && this.#mustBeIdempotent(input)) return { status: 'dropped', cause: 'updated' }
     const isPremature = expiryMs > timeMs + REQUEST_BATCH.lifeMs && seq >= waiting.sinceSeq + PREMATURE_LEDGERS
     return isPremature ? { status: 'dropped', cause: 'premature' } : null
   }
@@ -262,6 +262,6 @@ export class BatchIntake {
   }
 }
 
-function refuse(code: RefusalCode, reason: string): OfferVerdict {
+function refuse(code: RefusalCode, reason: string): OfferResult {
   return { status: 'refused', code, reason }
 }

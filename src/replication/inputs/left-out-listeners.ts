@@ -3,7 +3,7 @@ import { formatCount } from '../../base/format.js'
 import { listenersPerValidator } from '../../consensus/close-ledger.js'
 import type { Ledger, ProposalUser } from '../../model/index.js'
 import type { UserServer } from '../../users/index.js'
-import type { Chain, LedgerFollower } from '../driver/chain.js'
+import type { Chain, LedgerListener } from '../driver/chain.js'
 import { observerPlaces } from '../forwarding/composer.js'
 
 /** Looking through thousands of users in every ledger would slow the ledgers down. */
@@ -26,7 +26,7 @@ interface Absence {
 }
 
 /** Tells the connected users whom the ledgers leave out, and who therefore miss what the contract sends unasked. */
-export class LeftOutListeners implements LedgerFollower {
+export class LeftOutListeners implements LedgerListener {
   readonly #options: LeftOutListenersOptions
   /** A user who connects anew has a new entry in the list. */
   readonly #absences = new WeakMap<ProposalUser, Absence>()

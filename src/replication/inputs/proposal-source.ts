@@ -2,7 +2,7 @@ import { listenersPerValidator } from '../../consensus/close-ledger.js'
 import type { Signer } from '../../crypto/index.js'
 import type { Ledger } from '../../model/index.js'
 import { waitingIn } from '../../model/retry.js'
-import type { Chain, LedgerFollower } from '../driver/chain.js'
+import type { Chain, LedgerListener } from '../driver/chain.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
 import type { ProposalContent } from '../driver/proposal-content.js'
 import { Composer } from '../forwarding/composer.js'
@@ -25,7 +25,7 @@ const NUDGE_MS = 250
  * The one way of inputs into consensus. A validator proposes the inputs of its own users and those that observers have
  * forwarded. An observer forwards its users' inputs instead, and so does a validator that abstains or left out.
  */
-export class ProposalSource implements LedgerFollower {
+export class ProposalSource implements LedgerListener {
   /** True from this validator's proposal until its ledger closes. No further input can be proposed meanwhile. */
   hasProposed = false
   readonly #options: ProposalSourceOptions
@@ -56,9 +56,9 @@ export class ProposalSource implements LedgerFollower {
     const waitMs = users.pending.selectableInMs
     if (waitMs > 0) this.#offerTimer = setTimeout(() => this.offer(), waitMs)
     else if (users.pending.hasSelectable)
-      (driver.speaks && !driver.isLeftOut ? driver : forwarding.forwarder).inputsWaiting()
+      (driver.mayVote && !driver.isLeftOut ? driver : forwarding.forwarder).inputsWaiting()
     const isForwarding = forwarding.forwarder.size > 0 || (driver.isLeftOut && users.pending.hasSelectable)
-    if (driver.speaks && isForwarding) this.#nudgeTimer ??= setTimeout(() => this.#nudge(), NUDGE_MS)
+    if (driver.mayVote && isForwarding) this.#nudgeTimer ??= setTimeout(() => this.#nudge(), NUDGE_MS)
   }
 
   /** Only ledgers show that a validator has dropped a forward, and an idle network closes few. */

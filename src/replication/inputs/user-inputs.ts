@@ -85,7 +85,7 @@ export class UserInputs {
       log: options.log,
       pending: this.pending,
       isSupported: () => wireOf(options.chain.agreed) >= WIRE.requestBatches,
-      soleAfterMs: () => options.chain.dates.soleAfterMs,
+      idempotentAfterMs: () => options.chain.dates.idempotentAfterMs,
       inputBytes: () => this.inputBytes,
       onQueued: () => this.#sink?.offer()
     })

@@ -5,7 +5,7 @@ import { type LedgerStore, orNull, type Recovery } from '../../ledger/index.js'
 import type { Hash, Ledger, PublicKey } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
 import type { HelloInfo, Network } from '../../network/index.js'
-import type { Chain, LedgerFollower } from '../driver/chain.js'
+import type { Chain, LedgerListener } from '../driver/chain.js'
 import { NodeError } from '../errors.js'
 import { describeGap, findGap } from './gap.js'
 
@@ -29,7 +29,7 @@ export async function listRecoveries(ledgers: LedgerStore): Promise<Recovery[]> 
 }
 
 /** The recoveries of a running node. It keeps peers of another branch out, and notes what they say of this node. */
-export class Recoveries implements LedgerFollower {
+export class Recoveries implements LedgerListener {
   readonly #ledgers: Pick<LedgerStore, 'tip' | 'recoveries'>
   readonly #chain: Pick<Chain, 'isValidator'>
   readonly #log: Logger

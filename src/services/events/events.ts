@@ -1,7 +1,7 @@
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import type { NodeConfig } from '../../config/index.js'
 import type { Ledger } from '../../model/index.js'
-import type { Chain, LedgerFollower } from '../../replication/driver/chain.js'
+import type { Chain, LedgerListener } from '../../replication/driver/chain.js'
 import type { Settlement } from '../../replication/execution/answers.js'
 import { EventLog } from '../../users/events/event-log.js'
 import { EventHub } from '../../users/events/hub.js'
@@ -21,7 +21,7 @@ export interface EventsOptions extends StoredEventsOptions {
 }
 
 /** Hands the events of each final result to the subscribers' hub. */
-export class Events implements LedgerFollower {
+export class Events implements LedgerListener {
   readonly hub: EventHub
   readonly #log: EventLog
   /** The last closed ledger. */

@@ -38,7 +38,7 @@ interface Job {
   reply(results: Message[] | null): void
 }
 
-const isSole = (input: LedgerInput): boolean => input.kind === 'batch' && input.batch.claim !== undefined
+const isIdempotent = (input: LedgerInput): boolean => input.kind === 'batch' && input.batch.claim !== undefined
 
 /** Answers ledger queries one at a time, with the users taking turns. */
 export class LedgerQueries {
@@ -87,7 +87,7 @@ export class LedgerQueries {
     const isOwn = (item: { user: PublicKey }): boolean => item.user === user
     const answered = !isPublic && outputs.some(isOwn) ? await this.#workBefore(ledger) : []
     // Whoever learns an Idempotency-Key can derive its user's key, and must not get the request or its answer by that.
-    const isOneTime = [...inputs, ...answered].some((input) => isOwn(input) && isSole(input))
+    const isOneTime = [...inputs, ...answered].some((input) => isOwn(input) && isIdempotent(input))
     const isShown = (item: { user: PublicKey }): boolean => isPublic || (isOwn(item) && !isOneTime)
     const bytes = [...inputs, ...outputs].filter(isShown).reduce((sum, { content }) => sum + content.length, 0)
     if (bytes > QUERY_LIMITS.blobBytes) throw new Error(`the answer would hold ${bytes} bytes`)

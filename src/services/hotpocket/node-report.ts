@@ -3,7 +3,7 @@ import type { LedgerStore } from '../../ledger/index.js'
 import type { Ledger } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import type { CloseTimes } from '../../replication/close-times.js'
-import type { Chain, LedgerFollower } from '../../replication/driver/chain.js'
+import type { Chain, LedgerListener } from '../../replication/driver/chain.js'
 import type { ConsensusDriver } from '../../replication/driver/consensus-driver.js'
 import type { Executor } from '../../replication/execution/executor.js'
 import type { PeerChoice } from '../../replication/fetch/peer-choice.js'
@@ -32,7 +32,7 @@ export interface NodeReportOptions {
 }
 
 /** The node's status in HotPocket's terms, on request and as events. */
-export class NodeReport implements LedgerFollower {
+export class NodeReport implements LedgerListener {
   readonly #node: NodeReportOptions
   readonly #audience: Audience
   /** What subscribers were told last. */

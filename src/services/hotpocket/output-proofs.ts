@@ -1,6 +1,6 @@
 import { type LedgerStore, orNull } from '../../ledger/index.js'
 import type { Ledger, PublicKey } from '../../model/index.js'
-import type { LedgerFollower } from '../../replication/driver/chain.js'
+import type { LedgerListener } from '../../replication/driver/chain.js'
 import type { SettledOutputs } from '../../replication/execution/answers.js'
 import type { Lifecycle } from '../../replication/lifecycle.js'
 import { Audience } from '../../users/hotpocket/audience.js'
@@ -19,7 +19,7 @@ export type OutputProofsOptions = OutputSignerOptions &
  * Outputs with the validators' signatures, for the users on `hpport`. Every node has this part, because it signs for
  * the users of other nodes too. No ledger and no execution waits for it.
  */
-export class OutputProofs implements LedgerFollower {
+export class OutputProofs implements LedgerListener {
   readonly audience = new Audience(() => this.#exchange.update())
   readonly #options: OutputProofsOptions
   readonly #signer: OutputSigner

@@ -6,7 +6,7 @@ import { contractPaths } from '../../config/index.js'
 import { patchOf } from '../../contract/hotpocket/patch.js'
 import type { Signer } from '../../crypto/index.js'
 import type { Genesis } from '../../model/index.js'
-import type { LedgerFollower } from '../../replication/driver/chain.js'
+import type { LedgerListener } from '../../replication/driver/chain.js'
 import type { UserInputs } from '../../replication/inputs/user-inputs.js'
 import { createHotPocketProtocol } from '../../users/hotpocket/protocol.js'
 import { loadOrCreateCertificate } from '../../users/hotpocket/self-signed.js'
@@ -27,7 +27,7 @@ export interface PortParts extends NodeReportOptions {
 
 export interface PreparedPort extends HotPocketPort {
   /** Tells subscribers of each ledger. */
-  events: LedgerFollower
+  events: LedgerListener
 }
 
 export async function preparePort(port: number, parts: PortParts): Promise<PreparedPort> {

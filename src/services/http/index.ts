@@ -50,7 +50,7 @@ export function createHttpService(parts: HttpParts): HttpService {
     invitesOneTimeUsers: () => parts.programs.settingsOr(config.contract.settings).includes('onetimeusers=true'),
     readsFrames: () => program.readsFrames(),
     answerOfRead,
-    soleAfterMs: () => chain.dates.soleAfterMs,
+    idempotentAfterMs: () => chain.dates.idempotentAfterMs,
     expiryOf: (user) => undatedKeys.expiryOf(user),
     now: () => users.batches.nowMs
   }

@@ -26,7 +26,7 @@ function cannotTell(why: string): HttpError {
   return new HttpError(503, 'not_ready', reason, { retryAfterMs: 1000 })
 }
 
-const takenIn = ({ inputs }: Ledger): [PublicKey, number][] =>
+const statusOf = ({ inputs }: Ledger): [PublicKey, number][] =>
   inputs.flatMap((input): [PublicKey, number][] =>
     input.kind === 'batch' && input.batch.claim !== undefined && isOnGrid(input.batch.expiryMs)
       ? [[input.user, input.batch.expiryMs]]
@@ -95,7 +95,7 @@ export class UndatedKeys {
       if (before.taken?.hash !== header.taken.hash) {
         const stored = await ledgers.get(header.seq)
         if (stored === null) return false
-        for (const each of takenIn(stored.ledger)) found.push(each)
+        for (const each of statusOf(stored.ledger)) found.push(each)
       }
       ageMs += Math.min(pauseMs, header.timeMs - before.timeMs)
       header = before

@@ -33,7 +33,7 @@ import { isGzip } from '../../users/http/body.js'
 import { badRequest, HttpError } from '../../users/http/errors.js'
 import type { Exchange } from '../../users/http/exchange.js'
 import type { HttpFallback } from '../../users/http/types.js'
-import { essenceOf } from './essence.js'
+import { fingerprintOfRequest } from './request-fingerprint.js'
 
 /** A reader waits some seconds for its server in each read. */
 const READS_FOR_A_START = 8
@@ -147,7 +147,7 @@ async function request(calls: Calls, exchange: Exchange, method: string, body: B
     return (await calls.request(exchange, message, { remedy: OWN_KEY_REMEDY })).answers[0] ?? null
   const { answers } = await calls.request(exchange, message, {
     ...(key && { key }),
-    essence: essenceOf(readMessage(message)),
+    fingerprint: fingerprintOfRequest(readMessage(message)),
     olderMessage: () => toMessage(given, false)
   })
   return answers[0] ?? null

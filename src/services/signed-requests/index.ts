@@ -1,24 +1,24 @@
 /** Gives signed requests their outcomes and receipts. */
 import type { Ledger } from '../../model/index.js'
-import type { TimeProof } from '../../model/verdict.js'
-import type { LedgerFollower } from '../../replication/driver/chain.js'
+import type { TimeProof } from '../../model/no-effect-proof.js'
+import type { LedgerListener } from '../../replication/driver/chain.js'
 import type { UserInputs } from '../../replication/inputs/user-inputs.js'
 import type { Requests } from '../../users/requests/types.js'
 import { LedgerProofs } from './ledger-proofs.js'
 import { LedgerResults, type LedgerResultsOptions } from './ledger-results.js'
 import { NextLedger, type NextLedgerOptions } from './next-ledger.js'
+import { NoEffectProofs, type NoEffectProofsOptions } from './no-effect-proofs.js'
 import { OldBatches, type SearchedLedgers } from './old-batches.js'
 import { Outcomes } from './outcomes.js'
 import { RequestService } from './request-service.js'
-import { Verdicts, type VerdictsOptions } from './verdicts.js'
 import { YoungNetwork, type YoungNetworkOptions } from './young-network.js'
 
 export type SignedRequestsParts = LedgerResultsOptions &
   NextLedgerOptions &
-  Omit<VerdictsOptions, 'outcomes' | 'proofs'> &
+  Omit<NoEffectProofsOptions, 'outcomes' | 'proofs'> &
   Omit<YoungNetworkOptions, 'requests'> & { users: Pick<UserInputs, 'batches'>; ledgers: SearchedLedgers }
 
-export interface SignedRequests extends LedgerFollower {
+export interface SignedRequests extends LedgerListener {
   readonly requests: Requests
   /** Must hear of each ledger's settlement. */
   readonly results: LedgerResults
@@ -36,7 +36,7 @@ export function createSignedRequests(parts: SignedRequestsParts): SignedRequests
     new OldBatches(parts),
     (intake) => new RequestService({ ...parts, intake, results, proofs, nextLedger })
   )
-  const requests = new Verdicts({ ...parts, outcomes, proofs })
+  const requests = new NoEffectProofs({ ...parts, outcomes, proofs })
   const young = new YoungNetwork({ ...parts, requests })
   return {
     requests: young,

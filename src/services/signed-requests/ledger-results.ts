@@ -1,14 +1,14 @@
 import { BoundedMap } from '../../base/collections/index.js'
 import { messageOf } from '../../base/thrown.js'
-import { loggedIdOf } from '../../consensus/taken-log.js'
+import { loggedIdOf } from '../../consensus/dedup-log.js'
 import type { Hash, LedgerInput, LedgerProof } from '../../model/index.js'
 import { isBatch } from '../../model/inputs/index.js'
 import { carriedIn, sortByOutcome } from '../../model/retry.js'
 import type { Chain } from '../../replication/driver/chain.js'
 import type { Settlement } from '../../replication/execution/answers.js'
 import type { Backlog } from '../../replication/execution/backlog.js'
+import { learnSettlement, type SettlementSources } from '../../replication/execution/fast-forward.js'
 import { hasBatches, RecordedAnswers } from '../../replication/execution/ledger-requests.js'
-import { learnSettlement, type SettlementSources } from '../../replication/execution/passed-over.js'
 import type { NotExecuted, Unknown } from '../../users/requests/types.js'
 
 export const RESULT_LIMITS = {

@@ -4,7 +4,7 @@ import { decodeCanonical } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
 import type { Ledger } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
-import type { LedgerFollower } from '../../replication/driver/chain.js'
+import type { LedgerListener } from '../../replication/driver/chain.js'
 import type { ConsensusDriver } from '../../replication/driver/consensus-driver.js'
 import { hasBatches } from '../../replication/execution/ledger-requests.js'
 import type { PeerChoice } from '../../replication/fetch/peer-choice.js'
@@ -18,7 +18,7 @@ const ASKED_VALIDATORS = 2
 const NOTHING = new Uint8Array(0)
 
 export interface NextLedgerOptions {
-  driver: Pick<ConsensusDriver, 'inputsWaiting' | 'speaks' | 'tip'>
+  driver: Pick<ConsensusDriver, 'inputsWaiting' | 'mayVote' | 'tip'>
   network: Pick<Network, 'handle' | 'request'>
   peers: Pick<PeerChoice, 'validators'>
   signal: AbortSignal
@@ -29,7 +29,7 @@ export interface NextLedgerOptions {
  * A receipt needs the ledger after the one that ran its request, which an idle network closes up to a second later.
  * This starts that ledger at once. Only a ledger with signed requests can be followed up so, so an idle network stays idle.
  */
-export class NextLedger implements LedgerFollower {
+export class NextLedger implements LedgerListener {
   readonly #options: NextLedgerOptions
   /** The newest ledger with signed requests. */
   #withRequests = 0
@@ -48,7 +48,7 @@ export class NextLedger implements LedgerFollower {
       const options = { maxBytes: REQUEST_BYTES, name: 'request for the next ledger' }
       const { seq } = readRequest(() => decodeCanonical(pb.OutputsRequest, request, options))
       if (seq === driver.tip.seq + 1) this.#askedAhead = seq
-      if (seq === driver.tip.seq && seq === this.#withRequests && driver.speaks) driver.inputsWaiting()
+      if (seq === driver.tip.seq && seq === this.#withRequests && driver.mayVote) driver.inputsWaiting()
       return NOTHING
     })
   }
@@ -58,7 +58,7 @@ export class NextLedger implements LedgerFollower {
     const { driver, network, peers, signal, log } = this.#options
     if (seq <= this.#wanted || seq < driver.tip.seq) return
     this.#wanted = seq
-    if (driver.speaks) {
+    if (driver.mayVote) {
       driver.inputsWaiting()
       return
     }
@@ -79,6 +79,6 @@ export class NextLedger implements LedgerFollower {
     const { driver } = this.#options
     if (!hasBatches(ledger)) return
     this.#withRequests = ledger.header.seq
-    if (this.#askedAhead === this.#withRequests && driver.speaks) driver.inputsWaiting()
+    if (this.#askedAhead === this.#withRequests && driver.mayVote) driver.inputsWaiting()
   }
 }

@@ -4,10 +4,10 @@ import { addressGroupOf } from '../../base/rates/address.js'
 import { TimeShare } from '../../base/rates/time-share.js'
 import { messageOf } from '../../base/thrown.js'
 import { REQUEST_BATCH } from '../../codec/index.js'
-import { loggedIdOf } from '../../consensus/taken-log.js'
+import { loggedIdOf } from '../../consensus/dedup-log.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { Hash } from '../../model/index.js'
-import type { BatchFate } from '../../replication/inputs/batch-intake.js'
+import type { BatchStatus } from '../../replication/inputs/batch-intake.js'
 
 const SEARCH_LIMITS = {
   atOnce: 2,
@@ -18,21 +18,21 @@ const SEARCH_LIMITS = {
   remembered: 1024
 }
 
-export type FinalFate = Exclude<BatchFate, { status: 'open' }>
+export type FinalBatchStatus = Exclude<BatchStatus, { status: 'open' }>
 export type SearchedLedgers = Pick<LedgerStore, 'first' | 'tip' | 'header' | 'get'>
 
-const UNKNOWN: FinalFate = { status: 'unknown' }
+const UNKNOWN: FinalBatchStatus = { status: 'unknown' }
 
 /** Finds the fate of a batch that has left the log of taken batches, for as long as the node keeps its ledgers. */
 export class OldBatches {
-  readonly #found = new BoundedMap<string, FinalFate>(SEARCH_LIMITS.remembered)
+  readonly #found = new BoundedMap<string, FinalBatchStatus>(SEARCH_LIMITS.remembered)
   readonly #times = new BoundedMap<string, TimeShare>(SEARCH_LIMITS.origins)
   readonly #searching = new Set<string>()
 
   constructor(private readonly options: { ledgers: SearchedLedgers; signal: AbortSignal; log: Logger }) {}
 
   /** A search outlasts its caller, who then finds the result when it asks again. It never rejects. */
-  async find(id: Hash, expiryMs: number, address: string): Promise<FinalFate | 'busy'> {
+  async find(id: Hash, expiryMs: number, address: string): Promise<FinalBatchStatus | 'busy'> {
     const { ledgers, signal, log } = this.options
     const key = `${id} ${expiryMs}`
     const found = this.#found.get(key)
@@ -59,7 +59,7 @@ export async function searchLedgers(
   id: Hash,
   expiryMs: number,
   signal: AbortSignal
-): Promise<FinalFate> {
+): Promise<FinalBatchStatus> {
   let [low, high] = [ledgers.first(), ledgers.tip().seq]
   if (((await ledgers.header(high))?.timeMs ?? -1) < expiryMs) return UNKNOWN
   while (low < high) {

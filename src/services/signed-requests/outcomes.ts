@@ -1,12 +1,12 @@
 import { openBatch } from '../../codec/index.js'
-import { loggedIdOf } from '../../consensus/taken-log.js'
+import { loggedIdOf } from '../../consensus/dedup-log.js'
 import type { Hash } from '../../model/index.js'
-import type { BatchIntake, OfferVerdict, SoleBatch } from '../../replication/inputs/batch-intake.js'
+import type { BatchIntake, IdempotentBatch, OfferResult } from '../../replication/inputs/batch-intake.js'
 import type { Outcome, Requests, Submission } from '../../users/requests/types.js'
 import type { OldBatches } from './old-batches.js'
 import type { RequestService } from './request-service.js'
 
-export type OutcomeIntake = Pick<BatchIntake, 'offer' | 'events' | 'takenIn'>
+export type OutcomeIntake = Pick<BatchIntake, 'offer' | 'events' | 'statusOf'>
 
 const SEARCHING: Outcome = {
   status: 'unknown',
@@ -18,7 +18,7 @@ const SEARCHING: Outcome = {
 export class Outcomes implements Requests {
   readonly service: RequestService
   /** The fates that were found outside the log, by the content of the submission that they were found for. */
-  readonly #found = new WeakMap<Uint8Array, OfferVerdict>()
+  readonly #found = new WeakMap<Uint8Array, OfferResult>()
 
   /** @param createService makes the service that follows a batch from its ledger to its answers */
   constructor(
@@ -42,7 +42,7 @@ export class Outcomes implements Requests {
 
   /** Queues nothing. Resolves with null while a ledger may still take the batch. */
   async inquire(id: Hash, expiryMs: number, origin: string, signal: AbortSignal): Promise<Outcome | null> {
-    const fate = this.intake.takenIn(id, expiryMs)
+    const fate = this.intake.statusOf(id, expiryMs)
     if (fate.status === 'open') return null
     const nothing = new Uint8Array()
     const inquiry = { user: '', content: nothing, signature: nothing, wantsReceipts: false, origin, signal }
@@ -55,12 +55,16 @@ export class Outcomes implements Requests {
     return this.service.debugCollections()
   }
 
-  async #search(submission: Submission, names: { id: Hash; sole?: SoleBatch }, expiryMs: number): Promise<Outcome> {
+  async #search(
+    submission: Submission,
+    names: { id: Hash; sole?: IdempotentBatch },
+    expiryMs: number
+  ): Promise<Outcome> {
     const fate = await this.old.find(names.id, expiryMs, submission.origin)
     return fate === 'busy' ? SEARCHING : await this.#follow(submission, { ...fate, ...names })
   }
 
-  #follow(submission: Submission, fate: OfferVerdict): Promise<Outcome> {
+  #follow(submission: Submission, fate: OfferResult): Promise<Outcome> {
     const content = submission.content.subarray()
     this.#found.set(content, fate)
     return this.service.submit({ ...submission, content })

@@ -8,9 +8,9 @@ import { answerHashes } from '../../codec/receipts/answers-record.js'
 import { toHex } from '../../crypto/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { AnswerPath, Hash, LedgerProof, PublicKey } from '../../model/index.js'
-import type { LedgerFollower } from '../../replication/driver/chain.js'
+import type { LedgerListener } from '../../replication/driver/chain.js'
 import type { BatchPlace, RecordedAnswers } from '../../replication/execution/ledger-requests.js'
-import type { BatchIntake, OfferVerdict, SoleBatch } from '../../replication/inputs/batch-intake.js'
+import type { BatchIntake, IdempotentBatch, OfferResult } from '../../replication/inputs/batch-intake.js'
 import type { Answered, Outcome, Requests, Submission, Unknown } from '../../users/requests/types.js'
 import { type LedgerProofs, NoProofError } from './ledger-proofs.js'
 import { answersMissing, type LedgerResult, type LedgerResults, type ResultListener } from './ledger-results.js'
@@ -44,7 +44,7 @@ type Ran = Extract<LedgerResult, { status: 'ran' }>
 /** One submission, on its way from the queue through its ledger to its receipts. It does not hold the batch. */
 interface Waiter {
   id: Hash
-  sole: SoleBatch | undefined
+  sole: IdempotentBatch | undefined
   origin: string
   /** The receipts' ids derive from this. It is null if no receipts are wanted. */
   secret: Uint8Array | null
@@ -69,7 +69,7 @@ const FORGOTTEN: Outcome = {
 }
 
 /** Gives each submitted batch its outcome, whether it is new, waiting, or has run long ago. */
-export class RequestService implements Requests, LedgerFollower {
+export class RequestService implements Requests, LedgerListener {
   readonly #options: RequestServiceOptions
   readonly #waiters = new Set<Waiter>()
   readonly #countsByOrigin = new Map<string, number>()
@@ -131,7 +131,7 @@ export class RequestService implements Requests, LedgerFollower {
     for (const action of actions) action()
   }
 
-  #findRefusal(origin: string): OfferVerdict | null {
+  #findRefusal(origin: string): OfferResult | null {
     if (this.#options.signal.aborted)
       return { status: 'refused', code: 'stopping', reason: 'the node is stopping: send the batch to another node' }
     const own = this.#countsByOrigin.get(origin) ?? 0

@@ -1,5 +1,5 @@
 import { WIRE, wireOf } from '../../model/wire.js'
-import type { Chain, LedgerFollower } from '../../replication/driver/chain.js'
+import type { Chain, LedgerListener } from '../../replication/driver/chain.js'
 import type { Outcome, Requests, Submission } from '../../users/requests/types.js'
 
 export const HELD_LIMITS = { ms: 10_000, batches: 1024, bytes: 16 * 1024 * 1024 }
@@ -16,7 +16,7 @@ export interface YoungNetworkOptions {
  * A new network takes signed requests only after its first ledgers have raised the wire version. This holds the
  * requests that come earlier, in their order. What is held too long gets the usual refusal.
  */
-export class YoungNetwork implements Requests, LedgerFollower {
+export class YoungNetwork implements Requests, LedgerListener {
   readonly #options: YoungNetworkOptions
   #held: (() => void)[] = []
   #bytes = 0

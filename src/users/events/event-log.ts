@@ -38,7 +38,7 @@ export class EventLog {
   readonly #store: JobLine
   readonly #peers: JobLine
   #head: Head
-  #impatientUntilMs = 0
+  #pipeliningUntilMs = 0
 
   /** @param isBusy true while users wait for answers. Reads of old events then get a quarter of the time, else half. */
   constructor(archive: EventArchive, head: Head, isBusy: () => boolean) {
@@ -139,9 +139,9 @@ export class EventLog {
       if (this.summaries.rulesOut(seq, masks) || this.find(seq) !== undefined) return
       const found = (await this.#archive.fetch(seq)) ? await this.#archive.read(seq) : null
       if (found !== null) return this.#remember(new LedgerEvents(seq, found.timeMs, found.list))
-      if (tries === FETCH_TRIES || performance.now() < this.#impatientUntilMs) {
-        this.#impatientUntilMs = performance.now() + MISSING_MS
-        return void this.#missing.set(seq, this.#impatientUntilMs)
+      if (tries === FETCH_TRIES || performance.now() < this.#pipeliningUntilMs) {
+        this.#pipeliningUntilMs = performance.now() + MISSING_MS
+        return void this.#missing.set(seq, this.#pipeliningUntilMs)
       }
       await sleep(FETCH_RETRY_MS)
     }

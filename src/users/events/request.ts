@@ -1,6 +1,6 @@
 /** What a subscriber asks for, by WebSocket or by HTTP. See protocols/events.md. */
 import { BAD_CURSOR, type Cursor, parseCursor } from '../../codec/events/cursor.js'
-import { findPatternsFault } from '../../codec/events/topics.js'
+import { checkPatterns } from '../../codec/events/topics.js'
 
 /** A read is kept for as long as its subscription. */
 export const READ_BYTES_MAX = 1024
@@ -14,7 +14,7 @@ export interface SubscriptionRequest {
 
 /** Returns the request, or what is wrong with it. */
 export function checkRequest(topics: unknown, given: unknown, read: Uint8Array | null): SubscriptionRequest | string {
-  const fault = findPatternsFault(topics)
+  const fault = checkPatterns(topics)
   if (fault !== null) return fault
   const cursor = typeof given === 'string' ? parseCursor(given) : null
   if (cursor === null && (given ?? null) !== null) return BAD_CURSOR

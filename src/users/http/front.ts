@@ -6,7 +6,7 @@ import { HttpError, stopping } from './errors.js'
 import { type Caller, Exchange, type ExchangeContext, within } from './exchange.js'
 import { IdleSockets } from './idle.js'
 import type { Origins } from './origins.js'
-import { aim, route, sendError } from './router.js'
+import { prepareExchange, route, sendError } from './router.js'
 import { HttpShares, type SharedRates, Tally, tooManyNew } from './shares.js'
 import type { HttpService, HttpStatus } from './types.js'
 
@@ -158,7 +158,7 @@ export class HttpFront {
   }
 
   async #serve(exchange: Exchange, isOneTooMany: boolean): Promise<void> {
-    aim(exchange)
+    prepareExchange(exchange)
     const refusal = this.#findRefusal(exchange.address, isOneTooMany)
     if (refusal !== null) {
       exchange.setHeader('Connection', 'close')

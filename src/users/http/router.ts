@@ -16,7 +16,7 @@ const PREFLIGHT_HEADERS = { 'Access-Control-Allow-Headers': '*', 'Access-Control
 const NO_PAGE = `the program has no web page; this port speaks WebSocket, and has the HTTP routes that ${API_PREFIX}openapi.json lists\n`
 
 /** Reads the target, and sets the headers that even a refusal of this request has. @throws HttpError */
-export function aim(exchange: Exchange): void {
+export function prepareExchange(exchange: Exchange): void {
   Object.assign(exchange, parseTarget(exchange.request.url ?? ''))
   if (exchange.path.startsWith(API_PREFIX))
     for (const [name, value] of Object.entries({ ...INERT_HEADERS, ...CORS_HEADERS })) exchange.setHeader(name, value)

@@ -1,5 +1,5 @@
 import type { BatchProof, PublicKey, RequestAnswer } from '../../model/index.js'
-import type { Verdict } from '../../model/verdict.js'
+import type { NoEffectProof } from '../../model/no-effect-proof.js'
 
 /** A batch of signed requests, as a front has received it. */
 export interface Submission {
@@ -9,7 +9,7 @@ export interface Submission {
   signature: Uint8Array
   wantsReceipts: boolean
   /** The outcome "not executed" is to come with the signatures of validators. */
-  wantsVerdict?: boolean
+  wantsNoEffectProof?: boolean
   /** The address that the batch came from. The node shares its room fairly among origins. */
   origin: string
   /** The node made the user's key for this batch. The one-time users of an origin have one user's share of a proposal. */
@@ -37,7 +37,7 @@ export interface NotExecuted {
   reason: string
   seq?: number
   /** Only if it was wanted, and enough validators have signed. */
-  verdict?: Verdict
+  verdict?: NoEffectProof
 }
 
 /** This node did not take the batch. That says nothing of other nodes. */

@@ -61,7 +61,7 @@ export class RequestCalls implements CallService {
       content: own.subarray(BATCH_AT, end),
       signature: own.subarray(1, BATCH_AT),
       wantsReceipts,
-      wantsVerdict: wantsReceipts,
+      wantsNoEffectProof: wantsReceipts,
       origin: call.link.address,
       signal: call.signal
     }

@@ -1,5 +1,5 @@
 /** The call that proves the time to a client whose clock is behind. See protocols/outcomes.md, "Proving the time". */
-import type { TimeProof } from '../../model/verdict.js'
+import type { TimeProof } from '../../model/no-effect-proof.js'
 import type { Call, CallService } from './calls.js'
 
 export class TimeCalls implements CallService {

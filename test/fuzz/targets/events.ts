@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util'
 import { decodeMessages } from '../../../src/client/events/messages.js'
 import { formatCursor, parseCursor } from '../../../src/codec/events/cursor.js'
-import { findEventsFault } from '../../../src/codec/events/list.js'
-import { findPatternsFault } from '../../../src/codec/events/topics.js'
+import { checkEvents } from '../../../src/codec/events/list.js'
+import { checkPatterns } from '../../../src/codec/events/topics.js'
 import { parseParameters, SERVER_SENT } from '../../../src/users/events/by-http.js'
 import { JSON_LINES, parseCallBody } from '../../../src/users/events/by-web-socket.js'
 import { Chunks } from '../../../src/users/events/chunks.js'
@@ -29,7 +29,7 @@ function streamOf(ledger: LedgerEvents, patterns: string[], format: StreamFormat
 }
 
 function checkList(input: Uint8Array): string {
-  const fault = findEventsFault(input)
+  const fault = checkEvents(input)
   if (fault !== null) return fault
   const lines = Buffer.from(input).toString().split('\n').slice(0, -1)
   const emitted = lines.map((line) => [line.split(' ', 1)[0], JSON.parse(line.slice(line.indexOf(' ')))])
@@ -51,7 +51,7 @@ function checkList(input: Uint8Array): string {
 function checkRequest(request: SubscriptionRequest | string): string {
   if (typeof request === 'string') return request
   const { patterns, cursor, read } = request
-  claim(findPatternsFault(patterns) === null && (read?.length ?? 0) <= READ_BYTES_MAX, 'it exceeds a bound')
+  claim(checkPatterns(patterns) === null && (read?.length ?? 0) <= READ_BYTES_MAX, 'it exceeds a bound')
   claim(cursor === null || isDeepStrictEqual(parseCursor(formatCursor(cursor)), cursor), 'the cursor changes')
   return 'taken'
 }

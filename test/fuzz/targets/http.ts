@@ -54,7 +54,7 @@ async function openServer(faults: string[]): Promise<UserServer> {
       inputBytes: LIMITS.messageBytes
     }),
     expiryOf: async () => NOW_MS + 1,
-    soleAfterMs: () => 0,
+    idempotentAfterMs: () => 0,
     invitesOneTimeUsers: () => false,
     readsFrames: async () => true,
     answerOfRead,

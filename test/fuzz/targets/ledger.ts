@@ -2,6 +2,7 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Key } from 'interface-datastore'
 import { CodecError } from '../../../src/codec/index.js'
+import { DedupRecords } from '../../../src/ledger/dedup-records.js'
 import { readFormatMark } from '../../../src/ledger/format-mark.js'
 import { LedgerStore, LedgerStoreError, verifyChain, view } from '../../../src/ledger/index.js'
 import { decodeSeq, encodeSeq, KEYS } from '../../../src/ledger/keys.js'
@@ -10,7 +11,6 @@ import { emptyDamagedBlocks } from '../../../src/ledger/leveldb/sstable-repair.j
 import { LedgerReader } from '../../../src/ledger/reader.js'
 import { LedgerTable } from '../../../src/ledger/records.js'
 import { loadChain } from '../../../src/ledger/start.js'
-import { TakenRecords } from '../../../src/ledger/taken-records.js'
 import type { Random } from '../../sim/random.js'
 import { GENESIS, makeChain } from '../../unit/ledger/chain.js'
 import { mutateBytes } from '../engine/mutate/bytes.js'
@@ -105,7 +105,7 @@ interface SeqRange {
 }
 
 class Reader extends LedgerReader {
-  readonly taken = new TakenRecords(this.db, (write) => write())
+  readonly taken = new DedupRecords(this.db, (write) => write())
 
   static async open(entries: Entries): Promise<Reader> {
     const db = new MemoryDb(entries) as unknown as LedgerDb

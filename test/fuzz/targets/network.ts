@@ -7,7 +7,7 @@ import { type Context, createContext, createEmitter } from '../../../src/network
 import { NetworkError, RequestError } from '../../../src/network/errors.js'
 import type { Contacts } from '../../../src/network/peers/contacts.js'
 import { readGoodbye } from '../../../src/network/peers/goodbye.js'
-import { decodeHello, decodeVerdict, encodeHello, judgeHello } from '../../../src/network/peers/hello.js'
+import { decodeHello, decodeHelloDecision, encodeHello, judgeHello } from '../../../src/network/peers/hello.js'
 import { PeerExchange, type PeerExchangeParts } from '../../../src/network/protocols/peer-exchange.js'
 import { StatusExchange, type StatusExchangeParts } from '../../../src/network/protocols/status-exchange.js'
 import { RequestClient } from '../../../src/network/requests/client.js'
@@ -181,7 +181,7 @@ export const networkTargets = [
       Verdict.encode({ accepted: false, code: 'other-network', reason: 'your UNL differs' })
     ],
     run: (input) => {
-      const { accepted, code, reason } = decodeVerdict(input)
+      const { accepted, code, reason } = decodeHelloDecision(input)
       claim(!/\p{Cc}/u.test(code + reason), 'control characters are left in a text')
       claim(Buffer.from(code + reason).toString() === code + reason, 'half a surrogate pair is left in a text')
       return accepted

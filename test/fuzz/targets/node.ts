@@ -24,8 +24,8 @@ import { Invitation } from '../../../src/codec/pb/join.js'
 import { JournalRecord } from '../../../src/codec/pb/journal.js'
 import { NplMessage } from '../../../src/codec/pb/npl.js'
 import * as sync from '../../../src/codec/pb/sync.js'
+import { dedupLogAt } from '../../../src/consensus/dedup-log.js'
 import type { ConsensusEvent } from '../../../src/consensus/events.js'
-import { takenLogAt } from '../../../src/consensus/taken-log.js'
 import { blake3 } from '../../../src/crypto/index.js'
 import { invitationOf } from '../../../src/governance/join/join-services.js'
 import { readInvitation } from '../../../src/governance/join/prepare.js'
@@ -459,7 +459,7 @@ export const nodeTargets = [
             forwarded: new Map<string, number>(),
             nonces: new Map(),
             hasSignedInputs: false,
-            taken: takenLogAt(undefined)
+            taken: dedupLogAt(undefined)
           }
           const restored = await restoreJournaled(records, tip, makePool(), GENESIS.config, FIRST.publicKey)
           await journal.close()

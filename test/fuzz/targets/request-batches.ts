@@ -1,11 +1,11 @@
 import {
   CodecError,
+  decodeDedupRecord,
   decodeInputList,
   decodeRequestBatch,
-  decodeTakenRecord,
+  encodeDedupRecord,
   encodeInputList,
-  encodeRequestBatch,
-  encodeTakenRecord
+  encodeRequestBatch
 } from '../../../src/codec/index.js'
 import { target } from '../engine/target.js'
 import { canonical, utf8 } from './shared.js'
@@ -34,7 +34,7 @@ export const requestBatchTargets = [
   target('taken-record', 'a record of taken batches is refused or canonical', () => ({
     shape: 'protobuf',
     errors,
-    seeds: [encodeTakenRecord(RECORD), encodeTakenRecord({ ...RECORD, before: { hash: HASH, untilMs: 5 } })],
-    run: canonical(decodeTakenRecord, encodeTakenRecord)
+    seeds: [encodeDedupRecord(RECORD), encodeDedupRecord({ ...RECORD, before: { hash: HASH, untilMs: 5 } })],
+    run: canonical(decodeDedupRecord, encodeDedupRecord)
   }))
 ]

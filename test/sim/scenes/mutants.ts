@@ -5,7 +5,7 @@ import { HINT_MUTANTS } from './hint-mutants.js'
 const SLOW = 'test/sim/scenes/slow-validator.test.ts'
 const RULES = 'test/unit/consensus/rounds.test.ts'
 const PLEDGES = 'test/unit/consensus/unanimity.test.ts'
-const PUNCTUALITY = 'consensus/punctuality.ts'
+const PUNCTUALITY = 'consensus/slow-validator-detector.ts'
 const SELECTION = 'consensus/selection.ts'
 const DECISION = 'consensus/decision.ts'
 const CORE = 'consensus/consensus.ts'
@@ -76,7 +76,7 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
     ' && (this.#lock?.ledger.hash ?? leader) === leader',
     ''
   ),
-  mutant('a laggard waits a second for the resend', RULES, CORE, 'this.#punctuality.hasLaggard', 'false'),
+  mutant('a laggard waits a second for the resend', RULES, CORE, 'this.#slowValidators.hasLaggard', 'false'),
   mutant(
     'a false claim delays a true one',
     'test/unit/replication/catch-up.test.ts',
@@ -123,7 +123,7 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
     'a dropped batch of a validator waits for idle ledgers',
     'test/unit/replication/proposal-source.test.ts',
     'replication/inputs/proposal-source.ts',
-    'driver.speaks && isForwarding',
+    'driver.mayVote && isForwarding',
     'false'
   ),
   mutant(
@@ -141,8 +141,8 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
     'validRound >= 0'
   ),
   mutant('coordinator ignores its pledge', RULES, DECISION, 'this.#valid ?? this.#lock', 'this.#valid'),
-  mutant('every round is hasty', RULES, 'consensus/tempo.ts', 'HASTY_ROUNDS = 4', 'HASTY_ROUNDS = Infinity'),
-  mutant('no round is hasty', SLOW, 'consensus/tempo.ts', 'HASTY_ROUNDS = 4', 'HASTY_ROUNDS = -1'),
+  mutant('every round is hasty', RULES, 'consensus/round-timeouts.ts', 'HASTY_ROUNDS = 4', 'HASTY_ROUNDS = Infinity'),
+  mutant('no round is hasty', SLOW, 'consensus/round-timeouts.ts', 'HASTY_ROUNDS = 4', 'HASTY_ROUNDS = -1'),
   mutant('an equivocator is no dissenter', PLEDGES, 'consensus/dissent.ts', 'of equivocators)', 'of [])'),
   mutant(
     'five validators pledge among older releases',
@@ -158,7 +158,7 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
     "return !this.#timers.hasWaited('unanimity', UNANIMITY_WAIT * this.#timeouts.prevoteMs)",
     "return this.#timers.hasWaited('unanimity', UNANIMITY_WAIT * this.#timeouts.prevoteMs) || true"
   ),
-  mutant('waits are not counted', SLOW, CORE, 'this.#punctuality.noteWait(validator)', 'void validator'),
+  mutant('waits are not counted', SLOW, CORE, 'this.#slowValidators.noteWait(validator)', 'void validator'),
   mutant(
     'a late attestation is not counted',
     SLOW,
@@ -204,7 +204,13 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
     'if (standing.votedSeq >= this.#seq - 1) standing',
     'standing'
   ),
-  mutant('a tick ignores the distance', SLOW, 'consensus/tempo.ts', 'delayMs + EXECUTION_SHARE', 'EXECUTION_SHARE'),
+  mutant(
+    'a tick ignores the distance',
+    SLOW,
+    'consensus/round-timeouts.ts',
+    'delayMs + EXECUTION_SHARE',
+    'EXECUTION_SHARE'
+  ),
   mutant(
     'a validator prevotes for a ledger that cannot win',
     RULES,

@@ -19,7 +19,7 @@ const sends =
     net.link = (from, to, { type }) => (from === slow ? delayOf(type, net.members.indexOf(to)) : 0)
   }
 
-const HANDICAPS: Record<string, Handicap> = {
+const NON_VOTING_REASONS: Record<string, Handicap> = {
   'is down': sends(() => null),
   'executes in 60 ms': executesIn(60),
   'executes in 200 ms': executesIn(200),
@@ -53,8 +53,8 @@ test.each([
 })
 
 describe('a validator costs little more than a dead one if it', () => {
-  test.each(Object.keys(HANDICAPS))('%s', async (name) => {
-    const { asked } = await startWith(HANDICAPS[name]!)
+  test.each(Object.keys(NON_VOTING_REASONS))('%s', async (name) => {
+    const { asked } = await startWith(NON_VOTING_REASONS[name]!)
     // These are ten ledgers at most.
     await asked.measure(5)
     const times = await asked.measure(40)
@@ -64,7 +64,7 @@ describe('a validator costs little more than a dead one if it', () => {
   })
 
   test('is one of two slow ones among seven', async () => {
-    const { net, asked } = await startWith(HANDICAPS['has a link of 300 ms']!, 7)
+    const { net, asked } = await startWith(NON_VOTING_REASONS['has a link of 300 ms']!, 7)
     net.members[3]!.executionMs = 200
     await asked.measure(5)
     expect(Math.max(...(await asked.measure(10)))).toBeLessThanOrEqual(1.25 * ONE_DOWN_MS)
@@ -177,7 +177,7 @@ test('a validator is slow if the parts of its small proposals are', async () => 
 })
 
 test.each([6, 7])('an approval passes that needs the slow validator, at wire version %i', async (wireVersion) => {
-  const { net, asked, slow } = await startWith(HANDICAPS['has a link of 300 ms']!, 4, { wireVersion })
+  const { net, asked, slow } = await startWith(NON_VOTING_REASONS['has a link of 300 ms']!, 4, { wireVersion })
   await asked.measure(5)
   for (const member of [asked, net.members[1]!, slow]) member.approvals = [{ kind: 'set', name: 'listeners', value: 7 }]
   await asked.measure(10)

@@ -14,7 +14,7 @@ export const FORGETTING: Partial<WholeProfile> = {
 const SKIPPING: Partial<WholeProfile> = { ...AWAY, isHotPocket: false, batchEveryMs: 500 }
 
 const RULES = 'consensus/request-batches.ts'
-const LOG = 'consensus/taken-log.ts'
+const LOG = 'consensus/dedup-log.ts'
 const INTAKE = 'replication/inputs/batch-intake.ts'
 
 function mutant(
@@ -70,7 +70,7 @@ export const BATCH_MUTANTS: WholeMutant[] = [
   ),
   mutant(
     'a node that has skipped ledgers fetches no records',
-    ['replication/history/taken-keeper.ts', 'if (knowsLiveBatches(driver.tip)) return\n', 'return\n'],
+    ['replication/history/dedup-log-keeper.ts', 'if (knowsLiveBatches(driver.tip)) return\n', 'return\n'],
     ['batch'],
     SKIPPING
   ),

@@ -3,7 +3,7 @@ import type { BatchInput } from '../../../src/consensus/request-batches.js'
 import type { Signer } from '../../../src/crypto/index.js'
 import type { Hash } from '../../../src/model/index.js'
 import { WIRE, wireOf } from '../../../src/model/wire.js'
-import type { BatchFate, OfferVerdict } from '../../../src/replication/inputs/batch-intake.js'
+import type { BatchStatus, OfferResult } from '../../../src/replication/inputs/batch-intake.js'
 import type { Random } from '../random.js'
 import { BatchOutcomes } from './batch-outcomes.js'
 import { keyPairOf, SimSigner } from './quick-keys.js'
@@ -93,7 +93,7 @@ export class BatchUsers {
     })
   }
 
-  #sign(signer: Signer, networkId: Hash, expiryMs: number, isSole = false): BatchInput {
+  #sign(signer: Signer, networkId: Hash, expiryMs: number, isIdempotent = false): BatchInput {
     const random = this.#random
     const nonce = Buffer.alloc(16)
     nonce.writeUInt32BE(random.between(0, 2 ** 30), 12)
@@ -102,7 +102,7 @@ export class BatchUsers {
     const messages = Array.from({ length: isRaw ? 1 : random.between(1, batchRequests) }, () =>
       Buffer.from(this.#stage.badRequests.spoil('add by batch'))
     )
-    const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw, isSole, messages })
+    const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw, isIdempotent, messages })
     const input = inputOf(signer.publicKey, content, signer.sign(content))
     if (networkId !== OTHER_NETWORK) this.#stage.checks.inputSent(input.id, input.user)
     return input
@@ -165,7 +165,7 @@ export class BatchUsers {
     return node.isUp && !node.isStopping && !this.#stage.isLiar(node)
   }
 
-  #offer(to: WholeNode, input: BatchInput): OfferVerdict | undefined {
+  #offer(to: WholeNode, input: BatchInput): OfferResult | undefined {
     const { user, content, batch } = input
     if (!this.#isOpen(to)) return undefined
     const verdict = to.run(() => to.node?.users.batches.offer(user, content, batch.signature, 'origin'))
@@ -175,7 +175,7 @@ export class BatchUsers {
     return verdict
   }
 
-  #hear(node: WholeNode, id: Hash, fate: Extract<BatchFate, { status: 'taken' | 'expired' }>): void {
+  #hear(node: WholeNode, id: Hash, fate: Extract<BatchStatus, { status: 'taken' | 'expired' }>): void {
     const { checks, marks } = this.#stage
     if (this.#stage.isLiar(node)) return
     marks.add(fate.status === 'taken' ? 'batch taken' : 'batch expired')

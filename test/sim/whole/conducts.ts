@@ -29,7 +29,7 @@ export class Conducts {
     const isOdd = isFlaky && random.chance(flakyRate)
     // Where more nodes fail than the others bear, that would be the agreed result.
     const crashes = isOdd && flaky <= n - quorum - byzantine && random.chance(0.5)
-    const word = this.#stage.profile.speaks ? `${seq} ${this.#faults.blackouts}` : null
+    const word = this.#stage.profile.mayVote ? `${seq} ${this.#faults.blackouts}` : null
     const kill = this.#isDeadly(seq) ? () => this.#faults.crash(node, 'kill') : null
     const ownStepMs = stepMs * (isSlow ? 20 : 1) * (0.5 + random.fraction())
     const mayChange = this.#stage.healed === null && this.#stage.checks.chain.has(seq)

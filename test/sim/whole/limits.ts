@@ -51,7 +51,7 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   'Journal.parts': 28_000,
   'LedgerResults.listeners': 65_536,
   'LocalResult.saved': 1024 + 64,
-  'PassedOver.late': 1024,
+  'FastForward.late': 1024,
   'PendingInputs.entries': ({ users }) => 1024 * users,
   'PendingInputs.queues': ({ users }) => users,
   'RequestService.afterLedger': 65_536,

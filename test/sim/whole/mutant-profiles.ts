@@ -35,7 +35,7 @@ export const QUIET: Partial<WholeProfile> = {
   byzantine: 0,
   colludes: false,
   usurps: false,
-  speaks: false,
+  mayVote: false,
   changeEveryMs: 0,
   lossOnDiskRate: 0,
   flipRate: 0,

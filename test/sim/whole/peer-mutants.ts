@@ -4,7 +4,7 @@ const ALONE_WITH_POWER_CUTS = {
   ...QUIET,
   n: 1,
   quorum: 1,
-  speaks: true,
+  mayVote: true,
   crashEveryMs: 200,
   powerShare: 1,
   downMs: 10,

@@ -70,7 +70,7 @@ export interface WholeProfile extends LinkFaults, RolloutProfile, BatchProfile, 
   failShare: number
   bigShare: number
   /** Contracts agree on something over the party line, which they would not come to again. */
-  speaks: boolean
+  mayVote: boolean
   /** Of the ledgers of the time of the faults those whose execution ends its node, on all nodes and each time. */
   deadlyRate: number
   faultMs: number
@@ -346,7 +346,7 @@ function drawAny(random: Random): WholeProfile {
     slowNodes: random.chance(0.3) ? random.between(0, Math.max(1, spare)) : 0,
     failShare: random.pick([0, 0, 0.05]),
     bigShare: random.pick([0, 0, 0.1]),
-    speaks: random.chance(0.2),
+    mayVote: random.chance(0.2),
     deadlyRate: 0,
     faultMs: random.pick([1500, 3000, 6000, 12_000]),
     faultLedgers: random.between(5, 40)

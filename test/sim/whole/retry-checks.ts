@@ -1,4 +1,4 @@
-import { loggedIdOf } from '../../../src/consensus/taken-log.js'
+import { loggedIdOf } from '../../../src/consensus/dedup-log.js'
 import type { Hash, Ledger, LedgerInput, PublicKey } from '../../../src/model/index.js'
 import { carriedIn, runningGroupOf, workOf } from '../../../src/model/retry.js'
 import { usersOf } from '../../../src/replication/execution/ledger-requests.js'

@@ -40,7 +40,7 @@ export const RETRY_MUTANTS: WholeMutant[] = [
   ),
   mutant(
     'a stored ledger that was repeated passes for the outcome',
-    ['replication/execution/passed-over.ts', 'if (retry?.repeats) return', 'if (false) return'],
+    ['replication/execution/fast-forward.ts', 'if (retry?.repeats) return', 'if (false) return'],
     ['false-notice'],
     { ...BAD_BATCHES, crashEveryMs: 500, downMs: 10 }
   ),

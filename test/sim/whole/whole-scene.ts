@@ -18,7 +18,7 @@ import {
   voteBytes
 } from '../../../src/codec/index.js'
 import { closeLedger, type LedgerTip, tipOf } from '../../../src/consensus/close-ledger.js'
-import { advanceTaken, type TakenLog, takenLogAt } from '../../../src/consensus/taken-log.js'
+import { advanceDedupLog, type DedupLog, dedupLogAt } from '../../../src/consensus/dedup-log.js'
 import type { Signer } from '../../../src/crypto/index.js'
 import type {
   Candidate,
@@ -62,7 +62,7 @@ export class WholeScene implements Scene {
   readonly #batchOf = new Map<Hash, Batch>()
   readonly #requestLies: () => ProposalInput[]
   /** The log of taken batches after each ledger. */
-  readonly #logs = [takenLogAt(undefined)]
+  readonly #logs = [dedupLogAt(undefined)]
 
   /** @param requestLies gives batches of requests for a proposal */
   constructor(stage: Stage, liars: ReadonlySet<number>, requestLies: () => ProposalInput[]) {
@@ -258,12 +258,12 @@ export class WholeScene implements Scene {
     return { ...tipOf(ledger, kept), taken: this.#logAt(seq) }
   }
 
-  #logAt(seq: number): TakenLog {
+  #logAt(seq: number): DedupLog {
     const logs = this.#logs
     while (logs.length <= seq) {
-      logs.push(advanceTaken(logs.at(-1) as TakenLog, this.#stage.checks.chain.get(logs.length) as Ledger))
+      logs.push(advanceDedupLog(logs.at(-1) as DedupLog, this.#stage.checks.chain.get(logs.length) as Ledger))
     }
-    return logs[seq] as TakenLog
+    return logs[seq] as DedupLog
   }
 
   /** Ledgers are forged from what the software answers. */

@@ -95,9 +95,9 @@ describe('the route to the http adapter', () => {
 
   it('tells the scheme that a listed proxy names, unless a repetition at a node of 0.3 would then run again', async () => {
     const headers = { Host: 'localhost', 'X-Forwarded-Proto': 'https', Cookie: `a=${'b'.repeat(20_000)}` }
-    const isTold = async (proxies: string[], soleAfterMs: number) => {
+    const isTold = async (proxies: string[], idempotentAfterMs: number) => {
       const { node, ask } = await startAdapted({ proxies })
-      node.soleAfterMs = () => soleAfterMs
+      node.idempotentAfterMs = () => idempotentAfterMs
       await ask('/a', { body: 'x', headers })
       const message = Buffer.from(node.submitted[0]?.content ?? [])
       expect(message.includes(headers.Cookie)).toBe(true)

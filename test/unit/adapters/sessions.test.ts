@@ -2,7 +2,7 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { isWritingPath } from '../../../src/adapters/http/writing-paths.js'
-import { describeIdleOptions, findOptionFault, parseArguments, toArguments } from '../../../src/adapters/options.js'
+import { checkOption, describeIdleOptions, parseArguments, toArguments } from '../../../src/adapters/options.js'
 import { describeHiddenSettings } from '../../../src/cli/project/adapters/advice.js'
 import { describeEmptyFolders } from '../../../src/cli/project/adapters/empty-folders.js'
 import { encodeFrame } from '../../../src/client/frames.js'
@@ -51,7 +51,7 @@ describe('the option writes', () => {
     const command = { name: 'http' as const, options: { writes: ['/a?b=*', '/c'], timeout: 2 }, words: ['app'] }
     expect(parseArguments(toArguments(command))).toEqual(command)
     for (const wrong of ['/logout', ['logout'], ['GET /logout'], [1], Array(65).fill('/')])
-      expect(findOptionFault('writes', wrong)).toContain('such as ["/logout"')
+      expect(checkOption('writes', wrong)).toContain('such as ["/logout"')
   })
 })
 

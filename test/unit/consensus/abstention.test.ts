@@ -69,7 +69,7 @@ it.each([
   ['history-incomplete', [true, false, false], /missing or damaged/],
   ['lock-unreadable', [true, true, true], /cannot rebuild/]
 ] as const)('%s silences one of four, of three and of one validators: %j', (cause, expected, words) => {
-  const reason = { cause, speaksFrom: 9 }
+  const reason = { cause, mayVoteFrom: 9 }
   const abstention = new Abstention([reason], CLOCK_MS, { seq: 4, timeMs: 0 })
   const silentAt = (seq: number) => [4, 3, 1].map((n) => abstention.reasonAt(seq, n, Math.min(n, 3)) === reason)
   expect(silentAt(8)).toEqual(expected)

@@ -298,7 +298,7 @@ describe('traps', () => {
       new Validator(0, { config, abstention: { cause: 'journal-lost', untilMs: 60_000 } }).core.abstention
     ).not.toBeNull()
     expect(
-      new Validator(0, { config, abstention: { cause: 'history-incomplete', speaksFrom: 8 } }).core.abstention
+      new Validator(0, { config, abstention: { cause: 'history-incomplete', mayVoteFrom: 8 } }).core.abstention
     ).toBeNull()
   })
 
@@ -306,7 +306,7 @@ describe('traps', () => {
     const [one, two] = [makeConfig(1), makeConfig(2)]
     one.unl = two.unl.slice(0, 1)
     const change = (config: ConsensusConfig, next: ConsensusConfig): Validator => {
-      const validator = new Validator(0, { config, abstention: { cause: 'ledgers-lost', speaksFrom: 9 } })
+      const validator = new Validator(0, { config, abstention: { cause: 'ledgers-lost', mayVoteFrom: 9 } })
       const members = config.unl.map((_, index) => index)
       const ledger = { ...validator.ledgerOf(...members), config: next }
       validator.apply({ type: 'certified', ledger, certificate: voteSetOf(validator, members, ledger, 0) })
@@ -320,10 +320,10 @@ describe('traps', () => {
   test('so does one that lacks ledgers: the network stood still for good', () => {
     const journaled = { seq: 7, proposal: null, votes: [], lock: null }
     expect(
-      new Validator(4, { journaled, abstention: { cause: 'history-incomplete', speaksFrom: 8 } }).core.abstention
+      new Validator(4, { journaled, abstention: { cause: 'history-incomplete', mayVoteFrom: 8 } }).core.abstention
     ).not.toBeNull()
     expect(
-      new Validator(3, { journaled, abstention: { cause: 'history-incomplete', speaksFrom: 8 } }).core.abstention
+      new Validator(3, { journaled, abstention: { cause: 'history-incomplete', mayVoteFrom: 8 } }).core.abstention
     ).toBeNull()
   })
 

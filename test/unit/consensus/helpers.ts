@@ -2,8 +2,8 @@ import { EMPTY_OUTPUTS_ROOT } from '../../../src/codec/ledger.js'
 import type { AbstentionReason } from '../../../src/consensus/abstention.js'
 import { closeLedger, type LedgerTip } from '../../../src/consensus/close-ledger.js'
 import { Consensus } from '../../../src/consensus/consensus.js'
+import { dedupLogAt } from '../../../src/consensus/dedup-log.js'
 import type { ConsensusEffect, ConsensusEvent, Journaled, TimerKind } from '../../../src/consensus/events.js'
-import { takenLogAt } from '../../../src/consensus/taken-log.js'
 import { blake3Hex } from '../../../src/crypto/index.js'
 import type { ConsensusConfig, ExecutionResult, Ledger, Proposal, PublicKey, Vote } from '../../../src/model/index.js'
 
@@ -24,7 +24,7 @@ export const TIP: LedgerTip = {
   forwarded: new Map(),
   nonces: new Map(),
   hasSignedInputs: false,
-  taken: takenLogAt(undefined)
+  taken: dedupLogAt(undefined)
 }
 
 export const RESULT: ExecutionResult = {

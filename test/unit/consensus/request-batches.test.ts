@@ -1,18 +1,18 @@
 import { describe, expect, it } from 'vitest'
 import { REQUEST_BATCH } from '../../../src/codec/index.js'
 import { closeLedger, type LedgerTip, nextTip } from '../../../src/consensus/close-ledger.js'
-import type { BatchInput } from '../../../src/consensus/request-batches.js'
 import {
   coversExpiry,
-  extendTaken,
+  DEDUP_LIMITS,
+  type DedupLog,
+  dedupLogAt,
+  extendDedupLog,
   findTaken,
   isCrowded,
   knowsLiveBatches,
-  recordsOf,
-  TAKEN_LIMITS,
-  type TakenLog,
-  takenLogAt
-} from '../../../src/consensus/taken-log.js'
+  recordsOf
+} from '../../../src/consensus/dedup-log.js'
+import type { BatchInput } from '../../../src/consensus/request-batches.js'
 import type { ConsensusConfig, Ledger, LedgerInput } from '../../../src/model/index.js'
 import { wireNeededBy } from '../../../src/model/wire-needs.js'
 import { hashOf, makeConfig, makeProposal, TIP, typesOf, Validator } from './helpers.js'
@@ -111,7 +111,7 @@ describe('the log of taken batches', () => {
   let tip = advance(TIP, 2000, long)
   for (let count = 1; count < 100; count++) tip = advance(tip, 2000 + count, batch(`${count}`))
   const records = [...recordsOf(tip.taken)]
-  const bare = takenLogAt(tip.taken.link)
+  const bare = dedupLogAt(tip.taken.link)
 
   it('finds each batch in few segments', () => {
     expect(records.map(({ ids }) => findTaken(tip.taken, ids[0]!))).toEqual(records.map(({ seq }) => seq))
@@ -120,14 +120,14 @@ describe('the log of taken batches', () => {
   })
 
   it('is rebuilt from the link and the records, and from no others', () => {
-    const knows = (taken: TakenLog) => knowsLiveBatches({ taken, timeMs: 10_000 })
+    const knows = (taken: DedupLog) => knowsLiveBatches({ taken, timeMs: 10_000 })
     const emptied = records.with(99, { ...records[99]!, ids: [hashOf('other')] })
-    expect([emptied, records.slice(1), records.slice(0, 99)].map((some) => knows(extendTaken(bare, some)))).toEqual([
+    expect([emptied, records.slice(1), records.slice(0, 99)].map((some) => knows(extendDedupLog(bare, some)))).toEqual([
       false,
       false,
       false
     ])
-    const pieced = extendTaken(extendTaken(bare, records.slice(0, 30)), records)
+    const pieced = extendDedupLog(extendDedupLog(bare, records.slice(0, 30)), records)
     expect(knows(pieced)).toBe(true)
     expect([...recordsOf(pieced)]).toEqual(records)
   })
@@ -138,7 +138,7 @@ describe('the log of taken batches', () => {
   })
 
   it('keeps expired batches for a while, and then does not claim to know them', () => {
-    const lastMs = long.batch.expiryMs + TAKEN_LIMITS.keptMs
+    const lastMs = long.batch.expiryMs + DEDUP_LIMITS.keptMs
     expect(findTaken(advance(tip, lastMs).taken, long.id)).toBe(7)
     const { taken } = advance(tip, lastMs + 1)
     expect(taken.segments).toEqual([])
@@ -148,11 +148,11 @@ describe('the log of taken batches', () => {
 
 describe('a crowded log', () => {
   /** Only the sizes of its segments count here. */
-  function crowd(untilMs: number, size: number): TakenLog['segments'][number] {
+  function crowd(untilMs: number, size: number): DedupLog['segments'][number] {
     const seqs = Object.defineProperty(new Map<string, number>(), 'size', { value: size })
     return { records: [{ seq: 1, untilMs, ids: new Array(size) }], seqs }
   }
-  const segments = [crowd(3000, 1), crowd(9000, TAKEN_LIMITS.crowdedIds - 1)]
+  const segments = [crowd(3000, 1), crowd(9000, DEDUP_LIMITS.crowdedIds - 1)]
   const tip = { ...TIP, timeMs: 2000, taken: { link: undefined, segments } }
   const flood = Array.from({ length: 50 }, (_, index) => batch(`flood ${index}`))
 
@@ -174,7 +174,7 @@ describe('a validator', () => {
   const events = proposals.map((proposal) => ({ type: 'proposal' as const, proposal }))
 
   it('that lacks live records votes on batches only once it has them, and then as the others do', () => {
-    const validator = new Validator(4, { tip: { ...tip, taken: takenLogAt(tip.taken.link) } })
+    const validator = new Validator(4, { tip: { ...tip, taken: dedupLogAt(tip.taken.link) } })
     validator.apply(...events)
     expect(validator.votes()).toEqual([])
     validator.apply({ type: 'taken-records', records: [...recordsOf(tip.taken)] }, ...events)

@@ -9,7 +9,7 @@ import {
   retryHashOf
 } from '../../../src/codec/index.js'
 import { closeLedger, type LedgerTip, nextTip } from '../../../src/consensus/close-ledger.js'
-import { findBodyProblem } from '../../../src/ledger/check.js'
+import { checkBody } from '../../../src/ledger/check.js'
 import { InputAudit } from '../../../src/ledger/input-audit.js'
 import type { ConsensusConfig, ExecutionResult, Ledger, LedgerInput } from '../../../src/model/index.js'
 import { carriedIn, type RequestReport, STOP_CAUSES, workOf } from '../../../src/model/retry.js'
@@ -341,7 +341,7 @@ describe('in random histories with a liar', () => {
         const header = decodeLedgerHeader(encodeLedgerHeader(ledger.header))
         const read = { header, hash: ledger.hash, config: null, ...decodeLedgerBody(encodeLedgerBody(ledger)) }
         expect(read.retry).toEqual(ledger.retry)
-        expect(findBodyProblem(read) ?? (await audit.findProblem(read, network.config))).toBeNull()
+        expect(checkBody(read) ?? (await audit.findProblem(read, network.config))).toBeNull()
       }
     }
   )
@@ -375,8 +375,8 @@ describe('stored ledgers', () => {
 
   it('cannot have their groups changed', () => {
     const groups = repeating.retry?.groups.map((group) => ({ ...group, stops: [] })) ?? []
-    expect(findBodyProblem({ ...repeating, retry: { groups, turn: 1 } })).toMatch(/waiting inputs/)
-    expect(findBodyProblem({ ...repeating, retry: undefined })).toMatch(/waiting inputs/)
+    expect(checkBody({ ...repeating, retry: { groups, turn: 1 } })).toMatch(/waiting inputs/)
+    expect(checkBody({ ...repeating, retry: undefined })).toMatch(/waiting inputs/)
   })
 
   it('fail the audit if they run an input again that has taken effect', async () => {

@@ -38,7 +38,7 @@ import { RunMarker } from '../../../src/contract/process/run-marker.js'
 import { Watchdog } from '../../../src/contract/process/watchdog.js'
 import { findPrograms } from '../../../src/contract/sandbox/programs.js'
 import { findRuntimes } from '../../../src/contract/sandbox/runtimes.js'
-import { findShebangFault } from '../../../src/contract/shebang.js'
+import { checkShebang } from '../../../src/contract/shebang.js'
 import { chooseTempDir, closeQuietly, readWhole, TempFiles } from '../../../src/contract/temp-files.js'
 import { hasCalls, type Libc, loadLibc, type Received } from '../../../src/system/libc.js'
 import { NEEDS_LINUX, needs } from '../../helpers/needs.js'
@@ -397,7 +397,7 @@ it('the first line of a program is not waited for where the contract left a name
   // Only who waits for a writer is still there when one comes.
   const writer = spawn('sh', ['-c', 'sleep 10; mkdir "$0.late"; : > "$0"', path], { stdio: 'ignore' })
   onCleanup(() => void writer.kill())
-  expect(findShebangFault(path)).toBeNull()
+  expect(checkShebang(path)).toBeNull()
   expect(existsSync(`${path}.late`)).toBe(false)
 })
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { acquireNodeLock, findNodeProcess } from '../../../src/admin/lock.js'
-import { listProcesses, parseProcesses } from '../../../src/contract/portable/ps.js'
+import { listProcesses, parseProcesses } from '../../../src/contract/posix-fallback/ps.js'
 import { CONSTANTS, POSIX, type SystemName } from '../../../src/system/libc/constants.js'
 import { bindLibc, describeLacks } from '../../../src/system/libc.js'
 import { modelMacLibrary } from '../../helpers/macos-libc.js'
@@ -71,8 +71,8 @@ describe('the portable way', () => {
 
   it('ends the contract of a node that is killed', async () => {
     const contract = spawn('sleep', ['50'], { detached: true, stdio: 'ignore' })
-    const script = `const { PortableWay } = await import('${new URL('../../../src/contract/portable/portable-way.ts', import.meta.url)}')
-      const way = new PortableWay({})
+    const script = `const { PosixFallback } = await import('${new URL('../../../src/contract/posix-fallback/posix-fallback.ts', import.meta.url)}')
+      const way = new PosixFallback({})
       await way.prepare()
       way.follow(${contract.pid})
       process.kill(process.pid, 'SIGKILL')`

@@ -1,4 +1,4 @@
-import { listProcesses } from '../../../src/contract/portable/ps.js'
+import { listProcesses } from '../../../src/contract/posix-fallback/ps.js'
 import { bindLibc, loadLibc } from '../../../src/system/libc.js'
 import { modelMacLibrary } from '../../helpers/macos-libc.js'
 import { NEEDS_LINUX, skipFor } from '../../helpers/needs.js'

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { Point } from '@noble/ed25519'
 import { describe, expect, it } from 'vitest'
-import { createKeyPair, findKeyFault, isPublicKey, Signer, verifySignature } from '../../../src/crypto/index.js'
+import { checkKey, createKeyPair, isPublicKey, Signer, verifySignature } from '../../../src/crypto/index.js'
 import { loadSodium } from '../../../src/crypto/sodium.js'
 
 const { p: PRIME, n: ORDER } = Point.CURVE()
@@ -104,7 +104,7 @@ describe('signatures', () => {
 describe('a public key', () => {
   it('can be no point of small order, however it is written', () => {
     expect(new Set(SMALL).size).toBe(14)
-    for (const key of SMALL) expect(findKeyFault(key), key).toMatch(/small order/)
+    for (const key of SMALL) expect(checkKey(key), key).toMatch(/small order/)
   })
 
   it('has one form', () => {
@@ -118,6 +118,6 @@ describe('a public key', () => {
   })
 
   it('is what a seed makes', () => {
-    for (let index = 0; index < 50; index++) expect(findKeyFault(createKeyPair().publicKey)).toBeNull()
+    for (let index = 0; index < 50; index++) expect(checkKey(createKeyPair().publicKey)).toBeNull()
   })
 })

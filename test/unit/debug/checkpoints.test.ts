@@ -47,7 +47,7 @@ it('adds one where all nodes start an adapted server anew', async () => {
   const stateRoot = await write({ file: 'small' })
   await state.commit(stateRoot)
   const { signal } = new AbortController()
-  const parts = { state, ledgers: { first: () => 1 }, runner: { needsCommonStart: true }, log, signal }
+  const parts = { state, ledgers: { first: () => 1 }, runner: { needsCoordinatedRestart: true }, log, signal }
   const checkpoints = new Checkpoints({ ...parts, config: { dir, history: 400, historyStateBytes: 10_000_000 } })
   // While this clock stands, a checkpoint needs no rest.
   const clock = vi.spyOn(performance, 'now').mockReturnValue(1)

@@ -218,9 +218,9 @@ it.for([1, 2, 3])('a subscriber who moves among nodes at random gets each event 
   const [chain, wanted, got]: [string[], number[], unknown[]] = [[''], [], []]
   const patterns = ['t/1*', 't/2']
   let listener = nodes[0]!.subscribe(patterns, '0')
-  const grow = (node: (typeof nodes)[number], isPassedOver: boolean): void => {
+  const grow = (node: (typeof nodes)[number], isFastForwarded: boolean): void => {
     const lines = chain[node.archive.ledgers.length]
-    if (lines !== undefined && isPassedOver) node.store(lines)
+    if (lines !== undefined && isFastForwarded) node.store(lines)
     else if (lines !== undefined) node.close(lines)
   }
   for (let round = 0, value = 0; round < 120; round++) {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { findEventsFault } from '../../../src/codec/events/list.js'
+import { checkEvents } from '../../../src/codec/events/list.js'
 
 const nested = (depth: number) => `a ${'['.repeat(depth)}${']'.repeat(depth)}\n`
 const sized = (bytes: number) => `a "${'x'.repeat(bytes - 5)}"\n`
@@ -19,9 +19,9 @@ it.for<[string, string, string | null]>([
   ['too many events', 'a 1\n'.repeat(65_537), 'limit of 65536 events'],
   ['too many bytes', `${sized(65_536).repeat(64)}a 1\n`, 'limit of 4194304 bytes of events']
 ])('judges a list with %s', ([, text, fault]) => {
-  expect(findEventsFault(Buffer.from(text))).toBe(fault)
+  expect(checkEvents(Buffer.from(text))).toBe(fault)
 })
 
 it('refuses bytes that are not UTF-8', () => {
-  expect(findEventsFault(Buffer.from('a "\xff"\n', 'latin1'))).toBe('its events are not UTF-8')
+  expect(checkEvents(Buffer.from('a "\xff"\n', 'latin1'))).toBe('its events are not UTF-8')
 })

@@ -19,7 +19,8 @@ const newKey = () => createKeyPair().publicKey
 const [networkId, ann, bob] = ['aa'.repeat(32), newKey(), newKey()]
 const secret = { seed: Buffer.alloc(32, 7), expiresMs: 600_000 }
 const request = { key: createKeyPair(secret.seed).publicKey, expiresMs: secret.expiresMs }
-const claimOf = (from: string, stage: ClaimStage = 'check') => encodeClaim(createClaim(secret, networkId, from), stage)
+const dedupKeyOf = (from: string, stage: ClaimStage = 'check') =>
+  encodeClaim(createClaim(secret, networkId, from), stage)
 
 beforeEach(() => void vi.useFakeTimers({ now: 1 }))
 afterEach(() => void vi.useRealTimers())
@@ -118,39 +119,39 @@ async function createPair(admits: 'validator' | 'observer') {
   }
   await pass()
   await host.invitations.approve({ ...request, admits })
-  const take = (key: string) => host.call('claim', claimOf(key, 'take'), key)
+  const take = (key: string) => host.call('claim', dedupKeyOf(key, 'take'), key)
   return { host, other, unl, take, admitting: (key: string) => [host.guests.has(key), other.guests.has(key)] }
 }
 
 describe.each(['validator', 'observer'] as const)('an invitation for a %s', (role) => {
   it('lets one node at a time reach the inviter, and the node that takes it reach all', async () => {
     const { host, take, admitting } = await createPair(role)
-    expect(host.guests.enter(claimOf(ann), bob)).toMatch(/not valid/)
-    expect(host.guests.enter(claimOf(bob), bob)).toBeNull()
+    expect(host.guests.enter(dedupKeyOf(ann), bob)).toMatch(/not valid/)
+    expect(host.guests.enter(dedupKeyOf(bob), bob)).toBeNull()
     expect(admitting(bob)).toEqual([true, false])
-    expect(host.guests.enter(claimOf(ann), ann)).toBeNull()
+    expect(host.guests.enter(dedupKeyOf(ann), ann)).toBeNull()
     expect(admitting(bob)).toEqual([false, false])
     await take(ann)
     await take(ann)
     expect(admitting(ann)).toEqual([true, true])
-    expect(host.guests.enter(claimOf(bob), bob)).toMatch(/another node has used it/)
+    expect(host.guests.enter(dedupKeyOf(bob), bob)).toMatch(/another node has used it/)
   })
 
   it('opens nothing at a validator that has only approved it', async () => {
     const { other, admitting } = await createPair(role)
     await other.invitations.approve(request)
-    expect(other.guests.enter(claimOf(bob), bob)).toMatch(/has not made it/)
-    await other.call('claim', claimOf(bob, 'take'), bob)
+    expect(other.guests.enter(dedupKeyOf(bob), bob)).toMatch(/has not made it/)
+    await other.call('claim', dedupKeyOf(bob, 'take'), bob)
     await pass(70)
     expect(admitting(bob)).toEqual([false, false])
   })
 
   it.each(['expired', 'revoked'])('opens nothing once it is %s', async (how) => {
     const { host, admitting } = await createPair(role)
-    host.guests.enter(claimOf(ann), ann)
+    host.guests.enter(dedupKeyOf(ann), ann)
     await (how === 'expired' ? pass(601) : host.invitations.revoke())
     expect(admitting(ann)).toEqual([false, false])
-    expect(host.guests.enter(claimOf(ann), ann)).toMatch(how)
+    expect(host.guests.enter(dedupKeyOf(ann), ann)).toMatch(how)
   })
 
   it('does not bring back a removed validator, even through a host that has missed the change', async () => {
@@ -160,7 +161,7 @@ describe.each(['validator', 'observer'] as const)('an invitation for a %s', (rol
     await pass(70)
     expect(other.guests.has(ann)).toBe(false)
     for (const list of [[...unl, ann], unl]) await host.changeValidators(list)
-    expect(host.guests.enter(claimOf(ann), ann)).toMatch(/used up/)
+    expect(host.guests.enter(dedupKeyOf(ann), ann)).toMatch(/used up/)
     await pass(70)
     expect(admitting(ann)).toEqual([false, false])
   })
@@ -182,11 +183,11 @@ describe.each(['validator', 'observer'] as const)('an invitation for a %s', (rol
 
   it('lists a node that reads by it and never takes it, and lets the operator expel that node', async () => {
     const { host, admitting } = await createPair(role)
-    host.guests.enter(claimOf(ann), ann)
+    host.guests.enter(dedupKeyOf(ann), ann)
     expect(viewGuests(host.view)).toMatchObject([{ publicKey: ann, host: host.key, untilMs: secret.expiresMs }])
     await expelGuest(host.view, ann)
     expect(admitting(ann)).toEqual([false, false])
-    expect(host.guests.enter(claimOf(bob), bob)).toMatch(/revoked/)
+    expect(host.guests.enter(dedupKeyOf(bob), bob)).toMatch(/revoked/)
   })
 
   it('keeps its holder at a node that has yet to see it become a validator', async () => {
@@ -210,7 +211,7 @@ it('admits a future validator until its invitation expires, also while its host 
 
 it('admits an observer until it is expelled, and never proposes it', async () => {
   const { host, other, take, admitting } = await createPair('observer')
-  await host.call('claim', claimOf(ann, 'ready'), ann)
+  await host.call('claim', dedupKeyOf(ann, 'ready'), ann)
   expect(host.invitations.approvals()).toEqual([])
   await pass(601)
   await host.start()
@@ -237,7 +238,7 @@ it('leaves an invitation unused while its host has no room', async () => {
   const { host, take } = await createPair('observer')
   for (let count = 0; count < OBSERVERS_MAX; count++) await host.guests.lists.setObserver(newKey(), true)
   await expect(take(ann)).rejects.toThrow(/all the guests/)
-  expect(host.guests.enter(claimOf(bob), bob)).toBeNull()
+  expect(host.guests.enter(dedupKeyOf(bob), bob)).toBeNull()
 })
 
 it('lets a new node admit its inviter until it has the ledgers of that moment', async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { quorumOf } from '../../../src/consensus/quorum.js'
-import { findCertificateProblem, findClosingProblem, findLedgerProblem } from '../../../src/ledger/index.js'
+import { checkClosing, findCertificateProblem, findLedgerProblem } from '../../../src/ledger/index.js'
 import type { Certificate } from '../../../src/model/index.js'
 import { decodeCertificate, encodeCertificate, verifyCertificate } from '../../helpers/certificates.js'
 import { certify, GENESIS, makeLedger, SIGNERS, USERS, ZERO } from './chain.js'
@@ -55,20 +55,20 @@ describe('a certificate', () => {
     const unanimous = certify(ledger, all, 0, 'prevote')
     const { isUnanimous, ...unmarked } = unanimous
     const partial = { ...ledger, header: { ...ledger.header, proposals: ledger.header.proposals.slice(1) } }
-    expect(findClosingProblem(ledger, decodeCertificate(encodeCertificate(unanimous, unl), unl), config)).toBeNull()
-    expect(findClosingProblem(ledger, certify(ledger, all.slice(1), 0, 'prevote'), config)).toContain('3 of 4')
-    expect(findClosingProblem(ledger, certify(ledger, all, 1, 'prevote'), config)).toContain('round 1')
-    expect(findClosingProblem(ledger, unmarked, config)).toContain('wrong')
-    expect(findClosingProblem(ledger, { ...certify(ledger, all), isUnanimous: true }, config)).toContain('wrong')
-    expect(findClosingProblem(ledger, unanimous, { ...config, wireVersion: 4 })).toContain('cannot close')
-    expect(findClosingProblem(ledger, unanimous, { ...config, threshold: 100 })).toContain('cannot close')
-    expect(findClosingProblem(partial, unanimous, config)).toContain('cannot close')
+    expect(checkClosing(ledger, decodeCertificate(encodeCertificate(unanimous, unl), unl), config)).toBeNull()
+    expect(checkClosing(ledger, certify(ledger, all.slice(1), 0, 'prevote'), config)).toContain('3 of 4')
+    expect(checkClosing(ledger, certify(ledger, all, 1, 'prevote'), config)).toContain('round 1')
+    expect(checkClosing(ledger, unmarked, config)).toContain('wrong')
+    expect(checkClosing(ledger, { ...certify(ledger, all), isUnanimous: true }, config)).toContain('wrong')
+    expect(checkClosing(ledger, unanimous, { ...config, wireVersion: 4 })).toContain('cannot close')
+    expect(checkClosing(ledger, unanimous, { ...config, threshold: 100 })).toContain('cannot close')
+    expect(checkClosing(partial, unanimous, config)).toContain('cannot close')
   })
 
   it('of another ledger does not close this one', () => {
     const other = makeLedger(ZERO)
-    expect(findClosingProblem(ledger, certify(other), GENESIS.config)).toContain('certificate is for')
-    expect(findClosingProblem(ledger, certify(makeLedger(ledger)), GENESIS.config)).toContain('seq')
+    expect(checkClosing(ledger, certify(other), GENESIS.config)).toContain('certificate is for')
+    expect(checkClosing(ledger, certify(makeLedger(ledger)), GENESIS.config)).toContain('seq')
   })
 })
 

@@ -5,7 +5,7 @@ import { splitFrame, withLength } from '../../../src/network/gossip/gossip-frame
 import { Pubsub } from '../../../src/network/gossip/gossipsub.js'
 import { Intake, type IntakeParts } from '../../../src/network/gossip/intake.js'
 import type { Peer } from '../../../src/network/peers/link.js'
-import type { Verdict } from '../../../src/network/types.js'
+import type { GossipValidation } from '../../../src/network/types.js'
 import { collectGarbage } from '../../helpers/collect-garbage.js'
 import { gossipData, startAttacker } from './attacker.js'
 import { fakeParts, NETWORK_ID, nextEvent, startCluster, startNode, type TestNode, until } from './helpers.js'
@@ -31,7 +31,7 @@ function listen({ network }: TestNode): string[] {
 describe('the cost of a message', () => {
   const HANDLER_MS = 40
 
-  async function costOf(verdict: Verdict): Promise<number> {
+  async function costOf(verdict: GossipValidation): Promise<number> {
     let nowMs = 0
     const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
     onTestFinished(() => clock.mockRestore())

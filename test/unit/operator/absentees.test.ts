@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest'
 import { findAbsentees } from '../../../src/operator/absentees.js'
-import { OwnHandicaps } from '../../../src/operator/own-handicaps.js'
+import { OwnNonVotingReasons } from '../../../src/operator/own-non-voting-reasons.js'
 import { findSlow } from '../../../src/operator/slow-validators.js'
 import { createRig, key, SELF, synced, TIP, unlOf } from './operator-rig.js'
 
@@ -75,7 +75,7 @@ it('a node tells its peers when its handicaps change, though no ledger closes', 
     backlog: { lagMs: 600 },
     network: { updateSelf: vi.fn() }
   }
-  const handicaps = new OwnHandicaps()
+  const handicaps = new OwnNonVotingReasons()
   handicaps.connect(parts)
   handicaps.look()
   expect(parts.network.updateSelf).not.toHaveBeenCalled()

@@ -2,7 +2,7 @@ import { pino } from 'pino'
 import { quorumOf } from '../../../src/consensus/quorum.js'
 import { Approvals } from '../../../src/governance/approvals.js'
 import type { ConfigApproval, ConsensusConfig, PublicKey } from '../../../src/model/index.js'
-import type { Handicap, PeerInfo } from '../../../src/network/index.js'
+import type { NonVotingReason, PeerInfo } from '../../../src/network/index.js'
 import type { NodeView } from '../../../src/operator/node-view.js'
 import { findReasonToWait } from '../../../src/operator/quorum-guard.js'
 
@@ -68,7 +68,7 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
     peers: { validators },
     ledgers: { tip: () => ({ seq: TIP }) },
     invitations: { revoke: async () => 0 },
-    handicaps: { current: [] as Handicap[] },
+    handicaps: { current: [] as NonVotingReason[] },
     catchUp: { active: false },
     executor: { diverged: null },
     closes: { oldestSynced: (seq: number) => seq, silenceMs: 500, lastTookMs: 1000 },

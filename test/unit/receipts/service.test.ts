@@ -6,7 +6,7 @@ import { batchIdOf } from '../../../src/codec/index.js'
 import * as pb from '../../../src/codec/pb/sync.js'
 import { buildReceipts } from '../../../src/codec/receipts/receipt.js'
 import type { Ledger, LedgerInput, UserOutput } from '../../../src/model/index.js'
-import type { BatchEvents, OfferVerdict } from '../../../src/replication/inputs/batch-intake.js'
+import type { BatchEvents, OfferResult } from '../../../src/replication/inputs/batch-intake.js'
 import { createSignedRequests, type SignedRequestsParts } from '../../../src/services/signed-requests/index.js'
 import { RESULT_LIMITS } from '../../../src/services/signed-requests/ledger-results.js'
 import { WAITER_LIMITS } from '../../../src/services/signed-requests/request-service.js'
@@ -26,17 +26,17 @@ class Node {
   readonly ownOutputs = new Map<number, UserOutput[]>()
   readonly peersOutputs = new Map<number, UserOutput[]>()
   readonly backlog = { next: 1 }
-  readonly driver = { speaks: true, tip: { seq: 0 }, inputsWaiting: vi.fn() }
+  readonly driver = { mayVote: true, tip: { seq: 0 }, inputsWaiting: vi.fn() }
   readonly askPeer = vi.fn(async (_peer: string) => new Uint8Array(0))
   readonly fetchOutputs = vi.fn(async (seq: number) => this.peersOutputs.get(seq) ?? null)
-  verdict: OfferVerdict | null = null
+  verdict: OfferResult | null = null
   first = 1
   onPeerRequest = async (_request: Uint8Array): Promise<unknown> => null
   service = this.start()
 
   start() {
     const { network, stopping } = this
-    const offer = (user: string, content: Uint8Array): OfferVerdict => {
+    const offer = (user: string, content: Uint8Array): OfferResult => {
       const id = batchIdOf(user, content)
       const seq = this.taken.get(id)
       return this.verdict ?? (seq === undefined ? { status: 'queued', id } : { status: 'taken', id, seq })
@@ -100,7 +100,7 @@ class Node {
   }
 
   /** The ledger runs and is agreed, and the executor moves on without a word. */
-  passOver(batch: LedgerInput, closing?: Closing): Ran {
+  fastForwardTo(batch: LedgerInput, closing?: Closing): Ran {
     const ran = this.take(batch)
     this.close(closing)
     this.backlog.next = this.network.tip.header.seq + 1
@@ -176,10 +176,10 @@ describe('a submitted batch', () => {
 
 describe('a resend', () => {
   it('gets the answer from the store, or else from peers, with one fetch for all who wait', async () => {
-    node.ownOutputs.set(1, node.passOver(batch).outputs)
+    node.ownOutputs.set(1, node.fastForwardTo(batch).outputs)
     expect(await node.submit(batch)).toEqual(answered(1, 'A', 'B'))
     const skipped = node.network.batch(ALICE, ['c'])
-    const { outputs } = node.passOver(skipped)
+    const { outputs } = node.fastForwardTo(skipped)
     expect(await node.submit(skipped)).toMatchObject({ status: 'unknown', code: 'answers_missing', seq: 3 })
     node.peersOutputs.set(3, outputs)
     expect(await Promise.all([node.submit(skipped), node.submit(skipped)])).toEqual(Array(2).fill(answered(3, 'C')))
@@ -187,7 +187,7 @@ describe('a resend', () => {
   })
 
   it('learns of a void ledger from the chain, and of a pruned one that this node cannot tell', async () => {
-    node.passOver(batch, { result: { status: 'void' } })
+    node.fastForwardTo(batch, { result: { status: 'void' } })
     node.first = 2
     expect(await node.submit(batch)).toMatchObject({ status: 'unknown', code: 'forgotten', seq: 1 })
     node.first = 1
@@ -195,7 +195,7 @@ describe('a resend', () => {
   })
 
   it("waits until this node's state has passed its ledger", async () => {
-    node.peersOutputs.set(1, node.passOver(batch).outputs)
+    node.peersOutputs.set(1, node.fastForwardTo(batch).outputs)
     node.backlog.next = 2
     const outcome = node.submit(batch)
     expect(await isOpen(outcome)).toBe(true)
@@ -206,7 +206,7 @@ describe('a resend', () => {
 
   it('is loaded in turn with others, two ledgers at a time', async () => {
     const batches = [1, 2, 3].map(() => node.network.batch(ALICE, ['a']))
-    for (const one of batches) node.passOver(one)
+    for (const one of batches) node.fastForwardTo(one)
     const fetches: (() => void)[] = []
     node.fetchOutputs.mockImplementation(() => new Promise((resolve) => fetches.push(() => resolve(null))))
     const outcomes = Promise.all(batches.map((one) => node.submit(one)))
@@ -220,7 +220,7 @@ describe('a resend', () => {
   })
 
   it("of a large answer uses up its origin's time, and nobody else's", async () => {
-    const { outputs } = node.passOver(batch)
+    const { outputs } = node.fastForwardTo(batch)
     const large = { length: 2 * WAITER_LIMITS.resendBurstMs * WAITER_LIMITS.loadedBytesPerMs } as Uint8Array
     node.ownOutputs.set(1, [...outputs, { user: 'ff'.repeat(32), content: large }])
     expect(await node.submit(batch)).toMatchObject({ status: 'answered' })
@@ -359,14 +359,14 @@ describe('receipts', () => {
   })
 
   it('make an observer ask two validators, who hasten only the ledger after signed requests', async () => {
-    node.driver.speaks = false
+    node.driver.mayVote = false
     void node.submit(batch, { wantsReceipts: true })
     void node.submit(batch, { wantsReceipts: true })
     node.take(batch)
     expect(new Set(node.askPeer.mock.calls.map(([peer]) => peer)).size).toBe(2)
     expect(node.askPeer).toHaveBeenCalledTimes(2)
 
-    node.driver.speaks = true
+    node.driver.mayVote = true
     await node.service.serve()
     const startsAfter = async (seq: number, then = () => {}) => {
       node.driver.inputsWaiting.mockClear()

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { REQUEST_BATCH } from '../../../src/codec/index.js'
 import { closeLedger, nextTip } from '../../../src/consensus/close-ledger.js'
+import { dedupLogAt } from '../../../src/consensus/dedup-log.js'
 import type { BatchInput } from '../../../src/consensus/request-batches.js'
-import { takenLogAt } from '../../../src/consensus/taken-log.js'
 import * as crypto from '../../../src/crypto/keys.js'
 import { ForwardBook, indexInputs } from '../../../src/replication/driver/forward-book.js'
 import { UserProofs } from '../../../src/replication/driver/user-proofs.js'
@@ -29,7 +29,7 @@ afterEach(() => void vi.useRealTimers())
 class Entrance {
   tip = makeTip(10)
   isUpdated = true
-  soleAfterMs = 0
+  idempotentAfterMs = 0
   readonly told: string[] = []
   readonly pending = new PendingInputs()
   readonly proofs = new UserProofs(NETWORK)
@@ -38,7 +38,7 @@ class Entrance {
     pending: this.pending,
     tip: this.tip,
     isSupported: () => this.isUpdated,
-    soleAfterMs: () => this.soleAfterMs,
+    idempotentAfterMs: () => this.idempotentAfterMs,
     inputBytes: () => 200,
     onQueued: () => {},
     log
@@ -48,7 +48,7 @@ class Entrance {
     log,
     proposes: () => true,
     refusesBatches: () => !this.isUpdated,
-    refusesSole: () => this.soleAfterMs === Number.POSITIVE_INFINITY,
+    refusesIdempotent: () => this.idempotentAfterMs === Number.POSITIVE_INFINITY,
     refusesUnsigned: () => true,
     tip: () => this.tip,
     knownFrom: 0,
@@ -83,7 +83,7 @@ class Entrance {
   }
 
   loseRecords(): void {
-    this.tip = { ...this.tip, taken: takenLogAt(this.tip.taken.link) }
+    this.tip = { ...this.tip, taken: dedupLogAt(this.tip.taken.link) }
   }
 }
 
@@ -218,7 +218,10 @@ describe('a forward', () => {
 })
 
 describe('a sole batch', () => {
-  const [own, rival] = ['a', 'b'].map((text) => sign({ isSole: true, messages: [text] })) as [BatchInput, BatchInput]
+  const [own, rival] = ['a', 'b'].map((text) => sign({ isIdempotent: true, messages: [text] })) as [
+    BatchInput,
+    BatchInput
+  ]
 
   it('waits no longer when a ledger takes another with its claim', () => {
     const node = new Entrance()
@@ -231,16 +234,16 @@ describe('a sole batch', () => {
   it('is refused, also from an observer, before wire version 7', async () => {
     const node = new Entrance()
     expect(await node.forward(own)).not.toBe('refused')
-    node.soleAfterMs = Number.POSITIVE_INFINITY
+    node.idempotentAfterMs = Number.POSITIVE_INFINITY
     expect([node.offer(own), await node.forward(rival)]).toMatchObject([{ code: 'not_updated' }, 'refused'])
   })
 
   it('replaces the one-time batch of a node that learns of the update late', () => {
     const node = new Entrance()
-    node.soleAfterMs = Number.POSITIVE_INFINITY
+    node.idempotentAfterMs = Number.POSITIVE_INFINITY
     const [early, late, signed] = [1000, 1001, 1002].map((lifeMs) => sign({ expiryMs: NOW + lifeMs }))
     for (const input of [early!, late!, signed!]) node.offer(input, input !== signed)
-    node.soleAfterMs = NOW + 1000
+    node.idempotentAfterMs = NOW + 1000
     node.close(NOW)
     expect([early, late, signed].map((input) => node.pending.has(input!.id))).toEqual([true, false, true])
     expect(node.offer(late!, true)).toMatchObject({ code: 'not_updated' })

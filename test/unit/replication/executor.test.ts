@@ -11,7 +11,7 @@ import type { AgreedResult, Hash, Ledger, LedgerInput, UserOutput } from '../../
 import type { Settlement } from '../../../src/replication/execution/answers.js'
 import { Backlog } from '../../../src/replication/execution/backlog.js'
 import { Executor, type ExecutorOptions } from '../../../src/replication/execution/executor.js'
-import { PassedOver, type PassedOverOptions } from '../../../src/replication/execution/passed-over.js'
+import { FastForward, type FastForwardOptions } from '../../../src/replication/execution/fast-forward.js'
 import { StateRepair, type StateRepairOptions } from '../../../src/replication/execution/state-repair.js'
 import { Lifecycle } from '../../../src/replication/lifecycle.js'
 import { StateError } from '../../../src/state/index.js'
@@ -78,7 +78,7 @@ class Rig {
   readonly audiences: unknown[] = []
   readonly options: ExecutorOptions
   readonly executor: Executor
-  readonly passedOver: PassedOver
+  readonly passedOver: FastForward
   readonly lifecycle = new Lifecycle(tmpdir(), pino({ level: 'silent' }))
   readonly backlog = new Backlog(this, this.lifecycle.signal)
   readonly #started: Promise<void>
@@ -125,8 +125,8 @@ class Rig {
       lifecycle,
       signal: lifecycle.signal,
       log: fakes.log
-    } as unknown as ExecutorOptions & PassedOverOptions & StateRepairOptions
-    this.passedOver = new PassedOver(parts)
+    } as unknown as ExecutorOptions & FastForwardOptions & StateRepairOptions
+    this.passedOver = new FastForward(parts)
     this.options = { ...parts, passedOver: this.passedOver, stateRepair: new StateRepair(parts) }
     this.executor = new Executor(this.options)
     lifecycle.onStop('execution', () => Promise.all([this.executor.stop(), this.passedOver.stop()]))

@@ -10,7 +10,7 @@ import {
 import { type JournalRecord, JournalVote } from '../../../src/codec/pb/journal.js'
 import { closeLedger, type LedgerTip } from '../../../src/consensus/close-ledger.js'
 import { Consensus } from '../../../src/consensus/consensus.js'
-import { takenLogAt } from '../../../src/consensus/taken-log.js'
+import { dedupLogAt } from '../../../src/consensus/dedup-log.js'
 import { createKeyPair, Signer } from '../../../src/crypto/index.js'
 import type { ProposalUser } from '../../../src/model/index.js'
 import { Journal, JournalError } from '../../../src/replication/driver/journal.js'
@@ -36,7 +36,7 @@ const tip = {
   forwarded: new Map(),
   nonces: new Map(),
   hasSignedInputs: false,
-  taken: takenLogAt(undefined)
+  taken: dedupLogAt(undefined)
 }
 
 function restore(...records: JournalRecord[]): Promise<unknown> {
@@ -88,12 +88,12 @@ it('what was said on a ledger that all have lost since binds on no other one', a
     journaled: { proposal: { lcl: tip.hash } }
   })
   expect(await restore(...lost)).toMatchObject({
-    abstentionReasons: [{ cause: 'parent-replaced', speaksFrom: 2 }],
+    abstentionReasons: [{ cause: 'parent-replaced', mayVoteFrom: 2 }],
     votes: [],
     journaled: { proposal: null }
   })
   expect(await restore(...lost, ...here)).toMatchObject({
-    abstentionReasons: [{ cause: 'parent-replaced', speaksFrom: 2 }],
+    abstentionReasons: [{ cause: 'parent-replaced', mayVoteFrom: 2 }],
     votes: [{}],
     journaled: { votes: [{}] }
   })
@@ -143,7 +143,7 @@ it.each(['lock', 'pledge'])(
       config,
       tip,
       journaled: hidden,
-      abstentionReasons: [{ cause: 'history-incomplete', speaksFrom: 64 }]
+      abstentionReasons: [{ cause: 'history-incomplete', mayVoteFrom: 64 }]
     })
     expect(core.abstention).not.toBeNull()
     core.step({ type: 'certified', ledger, certificate: certify(ledger, [self, ...others]) })
@@ -166,7 +166,7 @@ it('one whose journal knows later ledgers than its store closes none of them aga
   }
   expect(await restore(sayOn(1))).toMatchObject({ abstentionReasons: [] })
   expect(await restore(sayOn(1), sayOn(3))).toMatchObject({
-    abstentionReasons: [{ cause: 'ledgers-lost', speaksFrom: 4 }],
+    abstentionReasons: [{ cause: 'ledgers-lost', mayVoteFrom: 4 }],
     votes: [{}]
   })
 })

@@ -15,7 +15,7 @@ it.each([
       forwarder.size = 1
     }
   }
-  const driver = { speaks: true, isLeftOut: true, inputsWaiting: vi.fn() }
+  const driver = { mayVote: true, isLeftOut: true, inputsWaiting: vi.fn() }
   const parts = { users: { pending }, forwarding: { forwarder }, driver, signal: new AbortController().signal }
   new ProposalSource(parts as unknown as ProposalSourceOptions).offer()
   expect([forwarder.size, driver.inputsWaiting.mock.calls.length]).toEqual([1, 0])

@@ -1,6 +1,6 @@
 /** How a user asks for an adapter: by `--adapter`, or in contract.json. */
 import { Option } from 'commander'
-import { ADAPTER_NAMES, type AdapterName, type AdapterOptions, findOptionFault } from '../../../adapters/options.js'
+import { ADAPTER_NAMES, type AdapterName, type AdapterOptions, checkOption } from '../../../adapters/options.js'
 import { isJsonObject, showValue, WrongValue } from '../../../config/specs.js'
 import { usageError } from '../../errors.js'
 
@@ -28,7 +28,7 @@ export function readAdapterOptions(value: unknown): Partial<AdapterOptions> {
   if (!isJsonObject(value))
     throw new WrongValue(`must be an object such as { "timeout": 2 }; it is ${showValue(value)}`)
   for (const [key, each] of Object.entries(value)) {
-    const fault = findOptionFault(key, each)
+    const fault = checkOption(key, each)
     if (fault !== null) throw new WrongValue(`has ${showValue(key)}: ${showValue(each)}, but ${fault}`)
   }
   return value

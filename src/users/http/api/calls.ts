@@ -9,7 +9,14 @@ import { badRequest, HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'
 import { afterOf } from './after.js'
 import { type Credentials, checkSignature, isLink } from './credentials.js'
-import { createRetryKey, type RetryKey, type SignedBatch, signOnce, signSole, soleUserOf } from './one-time.js'
+import {
+  createRetryKey,
+  idempotentUserOf,
+  type RetryKey,
+  type SignedBatch,
+  signIdempotent,
+  signOnce
+} from './one-time.js'
 import { errorOfOutcome, errorOfRead } from './outcomes.js'
 import type { ApiNode } from './types.js'
 
@@ -27,7 +34,7 @@ export interface RequestOptions {
   /** Without it, the request is a new one. */
   key?: RetryKey
   /** What two attempts must have in common, if their messages may differ. */
-  essence?: Uint8Array
+  fingerprint?: Uint8Array
   /** The message as release 0.3 makes it. A batch that is not sole needs that, because only equal bytes then run once. */
   olderMessage?: () => Uint8Array
   /** Set if the caller cannot repeat the request with the node's key. It says what to do instead. */
@@ -35,7 +42,7 @@ export interface RequestOptions {
 }
 
 export type AnsweredBatch = Answered & SignedBatch
-type SubmitOnce = (expiryMs: number, isSole: boolean) => Promise<AnsweredBatch>
+type SubmitOnce = (expiryMs: number, isIdempotent: boolean) => Promise<AnsweredBatch>
 
 const hasCode = (error: unknown, code: string): boolean => error instanceof HttpError && error.code === code
 
@@ -62,28 +69,32 @@ export class HttpCalls {
     const most = inputBytes - REQUEST_BATCH.headBytes - REQUEST_BATCH.lengthBytes
     if (message.length > most)
       throw new HttpError(413, 'too_large', `a message may have at most ${most} bytes at this node: send less`)
-    const { isRaw = false, wantsReceipts = false, essence, remedy, key = createRetryKey(now(), false) } = options
+    const { isRaw = false, wantsReceipts = false, fingerprint, remedy, key = createRetryKey(now(), false) } = options
     if (remedy === undefined) exchange.setHeader('Idempotency-Key', key.text)
-    const submit = (expiryMs: number, isSole: boolean): Promise<AnsweredBatch> => {
+    const submit = (expiryMs: number, isIdempotent: boolean): Promise<AnsweredBatch> => {
       const alike =
-        isSole || essence === undefined ? '' : ', and with the same Host, headers and bytes, or it is a new request'
+        isIdempotent || fingerprint === undefined
+          ? ''
+          : ', and with the same Host, headers and bytes, or it is a new request'
       const repeat =
         remedy ?? `repeat it, here or at another node, with the header "Idempotency-Key: ${key.text}"${alike}`
-      const batch = isSole
-        ? signSole(networkId, { ...key, expiryMs }, { message, isRaw, essence })
+      const batch = isIdempotent
+        ? signIdempotent(networkId, { ...key, expiryMs }, { message, isRaw, fingerprint })
         : signOnce(networkId, { ...key, expiryMs }, { message: options.olderMessage?.() ?? message, isRaw })
       return this.#submit(exchange, batch, wantsReceipts, repeat)
     }
     return await exchange.shares.withPlace(exchange.address, 1, () =>
-      key.expiryMs === null ? this.#submitUndated(soleUserOf(key), submit) : this.#submitDated(key.expiryMs, submit)
+      key.expiryMs === null
+        ? this.#submitUndated(idempotentUserOf(key), submit)
+        : this.#submitDated(key.expiryMs, submit)
     )
   }
 
   #submitDated(expiryMs: number, submit: SubmitOnce): Promise<AnsweredBatch> {
-    const mustBeSole = (): boolean => expiryMs > this.#node.soleAfterMs()
-    return submit(expiryMs, mustBeSole()).catch((error: unknown) => {
+    const mustBeIdempotent = (): boolean => expiryMs > this.#node.idempotentAfterMs()
+    return submit(expiryMs, mustBeIdempotent()).catch((error: unknown) => {
       // A new network holds a request until its wire version has risen. The request then needs the other form.
-      if (hasCode(error, 'not_updated') && mustBeSole()) return submit(expiryMs, true)
+      if (hasCode(error, 'not_updated') && mustBeIdempotent()) return submit(expiryMs, true)
       throw error
     })
   }

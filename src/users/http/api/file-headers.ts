@@ -14,10 +14,10 @@ const NAME_LETTERS = { start: 160, end: 20 }
 export function headersOfFile({ name, type }: { name: string; type: string }): Record<string, string> {
   const given = type.trim().toLowerCase()
   const named = MEDIA_TYPE.exec(given)?.[1] ?? 'application/octet-stream'
-  const essence = CODE.test(named) && named !== 'application/postscript' ? 'text/plain' : named
-  const charset = CHARSET.exec(given)?.[1] ?? (essence === 'text/plain' ? 'utf-8' : undefined)
+  const mediaType = CODE.test(named) && named !== 'application/postscript' ? 'text/plain' : named
+  const charset = CHARSET.exec(given)?.[1] ?? (mediaType === 'text/plain' ? 'utf-8' : undefined)
   return {
-    'Content-Type': charset === undefined ? essence : `${essence}; charset=${charset}`,
+    'Content-Type': charset === undefined ? mediaType : `${mediaType}; charset=${charset}`,
     'Content-Disposition': `${SHOWN.test(named) ? 'inline' : 'attachment'}; ${nameParameters(name)}`,
     // The address may hold a signature.
     'Referrer-Policy': 'no-referrer'

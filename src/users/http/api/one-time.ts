@@ -46,7 +46,7 @@ export interface OneTimeRequest {
   message: Uint8Array
   isRaw: boolean
   /** What two attempts must have in common to be the same request. By default, that is the message. */
-  essence?: Uint8Array | undefined
+  fingerprint?: Uint8Array | undefined
 }
 
 const sha256 = (text: string, bytes: Uint8Array = NOTHING): Buffer =>
@@ -57,21 +57,21 @@ function sign(seed: Uint8Array, content: Uint8Array): SignedBatch {
   return { user: signer.publicKey, content, signature: signer.sign(content), isOneTime: true }
 }
 
-const soleNameOf = (key: RetryKey): string => key.text.replace(/\.line$/, '')
-const soleSeedOf = (key: RetryKey): Buffer => sha256(`hp-p2p/one-time/2 ${soleNameOf(key)}`)
+const idempotentNameOf = (key: RetryKey): string => key.text.replace(/\.line$/, '')
+const idempotentSeedOf = (key: RetryKey): Buffer => sha256(`hp-p2p/one-time/2 ${idempotentNameOf(key)}`)
 
-export const soleUserOf = (key: RetryKey): PublicKey => createKeyPair(soleSeedOf(key)).publicKey
+export const idempotentUserOf = (key: RetryKey): PublicKey => createKeyPair(idempotentSeedOf(key)).publicKey
 
 /** The user follows from the key alone, so ledgers take one batch of all that are made with it, whatever they hold. */
-export function signSole(networkId: Hash, key: DatedKey, request: OneTimeRequest): SignedBatch {
-  const { message, isRaw, essence = message } = request
-  const nonce = sha256(`hp-p2p/one-time-nonce/1 ${soleNameOf(key)} ${Number(isRaw)}`, essence).subarray(
+export function signIdempotent(networkId: Hash, key: DatedKey, request: OneTimeRequest): SignedBatch {
+  const { message, isRaw, fingerprint = message } = request
+  const nonce = sha256(`hp-p2p/one-time-nonce/1 ${idempotentNameOf(key)} ${Number(isRaw)}`, fingerprint).subarray(
     0,
     REQUEST_BATCH.nonceBytes
   )
   const { expiryMs } = key
-  const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw, isSole: true, messages: [message] })
-  return sign(soleSeedOf(key), content)
+  const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw, isIdempotent: true, messages: [message] })
+  return sign(idempotentSeedOf(key), content)
 }
 
 /** Makes the batch that release 0.3 makes. With other bytes, the same key gives another user. */

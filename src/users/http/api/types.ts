@@ -29,7 +29,7 @@ export interface ApiNode {
   /** Finds the answer in a read's output. */
   answerOfRead(output: Uint8Array): { kind: string; payload: Uint8Array }
   /** An unsigned request that expires after this time becomes a sole batch. Infinite while the network has none. */
-  soleAfterMs(): number
+  idempotentAfterMs(): number
   /** The expiry for the one-time user of a key that has no time. Rejects with an HttpError. */
   expiryOf(user: PublicKey): Promise<number>
   /** The likely time of the next ledger, from which expiries count, ms. */

@@ -8,7 +8,7 @@ import {
   signPayload
 } from '../../../../src/codec/index.js'
 import type { LedgerTip } from '../../../../src/consensus/close-ledger.js'
-import { takenLogAt } from '../../../../src/consensus/taken-log.js'
+import { dedupLogAt } from '../../../../src/consensus/dedup-log.js'
 import { blake3Hex, createKeyPair, Signer } from '../../../../src/crypto/index.js'
 import type { Ledger, ProposalUser } from '../../../../src/model/index.js'
 import type { Forward } from '../../../../src/replication/driver/forward-book.js'
@@ -79,7 +79,7 @@ export function makeTip(seq: number, forwarded: [string, number][] = []): Ledger
     forwarded: new Map(forwarded),
     nonces: new Map(),
     hasSignedInputs: false,
-    taken: takenLogAt(undefined)
+    taken: dedupLogAt(undefined)
   }
 }
 

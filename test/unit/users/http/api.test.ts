@@ -55,7 +55,7 @@ describe('an unsigned request', () => {
     expect((await ask('/v1/request', withKey(key))).text).toBe('add 5\n')
     await ask('/v1/request', withKey(key.toUpperCase()))
     const batches = node.submitted.map(({ content }) => decodeRequestBatch(content))
-    expect(batches.map(({ expiryMs, isSole }) => isSole && expiryMs - NOW_MS)).toEqual([0, 1, 2])
+    expect(batches.map(({ expiryMs, isIdempotent }) => isIdempotent && expiryMs - NOW_MS)).toEqual([0, 1, 2])
     expect(new Set(node.submitted.map(({ user }) => user)).size).toBe(1)
     lapses = 99
     expect(faultOf(await ask('/v1/request', withKey(key)))).toBe('503 busy refused')
@@ -63,10 +63,10 @@ describe('an unsigned request', () => {
 
   it('is the batch of release 0.3 while a node of that release may have made it', async () => {
     const { ask, node } = await startHttp()
-    node.soleAfterMs = () => NOW_MS + 120_000
+    node.idempotentAfterMs = () => NOW_MS + 120_000
     for (const seconds of [NOW_MS / 1000, NOW_MS / 1000 + 1])
       await ask('/v1/request', withKey(`${seconds}-0123456789abcdef`))
-    expect(node.submitted.map(({ content }) => decodeRequestBatch(content).isSole)).toEqual([undefined, true])
+    expect(node.submitted.map(({ content }) => decodeRequestBatch(content).isIdempotent)).toEqual([undefined, true])
     expect(node.submitted[0]?.user).toBe('22ceee0a1e0fd217567fc8e2636e66bcc5c64a80e65b0d5aafec000f78fb6ff6')
   })
 

@@ -4,7 +4,7 @@ import { connect as connectTls } from 'node:tls'
 import { gzipSync } from 'node:zlib'
 import { pino } from 'pino'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { takenLogAt } from '../../../../src/consensus/taken-log.js'
+import { dedupLogAt } from '../../../../src/consensus/dedup-log.js'
 import { createKeyPair, Signer } from '../../../../src/crypto/index.js'
 import { BatchIntake } from '../../../../src/replication/inputs/batch-intake.js'
 import type { HttpFallback } from '../../../../src/users/http/types.js'
@@ -41,12 +41,12 @@ describe('shares', () => {
       pending,
       tip: { seq: 0, timeMs: NOW_MS },
       isSupported: () => true,
-      soleAfterMs: () => 0,
+      idempotentAfterMs: () => 0,
       inputBytes: () => 65_536,
       onQueued: () => {},
       log: pino({ level: 'silent' })
     })
-    intake.connect({ driver: { tip: { taken: takenLogAt(undefined) } }, proofs: { isAuthentic: () => true } })
+    intake.connect({ driver: { tip: { taken: dedupLogAt(undefined) } }, proofs: { isAuthentic: () => true } })
     for (const { user, content, signature, origin, isOneTime } of node.submitted)
       expect(intake.offer(user, content, signature, origin, isOneTime).status).toBe('queued')
     const selected = pending.select(1e6, []).inputs.map(({ user }) => user)

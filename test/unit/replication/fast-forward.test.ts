@@ -1,18 +1,18 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { LedgerStoreError } from '../../../src/ledger/index.js'
-import { PassedOver, type PassedOverOptions } from '../../../src/replication/execution/passed-over.js'
+import { FastForward, type FastForwardOptions } from '../../../src/replication/execution/fast-forward.js'
 import { log } from '../ledger/chain.js'
 import { openStore, outputsOf, resultOf } from './execution-rig.js'
 
 const DAMAGE = new LedgerStoreError('damaged', 'a bit of it flipped')
 
 /** Six ledgers, each of which agrees on outputs that are not stored. */
-async function setUp(fetchOutputs: PassedOverOptions['peers']['fetchOutputs'] = async () => outputsOf('answer')) {
+async function setUp(fetchOutputs: FastForwardOptions['peers']['fetchOutputs'] = async () => outputsOf('answer')) {
   const { ledgers, close } = await openStore()
   for (let count = 0; count < 6; count++) await close(resultOf('answer'))
   const told: number[] = []
   const stopping = new AbortController()
-  const passedOver = new PassedOver({
+  const passedOver = new FastForward({
     ledgers,
     peers: { fetchOutputs },
     answers: { hasUsers: true, give: async ({ ledger }) => void told.push(ledger.header.seq) },

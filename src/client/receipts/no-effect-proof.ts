@@ -3,23 +3,23 @@ import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import { scanRequestBatch } from '../../codec/request-batch.js'
 import { quorumOf, safeFaults } from '../../consensus/quorum.js'
 import { bareIdOf, parseNetworkId } from '../../model/network-id.js'
-import { CLOCK_ID, type Claim, signedBytesOf, type TimeProof } from '../../model/verdict.js'
+import { CLOCK_ID, type Claim, signedBytesOf, type TimeProof } from '../../model/no-effect-proof.js'
 import { malformed, ReceiptError } from './error.js'
 import { isSignedBy, proveValidators } from './ledgers.js'
 import { taggedHash } from './messages.js'
-import { fromBase64, parseVerdict } from './parse.js'
+import { fromBase64, parseNoEffectProof } from './parse.js'
 import { findWeakestSigners } from './trust.js'
 import { checkSigners, recoveryOption, type VerifyOptions } from './verify.js'
 
 /** @throws ReceiptError unless an honest validator must be among the signers */
-export function checkVerdict(
+export function checkNoEffectProof(
   verdict: unknown,
   { user, content }: { user: string; content: Uint8Array },
   options: Omit<VerifyOptions, 'expect'>
 ): void {
-  const { networkId, expiryMs, isSole } = scanRequestBatch(content)
+  const { networkId, expiryMs, isIdempotent } = scanRequestBatch(content)
   // The log knows a sole batch by another name, so validators would call its id expired even after it has run.
-  if (isSole) throw new ReceiptError('other_request', 'a sole batch gets no verdict')
+  if (isIdempotent) throw new ReceiptError('other_request', 'a sole batch gets no verdict')
   if (bareIdOf(options.network) !== networkId)
     throw new ReceiptError('other_network', 'the request is signed for another network')
   const id = bytesToHex(taggedHash('hp-p2p/request-id/1', hexToBytes(user), content))
@@ -43,7 +43,7 @@ function checkClaim(
   if (trusted === null) throw new ReceiptError('other_network', "the network's id is malformed")
   const networkId = trusted.bare
   const recoveries = (options.recoveries ?? []).map(recoveryOption)
-  const { signatures, ...lineage } = parseVerdict(verdict)
+  const { signatures, ...lineage } = parseNoEffectProof(verdict)
   const hashes = recoveries.map(({ hash }) => hash)
   const { config, recovery, steps } = proveValidators(lineage, networkId, hashes)
   if (recoveries.some(({ seq }) => recovery === null || seq > recovery.seq))

@@ -1,5 +1,5 @@
 import type { Programs } from '../governance/deploy/programs.js'
-import type { Handicap, Network } from '../network/index.js'
+import type { Network, NonVotingReason } from '../network/index.js'
 import type { ConsensusDriver } from '../replication/driver/consensus-driver.js'
 import type { Backlog } from '../replication/execution/backlog.js'
 import type { Executor } from '../replication/execution/executor.js'
@@ -16,7 +16,7 @@ interface Parts {
 }
 
 /** Finds what keeps this node from voting, or would if it were a validator, and keeps its peers informed. */
-export class OwnHandicaps {
+export class OwnNonVotingReasons {
   #parts: Parts | null = null
   #lastAnnounced = ''
 
@@ -25,10 +25,10 @@ export class OwnHandicaps {
     this.#parts = parts
   }
 
-  get current(): Handicap[] {
+  get current(): NonVotingReason[] {
     if (this.#parts === null) return []
     const { driver, executor, programs, backlog } = this.#parts
-    const handicaps: Handicap[] = [...driver.abstentionCauses]
+    const handicaps: NonVotingReason[] = [...driver.abstentionCauses]
     if (executor.diverged !== null) handicaps.push('no-state')
     if (programs.problem !== null) handicaps.push('no-program')
     if (backlog.lagMs > BACKLOG_MS) handicaps.push('backlog')

@@ -1,6 +1,6 @@
-import { CodecError, decodeTakenRecord, encodeTakenRecord } from '../codec/index.js'
-import { extendTaken, isLinkedBy, TAKEN_LIMITS, type TakenLog, takenLogAt } from '../consensus/taken-log.js'
-import type { LedgerHeader, TakenRecord } from '../model/index.js'
+import { CodecError, decodeDedupRecord, encodeDedupRecord } from '../codec/index.js'
+import { DEDUP_LIMITS, type DedupLog, dedupLogAt, extendDedupLog, isLinkedBy } from '../consensus/dedup-log.js'
+import type { DedupRecord, LedgerHeader } from '../model/index.js'
 import { isDamage } from './errors.js'
 import { KEYS } from './keys.js'
 import type { LedgerDb, WriteOp } from './leveldb/db.js'
@@ -12,7 +12,7 @@ const AT_ONCE = 256
  * The stored records of the log of taken batches. A ledger's record is written with the ledger. It outlives a pruned
  * ledger, and counts only if the chain of links from a header leads to it.
  */
-export class TakenRecords {
+export class DedupRecords {
   readonly #db: LedgerDb
   readonly #exclusive: (write: () => Promise<void>) => Promise<void>
 
@@ -22,14 +22,14 @@ export class TakenRecords {
   }
 
   /** Reads the log as it was after the ledger of `header`. It begins after the last missing or damaged record. */
-  async readLog({ seq, timeMs, taken }: LedgerHeader): Promise<TakenLog> {
-    const records: TakenRecord[] = []
+  async readLog({ seq, timeMs, taken }: LedgerHeader): Promise<DedupLog> {
+    const records: DedupRecord[] = []
     let [link, ids] = [taken, 0]
     const isWanted = (): boolean => {
-      const keptMs = ids < TAKEN_LIMITS.crowdedIds ? TAKEN_LIMITS.keptMs : 0
+      const keptMs = ids < DEDUP_LIMITS.crowdedIds ? DEDUP_LIMITS.keptMs : 0
       return link !== undefined && link.untilMs >= timeMs - keptMs
     }
-    if (!isWanted()) return takenLogAt(taken)
+    if (!isWanted()) return dedupLogAt(taken)
     for await (const record of this.#readBackFrom(seq)) {
       if (!isLinkedBy(record, link)) continue
       records.push(record)
@@ -37,15 +37,15 @@ export class TakenRecords {
       ids += record.ids.length
       if (!isWanted()) break
     }
-    return extendTaken(takenLogAt(taken), records)
+    return extendDedupLog(dedupLogAt(taken), records)
   }
 
   /** Durably stores records that came from a peer. A restart needs them to rebuild a ledger that the node is locked on. */
-  async put(records: readonly TakenRecord[]): Promise<void> {
+  async put(records: readonly DedupRecord[]): Promise<void> {
     for (let at = 0; at < records.length; at += AT_ONCE) {
       const ops = records
         .slice(at, at + AT_ONCE)
-        .map((record): WriteOp => ({ type: 'put', key: KEYS.taken(record.seq), value: encodeTakenRecord(record) }))
+        .map((record): WriteOp => ({ type: 'put', key: KEYS.taken(record.seq), value: encodeDedupRecord(record) }))
       await this.#exclusive(() => this.#db.write(ops, { sync: at + AT_ONCE >= records.length }))
     }
   }
@@ -61,7 +61,7 @@ export class TakenRecords {
     }
   }
 
-  async *#readBackFrom(seq: number): AsyncGenerator<TakenRecord> {
+  async *#readBackFrom(seq: number): AsyncGenerator<DedupRecord> {
     for (let to = seq; to > 0; ) {
       const seqs = await this.#list({ from: 0, to, reverse: true }).catch(ifDamaged<number[]>([]))
       const records = await Promise.all(seqs.map((each) => this.#read(each).catch(ifDamaged(null))))
@@ -70,9 +70,9 @@ export class TakenRecords {
     }
   }
 
-  async #read(seq: number): Promise<TakenRecord | null> {
+  async #read(seq: number): Promise<DedupRecord | null> {
     const bytes = await this.#db.get(KEYS.taken(seq))
-    return bytes && decodeTakenRecord(bytes)
+    return bytes && decodeDedupRecord(bytes)
   }
 
   async #list(range: { from: number; to: number; reverse?: boolean }): Promise<number[]> {

@@ -7,7 +7,7 @@ const OF_THE_WAY = /^(host|origin|referer|user-agent|x-forwarded-proto)$/
 const BOUNDARY = /^(multipart\/.*?;\s*)boundary=(?:"([^"]+)"|([^\s;]+))/i
 
 /** A hash of the request without its way, the order of its headers, and the boundary that each attempt chooses for a form. */
-export function essenceOf({ method, target, headers, body }: HttpRequest): Uint8Array {
+export function fingerprintOfRequest({ method, target, headers, body }: HttpRequest): Uint8Array {
   const [, , quoted, plain] = BOUNDARY.exec(headers.find(([name]) => name === 'content-type')?.[1] ?? '') ?? []
   const boundary = quoted ?? plain
   const kept = headers

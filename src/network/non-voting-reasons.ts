@@ -13,20 +13,20 @@ const TOLD = [
 ] as const
 
 /** `other` stands for the bits of a later release. */
-export type Handicap = (typeof TOLD)[number] | 'other'
+export type NonVotingReason = (typeof TOLD)[number] | 'other'
 
 /** The lowest bit tells a node without handicaps from a release that knows none. */
 const TELLS = 1
 const bitOf = (index: number): number => 2 << index
 
-export function encodeHandicaps(handicaps: readonly Handicap[] | undefined): number {
+export function encodeNonVotingReasons(handicaps: readonly NonVotingReason[] | undefined): number {
   if (handicaps === undefined) return 0
   return TOLD.reduce((bits, name, index) => (handicaps.includes(name) ? bits | bitOf(index) : bits), TELLS)
 }
 
 /** Returns the field for a hello or status, which is absent if the sender does not tell. */
-export function decodeHandicaps(bits: number): { handicaps?: Handicap[] } {
+export function decodeNonVotingReasons(bits: number): { handicaps?: NonVotingReason[] } {
   if ((bits & TELLS) === 0) return {}
-  const handicaps: Handicap[] = TOLD.filter((_, index) => (bits & bitOf(index)) !== 0)
+  const handicaps: NonVotingReason[] = TOLD.filter((_, index) => (bits & bitOf(index)) !== 0)
   return { handicaps: bits >= bitOf(TOLD.length) ? [...handicaps, 'other'] : handicaps }
 }

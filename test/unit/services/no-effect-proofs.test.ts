@@ -1,9 +1,13 @@
 import { pino } from 'pino'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { checkTimeProof, checkVerdict } from '../../../src/client/receipts/verdict.js'
-import { CLOCK_ID, encodeClaim } from '../../../src/model/verdict.js'
+import { checkNoEffectProof, checkTimeProof } from '../../../src/client/receipts/no-effect-proof.js'
+import { CLOCK_ID, encodeClaim } from '../../../src/model/no-effect-proof.js'
 import { LedgerProofs } from '../../../src/services/signed-requests/ledger-proofs.js'
-import { VERDICT_LIMITS, Verdicts, type VerdictsOptions } from '../../../src/services/signed-requests/verdicts.js'
+import {
+  NO_EFFECT_PROOF_LIMITS,
+  NoEffectProofs,
+  type NoEffectProofsOptions
+} from '../../../src/services/signed-requests/no-effect-proofs.js'
 import type { NotExecuted, Outcome } from '../../../src/users/requests/types.js'
 import { PaperNetwork, signersOf } from '../receipts/rig.js'
 
@@ -24,7 +28,7 @@ async function startValidators(known: (Outcome | null)[]) {
   const handlers = new Map<string, Handler>()
   const nodes = signersOf(paper.config).map(
     (signer, index) =>
-      new Verdicts({
+      new NoEffectProofs({
         outcomes: { submit: async () => EXPIRED, inquire: async () => known[index] },
         proofs: new LedgerProofs(paper),
         networkId: paper.id,
@@ -36,19 +40,19 @@ async function startValidators(known: (Outcome | null)[]) {
         },
         peers: { validators: () => paper.config.unl },
         log: pino({ level: 'silent' })
-      } as unknown as VerdictsOptions)
+      } as unknown as NoEffectProofsOptions)
   )
   for (const node of nodes) await node.serve()
   const { content } = paper.batch(USER, ['a'])
-  const batch = { user: USER, content, signature: new Uint8Array(64), wantsReceipts: true, wantsVerdict: true }
+  const batch = { user: USER, content, signature: new Uint8Array(64), wantsReceipts: true, wantsNoEffectProof: true }
   const submit = () => nodes[0]!.submit({ ...batch, origin: '198.51.100.1', signal })
-  const check = ({ verdict }: NotExecuted) => checkVerdict(verdict, batch, { network: paper.id })
+  const check = ({ verdict }: NotExecuted) => checkNoEffectProof(verdict, batch, { network: paper.id })
   const ask = (request: Uint8Array) => [...handlers.values()][0]!(request, 'peer', signal)
   return { submit, check, ask, handlers, network: paper.id, proveTime: () => nodes[0]!.proveTime() }
 }
 
 async function settle<T>(promise: Promise<T>): Promise<T> {
-  await vi.advanceTimersByTimeAsync(2 * VERDICT_LIMITS.waitMs)
+  await vi.advanceTimersByTimeAsync(2 * NO_EFFECT_PROOF_LIMITS.waitMs)
   return await promise
 }
 
@@ -61,7 +65,7 @@ it('waits for a validator that is a moment behind', async () => {
   const known = [EXPIRED, null, FORGOTTEN, FORGOTTEN]
   const { submit, check } = await startValidators(known)
   const outcome = submit()
-  await vi.advanceTimersByTimeAsync(VERDICT_LIMITS.waitMs / 2)
+  await vi.advanceTimersByTimeAsync(NO_EFFECT_PROOF_LIMITS.waitMs / 2)
   known[1] = EXPIRED
   const proven = (await settle(outcome)) as NotExecuted
   expect(proven.verdict?.signatures.filter(Boolean)).toHaveLength(2)
@@ -80,7 +84,7 @@ it('signs nothing about another branch, refuses what is no claim, and bounds the
 
 it('signs a time only once its own clock has reached it, whatever its ledgers say', async () => {
   const { ask } = await startValidators([EXPIRED, EXPIRED, EXPIRED, EXPIRED])
-  const claims = [-60_000, 1000, VERDICT_LIMITS.waitMs + 1000].map((aheadMs) =>
+  const claims = [-60_000, 1000, NO_EFFECT_PROOF_LIMITS.waitMs + 1000].map((aheadMs) =>
     ask(encodeClaim({ id: CLOCK_ID, expiryMs: Date.now() + aheadMs, recoveredAt: 0 }))
   )
   expect((await settle(Promise.all(claims))).map(({ length }) => length)).toEqual([64, 64, 0])
@@ -96,6 +100,6 @@ it('proves its time with a quorum, once for all who ask together', async () => {
   expect(proofs.map((proof) => checkTimeProof(proof, { network }))).toEqual([nowMs, nowMs, nowMs])
   expect(refuse).toHaveBeenCalledOnce()
   handlers.set(third, refuse)
-  await vi.advanceTimersByTimeAsync(VERDICT_LIMITS.timeProofMs)
+  await vi.advanceTimersByTimeAsync(NO_EFFECT_PROOF_LIMITS.timeProofMs)
   expect(await settle(proveTime())).toBeNull()
 })

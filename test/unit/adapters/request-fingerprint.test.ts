@@ -1,12 +1,14 @@
 import { expect, it } from 'vitest'
 import type { Header } from '../../../src/adapters/http/message.js'
-import { essenceOf } from '../../../src/services/http/essence.js'
+import { fingerprintOfRequest } from '../../../src/services/http/request-fingerprint.js'
 
 function form(boundary: string, parts: string[], { target = '/orders', headers = [] as Header[] } = {}): string {
   const line = `--${boundary.replaceAll('"', '')}`
   const body = Buffer.from(`${parts.map((part) => `${line}\r\n\r\n${part}\r\n`).join('')}${line}--\r\n`, 'latin1')
   const type: Header = ['content-type', `multipart/form-data; charset=utf-8; Boundary=${boundary}`]
-  return Buffer.from(essenceOf({ method: 'POST', target, headers: [type, ...headers], body })).toString('hex')
+  return Buffer.from(fingerprintOfRequest({ method: 'POST', target, headers: [type, ...headers], body })).toString(
+    'hex'
+  )
 }
 
 it('is the same for a form with another boundary, way or order of headers', () => {

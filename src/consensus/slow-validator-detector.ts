@@ -45,7 +45,7 @@ class Standing {
  * Waiting is counted in ticks of a timer and not by a clock, so a pause of this node is not blamed on the others.
  * The opinion only shortens waits in the first rounds. Neither safety nor progress depends on it.
  */
-export class Punctuality {
+export class SlowValidatorDetector {
   readonly #self: PublicKey
   #standings = new Map<PublicKey, Standing>()
   #seq: number

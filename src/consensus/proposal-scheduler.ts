@@ -1,5 +1,5 @@
 import type { ConsensusConfig, ExecutionResult } from '../model/index.js'
-import type { PaceTimerKind } from './events.js'
+import type { SchedulerTimerKind } from './events.js'
 import type { Outlook } from './result-tally.js'
 import type { Timers } from './timers.js'
 import { isOnTrial } from './trial.js'
@@ -11,7 +11,7 @@ export interface Turn {
 }
 
 /** Decides when this validator proposes, and when an attestation does instead. Both wait for the last execution. */
-export class Pace {
+export class ProposalScheduler {
   #config: ConsensusConfig
   /** The last ledger's result, or null until it is executed. */
   #result: ExecutionResult | null = null
@@ -19,7 +19,7 @@ export class Pace {
   #lastInputCount: number
   #hasProposed = false
   #inputsWaiting = false
-  readonly #expired = new Set<PaceTimerKind>()
+  readonly #expired = new Set<SchedulerTimerKind>()
 
   /** @param lastInputCount inputs in the last ledger */
   constructor(config: ConsensusConfig, lastInputCount: number) {
@@ -68,7 +68,7 @@ export class Pace {
     this.#attested = result
     this.#expired.add('confirm')
   }
-  noteTimer(kind: PaceTimerKind): void {
+  noteTimer(kind: SchedulerTimerKind): void {
     this.#expired.add(kind)
   }
 

@@ -37,7 +37,7 @@ export type StepTimeout = 'proposeMs' | 'prevoteMs' | 'precommitMs'
  * Says how long each wait lasts. A tick is about one message delay, so that a validator counts as slow when waiting for
  * it costs more than doing without it, in a rack as well as around the world.
  */
-export class Tempo {
+export class RoundTimeouts {
   /** The timeouts for the present number of validators. */
   timeouts: Timeouts
   readonly #base: Timeouts

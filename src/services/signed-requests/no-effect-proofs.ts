@@ -13,7 +13,7 @@ import {
   encodeClaim,
   signedBytesOf,
   type TimeProof
-} from '../../model/verdict.js'
+} from '../../model/no-effect-proof.js'
 import { type Network, RequestError } from '../../network/index.js'
 import type { Chain } from '../../replication/driver/chain.js'
 import type { PeerChoice } from '../../replication/fetch/peer-choice.js'
@@ -25,8 +25,8 @@ const SERVICE = 'no-effect'
 const SIGNATURE_BYTES = 64
 const NOTHING = new Uint8Array(0)
 
-export const VERDICT_LIMITS = {
-  /** Verdicts that a node gathers at once. */
+export const NO_EFFECT_PROOF_LIMITS = {
+  /** NoEffectProofs that a node gathers at once. */
   atOnce: 8,
   ofOrigin: 2,
   /** A validator may be a moment behind the node that asks. */
@@ -37,7 +37,7 @@ export const VERDICT_LIMITS = {
   timeProofMs: 1000
 }
 
-export interface VerdictsOptions {
+export interface NoEffectProofsOptions {
   outcomes: Pick<Outcomes, 'submit' | 'inquire' | 'debugCollections'>
   proofs: Pick<LedgerProofs, 'proveValidators'>
   networkId: Hash
@@ -56,19 +56,19 @@ const busy = (reason: string, { seq }: NotExecuted): Outcome => ({
 })
 
 /** Backs "no effect" and the time with the signatures of validators, and gives this node's own. See protocols/outcomes.md. */
-export class Verdicts implements Requests {
-  readonly #options: VerdictsOptions
+export class NoEffectProofs implements Requests {
+  readonly #options: NoEffectProofsOptions
   /** The origin of each verdict that is being gathered. */
   readonly #gathering: string[] = []
   #time: { proof: Promise<TimeProof | null>; untilMs: number } | null = null
 
-  constructor(options: VerdictsOptions) {
+  constructor(options: NoEffectProofsOptions) {
     this.#options = options
   }
 
   async serve(): Promise<void> {
     const sizes = { maxRequestBytes: CLAIM_BYTES, maxResponseBytes: SIGNATURE_BYTES }
-    const parallel = { perPeer: VERDICT_LIMITS.atOnce, observers: 64 }
+    const parallel = { perPeer: NO_EFFECT_PROOF_LIMITS.atOnce, observers: 64 }
     await this.#options.network.handle(SERVICE, 1, { ...sizes, parallel }, async (request, from, signal) => {
       const claim = decodeClaim(request)
       if (claim === null) throw new RequestError('refused', 'the request is no claim about a batch')
@@ -78,14 +78,14 @@ export class Verdicts implements Requests {
 
   async submit(submission: Submission): Promise<Outcome> {
     const outcome = await this.#options.outcomes.submit(submission)
-    if (outcome.status !== 'not_executed' || submission.wantsVerdict !== true) return outcome
+    if (outcome.status !== 'not_executed' || submission.wantsNoEffectProof !== true) return outcome
     const origin = addressGroupOf(submission.origin)
     const own = this.#gathering.filter((other) => other === origin).length
-    if (own >= VERDICT_LIMITS.ofOrigin || this.#gathering.length >= VERDICT_LIMITS.atOnce)
+    if (own >= NO_EFFECT_PROOF_LIMITS.ofOrigin || this.#gathering.length >= NO_EFFECT_PROOF_LIMITS.atOnce)
       return busy('this node is busy asking the validators about other requests', outcome)
     this.#gathering.push(origin)
     try {
-      return await this.#addVerdict(outcome, submission)
+      return await this.#addProof(outcome, submission)
     } catch (error) {
       if (!submission.signal.aborted) this.#options.log.warn(`no verdict can be made: ${messageOf(error)}`)
       return outcome
@@ -104,7 +104,7 @@ export class Verdicts implements Requests {
     const time = { proof, untilMs: Number.POSITIVE_INFINITY }
     this.#time = time
     return proof.finally(() => {
-      time.untilMs = performance.now() + VERDICT_LIMITS.timeProofMs
+      time.untilMs = performance.now() + NO_EFFECT_PROOF_LIMITS.timeProofMs
     })
   }
 
@@ -124,7 +124,7 @@ export class Verdicts implements Requests {
     return { ...this.#options.outcomes.debugCollections(), gathering: this.#gathering }
   }
 
-  async #addVerdict(outcome: NotExecuted, submission: Submission): Promise<Outcome> {
+  async #addProof(outcome: NotExecuted, submission: Submission): Promise<Outcome> {
     const { chain, proofs } = this.#options
     const { id, batch } = openBatch(submission.user, submission.content, submission.signature)
     const config = chain.agreed
@@ -145,7 +145,7 @@ export class Verdicts implements Requests {
   ): Promise<Map<PublicKey, string>> {
     const { networkId, signer, network, peers } = this.#options
     const reached = new Set([signer.publicKey, ...peers.validators()])
-    const timeouts = { firstByteMs: VERDICT_LIMITS.askMs, totalMs: VERDICT_LIMITS.askMs }
+    const timeouts = { firstByteMs: NO_EFFECT_PROOF_LIMITS.askMs, totalMs: NO_EFFECT_PROOF_LIMITS.askMs }
     const ask = (key: PublicKey): Promise<Uint8Array> =>
       key === signer.publicKey
         ? this.#sign(claim, origin, signal)
@@ -167,13 +167,13 @@ export class Verdicts implements Requests {
     const { chain, signer, networkId } = this.#options
     const waiting = new AbortController()
     const abort = (): void => waiting.abort()
-    const timer = setTimeout(abort, VERDICT_LIMITS.waitMs)
+    const timer = setTimeout(abort, NO_EFFECT_PROOF_LIMITS.waitMs)
     asked.addEventListener('abort', abort)
     let holds: boolean | null = null
     while (!waiting.signal.aborted) {
       holds = await this.#judge(claim, origin, waiting.signal)
       if (holds !== null) break
-      await new Promise((resolve) => setTimeout(resolve, VERDICT_LIMITS.pollMs))
+      await new Promise((resolve) => setTimeout(resolve, NO_EFFECT_PROOF_LIMITS.pollMs))
     }
     clearTimeout(timer)
     asked.removeEventListener('abort', abort)

@@ -7,7 +7,7 @@ import type { Lifecycle } from '../lifecycle.js'
 import { pause } from '../pause.js'
 import type { Answers, Settlement } from './answers.js'
 
-export interface PassedOverOptions {
+export interface FastForwardOptions {
   ledgers: LedgerStore
   peers: Pick<PeerChoice, 'fetchOutputs'>
   answers: Pick<Answers, 'give' | 'hasUsers'>
@@ -29,15 +29,15 @@ const RETRY_MAX_MS = 60_000
 const FAILED_ROUNDS_MAX = 16
 
 /** Answers the ledgers for which the executor has no agreed outputs, with outputs from their execution records or from peers. */
-export class PassedOver {
-  readonly #options: PassedOverOptions
+export class FastForward {
+  readonly #options: FastForwardOptions
   readonly #signal: AbortSignal
   /** The ledgers that wait for a background round. */
   #late: number[] = []
   #running: Promise<void> | null = null
   #resuming: Promise<void> | null = null
 
-  constructor(options: PassedOverOptions) {
+  constructor(options: FastForwardOptions) {
     this.#options = options
     this.#signal = options.lifecycle.signal
   }
@@ -146,7 +146,7 @@ export class PassedOver {
   }
 }
 
-export type SettlementSources = Omit<PassedOverOptions, 'answers'>
+export type SettlementSources = Omit<FastForwardOptions, 'answers'>
 
 /** Reads the outcome of a ledger below the tip, with outputs from peers if need be. @returns null when the ledger is pruned or damaged */
 export async function learnSettlement(

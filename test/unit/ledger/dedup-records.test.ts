@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { genesisLedger, ledgerHashOf } from '../../../src/codec/index.js'
-import { findTaken, knowsLiveBatches, linkAfter, recordsOf } from '../../../src/consensus/taken-log.js'
+import { findTaken, knowsLiveBatches, linkAfter, recordsOf } from '../../../src/consensus/dedup-log.js'
 import { LedgerStore, verifyChain } from '../../../src/ledger/index.js'
 import { buildRecovery } from '../../../src/ledger/recovery.js'
 import { view } from '../../../src/ledger/views.js'

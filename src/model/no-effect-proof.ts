@@ -13,7 +13,7 @@ export interface Claim {
   recoveredAt: number
 }
 
-export interface Verdict extends Pick<LedgerProof, 'genesis' | 'milestones'> {
+export interface NoEffectProof extends Pick<LedgerProof, 'genesis' | 'milestones'> {
   /** In base64, one for each validator after the last milestone, and an empty text for each that did not sign. */
   signatures: string[]
 }
@@ -24,7 +24,7 @@ export const CLOCK_ID: Hash = '0'.repeat(64)
 /** A quorum of validators has signed that their clocks have reached this time. */
 export interface TimeProof {
   timeMs: number
-  verdict: Verdict
+  verdict: NoEffectProof
 }
 
 const bytesOf = (hex: string): number[] => (hex.match(/../g) ?? []).map((pair) => Number.parseInt(pair, 16))

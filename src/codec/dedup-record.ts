@@ -1,7 +1,7 @@
 /** The records of the log of taken batches, as protocols/requests.md describes. */
 import { toHex } from '../crypto/hex.js'
 import { taggedHash } from '../crypto/index.js'
-import type { TakenLink, TakenRecord } from '../model/index.js'
+import type { DedupLink, DedupRecord } from '../model/index.js'
 import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from './canonical.js'
 import { LIMITS } from './limits.js'
 import * as pb from './pb/ledger.js'
@@ -9,36 +9,36 @@ import * as pb from './pb/ledger.js'
 const HASH_DOMAIN = 'hp-p2p/taken/1'
 
 /** The ids of a ledger's inputs, a link and two numbers. */
-export const TAKEN_RECORD_BYTES = LIMITS.inputsPerLedger * HASH_BYTES + 128
+export const DEDUP_RECORD_BYTES = LIMITS.inputsPerLedger * HASH_BYTES + 128
 
-export function toPbTakenLink(link: TakenLink | undefined): pb.TakenLink | undefined {
+export function toPbDedupLink(link: DedupLink | undefined): pb.TakenLink | undefined {
   return link && { hash: hexToBytes(link.hash, HASH_BYTES, 'link to taken batches'), untilMs: link.untilMs }
 }
 
 /** @throws CodecError */
-export function fromPbTakenLink({ hash, untilMs }: pb.TakenLink): TakenLink {
+export function fromPbDedupLink({ hash, untilMs }: pb.TakenLink): DedupLink {
   return { hash: bytesToHex(hash, HASH_BYTES, 'link to taken batches'), untilMs }
 }
 
 /** @throws CodecError */
-export function encodeTakenRecord({ seq, untilMs, ids, before }: TakenRecord): Uint8Array {
+export function encodeDedupRecord({ seq, untilMs, ids, before }: DedupRecord): Uint8Array {
   const joined = hexToBytes(ids.join(''), ids.length * HASH_BYTES, 'ids of taken batches')
-  return pb.TakenRecord.encode({ seq, untilMs, ids: joined, before: toPbTakenLink(before) })
+  return pb.TakenRecord.encode({ seq, untilMs, ids: joined, before: toPbDedupLink(before) })
 }
 
 /** @throws CodecError */
-export function decodeTakenRecord(bytes: Uint8Array): TakenRecord {
+export function decodeDedupRecord(bytes: Uint8Array): DedupRecord {
   const name = 'record of taken batches'
-  const { seq, untilMs, ids, before } = decodeCanonical(pb.TakenRecord, bytes, { maxBytes: TAKEN_RECORD_BYTES, name })
+  const { seq, untilMs, ids, before } = decodeCanonical(pb.TakenRecord, bytes, { maxBytes: DEDUP_RECORD_BYTES, name })
   if (ids.length === 0 || ids.length % HASH_BYTES !== 0) {
     throw new CodecError('malformed', `${name}: ${ids.length} bytes of ids`)
   }
   const idAt = (index: number): string => toHex(ids.subarray(index * HASH_BYTES, (index + 1) * HASH_BYTES))
   const list = Array.from({ length: ids.length / HASH_BYTES }, (_, index) => idAt(index))
-  return { seq, untilMs, ids: list, ...(before && { before: fromPbTakenLink(before) }) }
+  return { seq, untilMs, ids: list, ...(before && { before: fromPbDedupLink(before) }) }
 }
 
 /** @throws CodecError */
-export function takenLinkOf(record: TakenRecord): TakenLink {
-  return { hash: taggedHash(HASH_DOMAIN, encodeTakenRecord(record)), untilMs: record.untilMs }
+export function dedupLinkOf(record: DedupRecord): DedupLink {
+  return { hash: taggedHash(HASH_DOMAIN, encodeDedupRecord(record)), untilMs: record.untilMs }
 }

@@ -11,7 +11,7 @@ const randomHex = (bytes: number): string => bytesToHex(randomBytes(bytes))
  * A node tells the outcome of a signed request only to its caller. This raises the events that an unsigned request
  * causes, for the programs that ask for them.
  */
-export class Echoes {
+export class LegacyEvents {
   /** The ledgers whose notice is due, each with the number of its requests. */
   readonly #settled = new Map<number, { status: string; count: number }>()
 

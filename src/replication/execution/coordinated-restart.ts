@@ -35,12 +35,12 @@ interface Intake {
     signature: Uint8Array,
     origin: string
   ): { status: 'refused'; reason: string } | { status: 'queued' | 'taken' | 'expired' | 'unknown'; id: Hash }
-  takenIn(id: Hash, expiryMs: number): { status: string }
+  statusOf(id: Hash, expiryMs: number): { status: string }
 }
 
-export interface CommonStartOptions {
+export interface CoordinatedRestartOptions {
   networkId: Hash
-  runner: Pick<ContractRunner, 'needsCommonStart'>
+  runner: Pick<ContractRunner, 'needsCoordinatedRestart'>
   ledgers: Pick<LedgerStore, 'header' | 'tip'>
   users: { batches: Intake }
   signal: AbortSignal
@@ -88,14 +88,14 @@ export class StartRequests {
   }
 }
 
-export class CommonStart {
-  readonly #options: CommonStartOptions
+export class CoordinatedRestart {
+  readonly #options: CoordinatedRestartOptions
   readonly #asks = new TokenBucket(ASKS.perSecond, ASKS.burst)
   readonly #requests: StartRequests
   /** When this node came to a network that was already running, until it has asked for that reason. */
   #arrivedMs: number | null = null
 
-  constructor(options: CommonStartOptions) {
+  constructor(options: CoordinatedRestartOptions) {
     this.#options = options
     this.#requests = new StartRequests((seq) => orNull(options.ledgers.header(seq)))
   }
@@ -128,7 +128,7 @@ export class CommonStart {
    */
   async ask(seq: number): Promise<void> {
     const { runner, ledgers, users, networkId, signal, log } = this.#options
-    if (!runner.needsCommonStart || !this.#asks.take()) return
+    if (!runner.needsCoordinatedRestart || !this.#asks.take()) return
     const header = await orNull(ledgers.header(ledgers.tip().seq))
     const keys = header && keysOf(header)
     if (header === null || keys === null) return
@@ -142,7 +142,7 @@ export class CommonStart {
     // An idle network closes no ledger until this node proposes, which it cannot do without the state.
     const isBusy = ledgers.tip().seq > seq + 1
     const endMs = performance.now() + (isBusy ? WAIT_MS : 0)
-    const isOpen = () => users.batches.takenIn(verdict.id, expiryMs).status === 'open'
+    const isOpen = () => users.batches.statusOf(verdict.id, expiryMs).status === 'open'
     while (!signal.aborted && performance.now() < endMs && isOpen()) await pause(POLL_MS, signal)
   }
 }

@@ -11,7 +11,7 @@ const KEPT = 64
  * The batches whose callers were left in doubt. Such a batch can still run, even after its expiry, if the network has
  * halted. A read that did not wait for it would look like proof that it had no effect.
  */
-export class Doubts {
+export class InDoubtBatches {
   /** Each with the question for it that is under way. */
   readonly #batches = new Map<SignedBatch, Promise<void> | null>()
 

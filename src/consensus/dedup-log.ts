@@ -3,12 +3,12 @@
  * record. A node can therefore take the records from anybody. protocols/requests.md has the argument.
  */
 
+import { dedupLinkOf } from '../codec/dedup-record.js'
 import { REQUEST_BATCH } from '../codec/request-batch.js'
-import { takenLinkOf } from '../codec/taken-record.js'
-import type { Hash, Ledger, LedgerInput, TakenLink, TakenRecord } from '../model/index.js'
+import type { DedupLink, DedupRecord, Hash, Ledger, LedgerInput } from '../model/index.js'
 import { type Input, isBatch } from '../model/inputs/index.js'
 
-export const TAKEN_LIMITS = {
+export const DEDUP_LIMITS = {
   /** Once the live records hold this many ids, ledgers take batches only as their time passes. */
   crowdedIds: 2 ** 20,
   /** Expired records stay this long, so that a user who comes back can still learn what became of a batch. */
@@ -19,20 +19,20 @@ export const TAKEN_LIMITS = {
 
 /** Consecutive records, oldest first, with the ledger of each id. A segment never changes, so logs can share it. */
 interface Segment {
-  readonly records: readonly TakenRecord[]
+  readonly records: readonly DedupRecord[]
   readonly seqs: ReadonlyMap<Hash, number>
 }
 
 /** The end of the log that a node holds. */
-export interface TakenLog {
+export interface DedupLog {
   /** Names the newest record. Absent while no ledger has taken a batch. */
-  readonly link: TakenLink | undefined
+  readonly link: DedupLink | undefined
   /** Oldest first. */
   readonly segments: readonly Segment[]
 }
 
 /** A log of which only the link is known. */
-export function takenLogAt(link: TakenLink | undefined): TakenLog {
+export function dedupLogAt(link: DedupLink | undefined): DedupLog {
   return { link, segments: [] }
 }
 
@@ -41,10 +41,10 @@ export const loggedIdOf = ({ id, batch }: Pick<Input<'batch'>, 'id' | 'batch'>):
 
 /** The record that ledger `seq` adds after `before`, or null if it has no batches. */
 export function recordOf(
-  before: TakenLink | undefined,
+  before: DedupLink | undefined,
   seq: number,
   inputs: readonly LedgerInput[]
-): TakenRecord | null {
+): DedupRecord | null {
   const ids: Hash[] = []
   let untilMs = before?.untilMs ?? 0
   for (const { id, batch } of inputs.filter(isBatch)) {
@@ -56,16 +56,16 @@ export function recordOf(
 
 /** The link in the header of ledger `seq`. It needs no record, so a node that lacks some can still compute it. */
 export function linkAfter(
-  before: TakenLink | undefined,
+  before: DedupLink | undefined,
   seq: number,
   inputs: readonly LedgerInput[]
-): TakenLink | undefined {
+): DedupLink | undefined {
   const record = recordOf(before, seq, inputs)
-  return record === null ? before : takenLinkOf(record)
+  return record === null ? before : dedupLinkOf(record)
 }
 
 /** Adds the ledger's record, and forgets records that expired long ago. */
-export function advanceTaken(log: TakenLog, { header, inputs }: Pick<Ledger, 'header' | 'inputs'>): TakenLog {
+export function advanceDedupLog(log: DedupLog, { header, inputs }: Pick<Ledger, 'header' | 'inputs'>): DedupLog {
   const record = recordOf(log.link, header.seq, inputs)
   const segments = record === null ? log.segments : withSegment(log.segments, segmentOf([record]))
   const kept = withoutExpired(segments, header.timeMs)
@@ -73,29 +73,29 @@ export function advanceTaken(log: TakenLog, { header, inputs }: Pick<Ledger, 'he
 }
 
 /** Names the newest record that the log lacks. Absent if it reaches back to the first batch. */
-export function findMissing({ link, segments }: TakenLog): TakenLink | undefined {
+export function findMissing({ link, segments }: DedupLog): DedupLink | undefined {
   const oldest = segments[0]?.records[0]
   return oldest === undefined ? link : oldest.before
 }
 
 /** True if the log holds every taken batch with this expiry or a later one. */
-export function coversExpiry(log: TakenLog, expiryMs: number): boolean {
+export function coversExpiry(log: DedupLog, expiryMs: number): boolean {
   return (findMissing(log)?.untilMs ?? -1) < expiryMs
 }
 
 /** True if the log holds every taken batch that the ledger after the tip could take again. */
-export function knowsLiveBatches({ taken, timeMs }: { taken: TakenLog; timeMs: number }): boolean {
+export function knowsLiveBatches({ taken, timeMs }: { taken: DedupLog; timeMs: number }): boolean {
   return coversExpiry(taken, timeMs + 1)
 }
 
 /** True if `link` names `record`. */
-export function isLinkedBy(record: TakenRecord, link: TakenLink | undefined): boolean {
-  return link !== undefined && takenLinkOf(record).hash === link.hash
+export function isLinkedBy(record: DedupRecord, link: DedupLink | undefined): boolean {
+  return link !== undefined && dedupLinkOf(record).hash === link.hash
 }
 
 /** Extends the log into the past. It leaves out each of `records`, newest first, that is not the missing one. */
-export function extendTaken(log: TakenLog, records: readonly TakenRecord[]): TakenLog {
-  const groups: TakenRecord[][] = []
+export function extendDedupLog(log: DedupLog, records: readonly DedupRecord[]): DedupLog {
+  const groups: DedupRecord[][] = []
   let missing = findMissing(log)
   let room = 0
   for (const record of records) {
@@ -103,7 +103,7 @@ export function extendTaken(log: TakenLog, records: readonly TakenRecord[]): Tak
     missing = record.before
     if (record.ids.length > room) {
       groups.push([])
-      room = TAKEN_LIMITS.segmentIds
+      room = DEDUP_LIMITS.segmentIds
     }
     groups.at(-1)?.push(record)
     room -= record.ids.length
@@ -113,7 +113,7 @@ export function extendTaken(log: TakenLog, records: readonly TakenRecord[]): Tak
 }
 
 /** The ledger that took the batch, if the log holds its record. */
-export function findTaken({ segments }: TakenLog, id: Hash): number | undefined {
+export function findTaken({ segments }: DedupLog, id: Hash): number | undefined {
   for (const { seqs } of segments) {
     const seq = seqs.get(id)
     if (seq !== undefined) return seq
@@ -122,27 +122,27 @@ export function findTaken({ segments }: TakenLog, id: Hash): number | undefined 
 }
 
 /** The records that the log holds, newest first. */
-export function* recordsOf({ segments }: TakenLog): Generator<TakenRecord> {
+export function* recordsOf({ segments }: DedupLog): Generator<DedupRecord> {
   for (const { records } of segments.toReversed()) yield* records.toReversed()
 }
 
 /** The number of the oldest ledger whose record the log holds. */
-export function firstSeqOf({ segments }: TakenLog): number | undefined {
+export function firstSeqOf({ segments }: DedupLog): number | undefined {
   return segments[0]?.records[0]?.seq
 }
 
 /** True if the records that are live at `timeMs` hold too many ids. Expired records do not count, since nodes hold different ones. */
-export function isCrowded({ segments }: TakenLog, timeMs: number): boolean {
-  if (countIds(segments) < TAKEN_LIMITS.crowdedIds) return false
+export function isCrowded({ segments }: DedupLog, timeMs: number): boolean {
+  if (countIds(segments) < DEDUP_LIMITS.crowdedIds) return false
   let live = 0
   for (const { records, seqs } of segments) {
     if (firstOf(records).untilMs >= timeMs) live += seqs.size
     else for (const { untilMs, ids } of records) if (untilMs >= timeMs) live += ids.length
   }
-  return live >= TAKEN_LIMITS.crowdedIds
+  return live >= DEDUP_LIMITS.crowdedIds
 }
 
-function segmentOf(records: readonly TakenRecord[]): Segment {
+function segmentOf(records: readonly DedupRecord[]): Segment {
   const seqs = new Map<Hash, number>()
   for (const { seq, ids } of records) for (const id of ids) seqs.set(id, seq)
   return { records, seqs }
@@ -152,7 +152,7 @@ function segmentOf(records: readonly TakenRecord[]): Segment {
 function withSegment(segments: readonly Segment[], added: Segment): readonly Segment[] {
   const last = segments.at(-1)
   if (last === undefined) return [added]
-  const isLike = last.seqs.size < 2 * added.seqs.size && last.seqs.size + added.seqs.size <= TAKEN_LIMITS.segmentIds
+  const isLike = last.seqs.size < 2 * added.seqs.size && last.seqs.size + added.seqs.size <= DEDUP_LIMITS.segmentIds
   return isLike
     ? withSegment(segments.slice(0, -1), segmentOf([...last.records, ...added.records]))
     : [...segments, added]
@@ -162,7 +162,7 @@ function withSegment(segments: readonly Segment[], added: Segment): readonly Seg
 function withoutExpired(segments: readonly Segment[], timeMs: number): readonly Segment[] {
   const untilMs = segments[0]?.records.at(-1)?.untilMs ?? timeMs
   if (untilMs >= timeMs) return segments
-  const isKept = untilMs >= timeMs - TAKEN_LIMITS.keptMs && countIds(segments) <= TAKEN_LIMITS.crowdedIds
+  const isKept = untilMs >= timeMs - DEDUP_LIMITS.keptMs && countIds(segments) <= DEDUP_LIMITS.crowdedIds
   return isKept ? segments : withoutExpired(segments.slice(1), timeMs)
 }
 
@@ -170,6 +170,6 @@ function countIds(segments: readonly Segment[]): number {
   return segments.reduce((sum, { seqs }) => sum + seqs.size, 0)
 }
 
-function firstOf(records: readonly TakenRecord[]): TakenRecord {
-  return records[0] as TakenRecord
+function firstOf(records: readonly DedupRecord[]): DedupRecord {
+  return records[0] as DedupRecord
 }

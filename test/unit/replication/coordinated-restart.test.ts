@@ -3,7 +3,10 @@ import { expect, it } from 'vitest'
 import { encodeRequestBatch, REQUEST_BATCH } from '../../../src/codec/request-batch.js'
 import { createKeyPair, taggedHash } from '../../../src/crypto/index.js'
 import type { Ledger } from '../../../src/model/index.js'
-import { CommonStart, type CommonStartOptions } from '../../../src/replication/execution/common-start.js'
+import {
+  CoordinatedRestart,
+  type CoordinatedRestartOptions
+} from '../../../src/replication/execution/coordinated-restart.js'
 
 const networkId = 'aa'.repeat(32)
 const PROPOSAL = '07'.repeat(32)
@@ -18,14 +21,14 @@ interface Batch {
 function open(header: { seq: number }) {
   const offered: Batch[] = []
   const offer = (user: string, content: Uint8Array) => ({ status: 'queued', id: offered.push({ user, content }) })
-  const start = new CommonStart({
+  const start = new CoordinatedRestart({
     networkId,
-    runner: { needsCommonStart: true },
+    runner: { needsCoordinatedRestart: true },
     ledgers: { tip: () => header, header: async () => header },
     users: { batches: { offer } },
     signal: new AbortController().signal,
     log: pino({ level: 'silent' })
-  } as unknown as CommonStartOptions)
+  } as unknown as CoordinatedRestartOptions)
   const isDue = (batch: Batch | null, seq = header.seq + 1, timeMs = 2000) =>
     start.isDue({ header: { seq, timeMs }, inputs: batch ? [{ kind: 'batch', ...batch }] : [] } as unknown as Ledger)
   return { start, offered, isDue }

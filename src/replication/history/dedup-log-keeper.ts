@@ -1,17 +1,17 @@
 import type { Logger } from 'pino'
 import {
   CodecError,
+  DEDUP_RECORD_BYTES,
   decodeCanonical,
-  decodeTakenRecord,
-  encodeTakenRecord,
-  TAKEN_RECORD_BYTES
+  decodeDedupRecord,
+  encodeDedupRecord
 } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
-import { findMissing, firstSeqOf, isLinkedBy, knowsLiveBatches, recordsOf } from '../../consensus/taken-log.js'
+import { findMissing, firstSeqOf, isLinkedBy, knowsLiveBatches, recordsOf } from '../../consensus/dedup-log.js'
 import type { LedgerStore } from '../../ledger/index.js'
-import type { Ledger, PublicKey, TakenRecord } from '../../model/index.js'
+import type { DedupRecord, Ledger, PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
-import type { LedgerFollower } from '../driver/chain.js'
+import type { LedgerListener } from '../driver/chain.js'
 import type { ConsensusDriver } from '../driver/consensus-driver.js'
 import { Demotions, Fetch, optionsOf } from '../fetch/fetch.js'
 import type { Turn } from '../fetch/race.js'
@@ -19,40 +19,40 @@ import type { Lifecycle } from '../lifecycle.js'
 import { readRequest } from '../read-request.js'
 
 /** The name of the request protocol; protocols/requests.md specifies it. */
-const TAKEN_SERVICE = 'taken'
+const DEDUP_SERVICE = 'taken'
 
 const REQUEST_BYTES = 64
 /** An answer ends once it has this size. The requester then asks for the next piece. */
 const PIECE_BYTES = 1024 * 1024
 const RETRY_MS = 1000
 
-export interface TakenKeeperOptions {
+export interface DedupLogKeeperOptions {
   network: Network
   ledgers: Pick<LedgerStore, 'taken'>
-  driver: Pick<ConsensusDriver, 'tip' | 'addTakenRecords' | 'abstentionCauses'>
+  driver: Pick<ConsensusDriver, 'tip' | 'addDedupRecords' | 'abstentionCauses'>
   peers: { at(seq: number): PublicKey[] }
   lifecycle: Pick<Lifecycle, 'signal' | 'fail' | 'restart'>
   log: Logger
 }
 
 /** Serves the log of taken batches, fetches the live records that this node lacks, and drops expired ones from the store. */
-export class TakenKeeper implements LedgerFollower {
-  readonly #options: TakenKeeperOptions
+export class DedupLogKeeper implements LedgerListener {
+  readonly #options: DedupLogKeeperOptions
   readonly #demotions = new Demotions()
   #fetching: Promise<void> | null = null
   #timer: NodeJS.Timeout | undefined
   /** Null until the store's first clean-up. */
   #droppedBefore: number | null = null
 
-  constructor(options: TakenKeeperOptions) {
+  constructor(options: DedupLogKeeperOptions) {
     this.#options = options
   }
 
   async start(): Promise<void> {
     const { network, driver, log } = this.#options
-    const limits = { maxRequestBytes: REQUEST_BYTES, maxResponseBytes: TAKEN_RECORD_BYTES }
+    const limits = { maxRequestBytes: REQUEST_BYTES, maxResponseBytes: DEDUP_RECORD_BYTES }
     const parallel = { perPeer: 1, observers: 4 }
-    await network.handle(TAKEN_SERVICE, 1, { ...limits, parallel }, (request) => this.#serve(request))
+    await network.handle(DEDUP_SERVICE, 1, { ...limits, parallel }, (request) => this.#serve(request))
     if (knowsLiveBatches(driver.tip)) return
     log.info('this node takes no signed requests until it has learnt from a peer which were taken lately')
     network.on('peer:ready', () => this.#fetchSoon())
@@ -82,7 +82,7 @@ export class TakenKeeper implements LedgerFollower {
     for (const record of recordsOf(this.#options.driver.tip.taken)) {
       if (record.seq > seq) continue
       if (record.untilMs <= afterMs || room <= 0) return
-      const bytes = encodeTakenRecord(record)
+      const bytes = encodeDedupRecord(record)
       room -= bytes.length
       yield bytes
     }
@@ -112,7 +112,7 @@ export class TakenKeeper implements LedgerFollower {
       const records = await fetch.get('the taken batches', (turn) => this.#ask(turn), lifecycle.signal)
       if (records === null || lifecycle.signal.aborted) return
       await ledgers.taken.put(records)
-      await driver.addTakenRecords(records)
+      await driver.addDedupRecords(records)
     }
     log.info('this node has learnt which signed requests were taken lately')
     if (driver.abstentionCauses.includes('lock-unreadable')) {
@@ -121,15 +121,15 @@ export class TakenKeeper implements LedgerFollower {
   }
 
   /** A peer that lacks the missing record, or is on another branch, answers with none or with others. That is no lie. */
-  async #ask(turn: Turn): Promise<TakenRecord[] | null> {
+  async #ask(turn: Turn): Promise<DedupRecord[] | null> {
     const { network, driver } = this.#options
     const { taken, seq, timeMs } = driver.tip
     const request = pb.TakenRequest.encode({ seq: (firstSeqOf(taken) ?? seq + 1) - 1, afterMs: timeMs })
-    const options = optionsOf(turn, TAKEN_RECORD_BYTES, { firstByteMs: 3000 })
-    const records: TakenRecord[] = []
+    const options = optionsOf(turn, DEDUP_RECORD_BYTES, { firstByteMs: 3000 })
+    const records: DedupRecord[] = []
     let missing = findMissing(taken)
-    for await (const bytes of network.requestStream(turn.source, TAKEN_SERVICE, request, options)) {
-      const record = decodeTakenRecord(bytes)
+    for await (const bytes of network.requestStream(turn.source, DEDUP_SERVICE, request, options)) {
+      const record = decodeDedupRecord(bytes)
       if (!isLinkedBy(record, missing)) {
         if (records.length === 0) return null
         throw new CodecError('malformed', `a record of taken batches that ledger ${record.seq} did not add`)

@@ -1,12 +1,12 @@
 import type { BoundLibc } from '../../system/libc.js'
-import { explainPortable } from '../../system/platform.js'
+import { explainPosixFallback } from '../../system/platform.js'
 import type { Processes } from '../process/process-group.js'
 import { Lifeline } from './lifeline.js'
 import { LIST_EVERY_MS, ListedGroup } from './listed-group.js'
 import { listProcesses } from './ps.js'
 
 /** What the direct start uses in place of /proc, control groups and a sandbox. It needs only POSIX. */
-export class PortableWay {
+export class PosixFallback {
   readonly #libc: BoundLibc
   readonly #lifeline = new Lifeline()
   #canList = true
@@ -20,7 +20,7 @@ export class PortableWay {
     const limits = this.#canList
       ? `their memory and processes are only polled, every ${LIST_EVERY_MS} ms`
       : 'nothing limits their memory and processes, because ps does not work here'
-    return `contracts run the portable way (${explainPortable()}): they are not isolated, and ${limits}`
+    return `contracts run the portable way (${explainPosixFallback()}): they are not isolated, and ${limits}`
   }
 
   async probe(): Promise<void> {

@@ -5,7 +5,7 @@ const MEANT = { key: 'keyPair', keys: 'keyPair', keypair: 'keyPair', networkId: 
 const warned = new Set<string>()
 
 /** An unknown option is no error, because programs pass objects that hold their other settings too. */
-export function checkSlips(options: ClientOptions): void {
+export function warnOfMisspeltOptions(options: ClientOptions): void {
   for (const [slip, meant] of Object.entries(MEANT)) {
     if (slip in options && !(meant in options) && !warned.has(slip)) {
       warned.add(slip)
