@@ -9,7 +9,7 @@ const NODE_PARTS = [
   ...['consensus', 'system', 'ledger', 'state', 'compare', 'network', 'users', 'contract', 'config', 'admin', 'logs'],
   ...['console', 'backup', 'sdk', 'adapters', 'client']
 ]
-const RUNNING_PARTS = ['replication', 'program', 'governance', 'services', 'operator']
+const RUNNING_PARTS = ['replication', 'programs', 'governance', 'services', 'operator']
 
 /**
  * A part may import `model`, `base`, and the folders or files in `imports`. One that `isPure` may import only the
@@ -92,24 +92,24 @@ const parts = [
     imports: NODE_PARTS
   },
   {
-    name: 'program',
+    name: 'programs',
     job: "A program's manifest, the rule for what belongs to it, and reading and writing its files",
     imports: [...NODE_PARTS, 'replication']
   },
   {
     name: 'governance',
     job: "This validator's approvals, invitations, guests and wire upgrades; `join/` has both sides of joining, and `deploy/` stores, fetches and installs programs",
-    imports: [...NODE_PARTS, 'replication', 'program']
+    imports: [...NODE_PARTS, 'replication', 'programs']
   },
   {
     name: 'services',
     job: '[What a node offers its users](#services) on top of the replicated state',
-    imports: [...NODE_PARTS, 'replication', 'program', 'governance']
+    imports: [...NODE_PARTS, 'replication', 'programs', 'governance']
   },
   {
     name: 'operator',
     job: 'Status, doctor and warnings; `monitoring/` feeds metrics and console, and `offline/` works on a stopped node',
-    imports: [...NODE_PARTS, 'replication', 'program', 'governance', 'services']
+    imports: [...NODE_PARTS, 'replication', 'programs', 'governance', 'services']
   },
   {
     name: 'node',

@@ -3,8 +3,8 @@ import type { ProgramView } from '../../admin/index.js'
 import { formatBytes, formatCount } from '../../base/format.js'
 import { shellWord } from '../../base/shell-word.js'
 import { isNeed } from '../../config/index.js'
-import { findDeployedBinary } from '../../program/command.js'
-import { PAGE_FOLDER } from '../../program/page.js'
+import { findDeployedBinary } from '../../programs/command.js'
+import { PAGE_FOLDER } from '../../programs/page.js'
 import { hasHashedName } from '../../users/http/hashed-names.js'
 
 const LISTED_MAX = 40

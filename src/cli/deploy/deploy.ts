@@ -16,16 +16,16 @@ import { findLastDeploy, isUndone, withoutUndone } from '../../governance/deploy
 import { ProgramStore } from '../../governance/deploy/store.js'
 import type { Hash } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
-import { CLOSING_ADVICE } from '../../program/exposure.js'
-import { copyFiles } from '../../program/files.js'
-import { type FaultyFile, findFaults } from '../../program/known-faults.js'
+import { CLOSING_ADVICE } from '../../programs/exposure.js'
+import { copyFiles } from '../../programs/files.js'
+import { type FaultyFile, findFaults } from '../../programs/known-faults.js'
 import {
   type ContractManifest,
   describeTooNew,
   manifestHash,
   withFilesForLinks,
   withoutFramesSetting
-} from '../../program/manifest.js'
+} from '../../programs/manifest.js'
 import { CliError, usageError } from '../errors.js'
 import { type ApprovalOptions, describePending, nameProgram, submitApproval, waitMsOf } from '../operator/approvals.js'
 import { LONG_TASK_TIMEOUT_MS, untilSignal } from '../operator/long-task.js'

@@ -1,5 +1,5 @@
 import { describeProgramFault, type ProgramFault } from '../../model/program-fault.js'
-import { type FaultyFile, findFaultRefusal, formatFault, reportFaults } from '../../program/known-faults.js'
+import { type FaultyFile, findFaultRefusal, formatFault, reportFaults } from '../../programs/known-faults.js'
 import { CliError } from '../errors.js'
 import { printable, printNote } from '../terminal/output.js'
 

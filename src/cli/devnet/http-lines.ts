@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { shellWord } from '../../base/shell-word.js'
-import { PAGE_FOLDER } from '../../program/page.js'
+import { PAGE_FOLDER } from '../../programs/page.js'
 import { adapterOf } from '../project/adapters/advice.js'
 import { printable } from '../terminal/output.js'
 import type { Network } from './network.js'

@@ -1,4 +1,4 @@
-import { describeExposure } from '../../program/exposure.js'
+import { describeExposure } from '../../programs/exposure.js'
 import { printNote } from '../terminal/output.js'
 
 /** Warns before an adapted server comes into a network that strangers can read. */

@@ -5,8 +5,8 @@ import { tryParseJson } from '../../base/json.js'
 import { isJsonObject } from '../../config/index.js'
 import { UPDATE_LIBRARY } from '../../contract/run/hints.js'
 import { NO_NETWORK } from '../../contract/sandbox/hidden.js'
-import type { Listing } from '../../program/listing.js'
-import { type ContractFile, hasBelow, type ProgramCommand } from '../../program/manifest.js'
+import type { Listing } from '../../programs/listing.js'
+import { type ContractFile, hasBelow, type ProgramCommand } from '../../programs/manifest.js'
 
 /** A program may need a file of such a name, so it is not left out as a hidden one is. */
 const LIKE_SECRET =

@@ -4,7 +4,7 @@ import { open, readFile, stat } from 'node:fs/promises'
 import { readRange, withOpen } from '../../base/files.js'
 import { isJson } from '../../base/json.js'
 import { messageOf } from '../../base/thrown.js'
-import type { Listing } from '../../program/listing.js'
+import type { Listing } from '../../programs/listing.js'
 import { type FirstState, placeOf } from './first-state.js'
 
 const KEY_FILES = 'state/kv/'

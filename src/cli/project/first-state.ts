@@ -1,7 +1,7 @@
 /** The folder of a project that becomes the first state. Every node that joins gets it, as it gets the program. */
 import { cp, readdir, readlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import { findOmission } from '../../program/left-out.js'
+import { findOmission } from '../../programs/left-out.js'
 import { checkLinkTarget } from '../../state/tree/tree.js'
 import { CliError } from '../errors.js'
 

@@ -1,8 +1,8 @@
 import { join } from 'node:path'
 import { statOrNull } from '../../base/files.js'
-import type { Listing } from '../../program/listing.js'
-import { byPath, linkEntry } from '../../program/manifest.js'
-import { PAGE_FOLDER } from '../../program/page.js'
+import type { Listing } from '../../programs/listing.js'
+import { byPath, linkEntry } from '../../programs/manifest.js'
+import { PAGE_FOLDER } from '../../programs/page.js'
 import { CliError } from '../errors.js'
 
 /** The folder of a project that nodes serve as its web page. */

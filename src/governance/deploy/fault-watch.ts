@@ -11,7 +11,7 @@ import {
   findFaultsBelow,
   formatFault,
   reportFaults
-} from '../../program/known-faults.js'
+} from '../../programs/known-faults.js'
 import { ProgramStore } from './store.js'
 
 /** A node approves one program at a time. One whose findings were dropped is examined again. */

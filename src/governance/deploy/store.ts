@@ -10,17 +10,17 @@ import { errorCodeOf } from '../../base/thrown.js'
 import { CodecError } from '../../codec/index.js'
 import { contractPaths, findOriginalRoot, isDeployed, type NodeConfig } from '../../config/index.js'
 import type { Hash } from '../../model/index.js'
-import { findDeployedBinary } from '../../program/command.js'
-import { copyFiles, describeFiles, forEachFile, holds } from '../../program/files.js'
-import { copyFolder, emptyFolder } from '../../program/folders.js'
+import { findDeployedBinary } from '../../programs/command.js'
+import { copyFiles, describeFiles, forEachFile, holds } from '../../programs/files.js'
+import { copyFolder, emptyFolder } from '../../programs/folders.js'
 import {
   type ContractFile,
   type ContractManifest,
   decodeManifest,
   encodeManifest,
   manifestHash
-} from '../../program/manifest.js'
-import { commandOf } from '../../program/published.js'
+} from '../../programs/manifest.js'
+import { commandOf } from '../../programs/published.js'
 import { NodeError } from '../../replication/errors.js'
 
 const DRAFT = 'draft-'

@@ -9,7 +9,7 @@ import * as pb from '../../codec/pb/join.js'
 import { blake3Hex, createHasher } from '../../crypto/index.js'
 import type { Hash, PublicKey } from '../../model/index.js'
 import { type Network, RequestError, type RequestOptions } from '../../network/index.js'
-import { forEachFile, writeOutline } from '../../program/files.js'
+import { forEachFile, writeOutline } from '../../programs/files.js'
 import {
   type ContractFile,
   type ContractManifest,
@@ -17,7 +17,7 @@ import {
   MANIFEST_BYTES_MAX,
   manifestHash,
   PIECE_BYTES
-} from '../../program/manifest.js'
+} from '../../programs/manifest.js'
 import { NodeError } from '../../replication/errors.js'
 import { Fetch, optionsOf } from '../../replication/fetch/fetch.js'
 import type { Ask, Turn } from '../../replication/fetch/race.js'

@@ -36,8 +36,8 @@ import {
   type Network,
   RequestError
 } from '../../network/index.js'
-import { chooseCommand } from '../../program/command.js'
-import { type ContractManifest, manifestHash } from '../../program/manifest.js'
+import { chooseCommand } from '../../programs/command.js'
+import { type ContractManifest, manifestHash } from '../../programs/manifest.js'
 import { beginJournal } from '../../replication/driver/journal-note.js'
 import { NodeError } from '../../replication/errors.js'
 import { describeNetwork } from '../../replication/genesis.js'

@@ -5,7 +5,7 @@ import * as pb from '../../codec/pb/join.js'
 import { SETTINGS_MAX } from '../../config/index.js'
 import type { PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
-import { checkSettings } from '../../program/manifest.js'
+import { checkSettings } from '../../programs/manifest.js'
 import { NodeError } from '../../replication/errors.js'
 import { JOIN_SERVICES } from '../../replication/fetch/services.js'
 

@@ -2,7 +2,7 @@
 import type { DoctorCheck } from '../../admin/index.js'
 import { abbreviate } from '../../base/format.js'
 import type { PeerInfo } from '../../network/index.js'
-import { CLOSING_ADVICE, describeExposure } from '../../program/exposure.js'
+import { CLOSING_ADVICE, describeExposure } from '../../programs/exposure.js'
 import { keepsFullHistory } from '../../replication/history/full-history.js'
 import { findDateFault } from '../certificate-dates.js'
 import type { NodeView } from '../node-view.js'

@@ -8,7 +8,7 @@ import { FaultWatch } from '../../../../src/governance/deploy/fault-watch.js'
 import { ProgramStore } from '../../../../src/governance/deploy/store.js'
 import { prepareApproval } from '../../../../src/operator/deploys.js'
 import type { NodeView } from '../../../../src/operator/node-view.js'
-import { manifestHash } from '../../../../src/program/manifest.js'
+import { manifestHash } from '../../../../src/programs/manifest.js'
 import { makeTempDir } from '../../../helpers/cluster.js'
 
 // Root passes every check of permissions, so the owner's bits are applied here.

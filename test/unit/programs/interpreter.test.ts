@@ -3,7 +3,7 @@ import { delimiter, dirname, join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { resolveBinary } from '../../../src/contract/binary.js'
 import { CONTRACT_PATH } from '../../../src/contract/index.js'
-import { findDeployedBinary } from '../../../src/program/command.js'
+import { findDeployedBinary } from '../../../src/programs/command.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 
 const SYSTEM_SHELL = resolveBinary('/nonexistent', 'sh', CONTRACT_PATH)

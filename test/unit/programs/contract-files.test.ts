@@ -15,8 +15,8 @@ import {
   linkEntry,
   manifestHash,
   PIECE_BYTES
-} from '../../../src/program/manifest.js'
-import { readManifest, readPiece } from '../../../src/program/published.js'
+} from '../../../src/programs/manifest.js'
+import { readManifest, readPiece } from '../../../src/programs/published.js'
 
 const file = (path: string, bytes = 1) => ({ path, bytes, executable: false, hash: '01'.repeat(32) })
 const manifest = (...files: ReturnType<typeof file>[]): ContractManifest => ({ binary: 'bin/x', args: ['a b'], files })
