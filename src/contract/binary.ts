@@ -1,3 +1,5 @@
+/** Locates the contract's executable before it is started, and explains why a version manager's shim fails there. */
+
 import { accessSync, constants, statSync } from 'node:fs'
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path'
 import { adviseOnNotExecutable } from '../base/executable.js'

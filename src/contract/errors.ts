@@ -1,3 +1,5 @@
+/** The errors for a contract that could not be started, with advice for the operator on each common system error. */
+
 import { errorCodeOf, messageOf } from '../base/thrown.js'
 import { checkShebang } from './shebang.js'
 
@@ -10,7 +12,7 @@ export type ContractErrorCode =
   | 'busy'
   | 'stopped'
 
-/** A contract that could not be run at all: the node's own trouble, not a result of the execution. */
+/** The contract could not be run at all. This is a fault of this node, and not a result of the execution. */
 export class ContractError extends Error {
   readonly code: ContractErrorCode
 
@@ -33,7 +35,7 @@ export function findRemedy(code: string | undefined): string | null {
   return REMEDIES[code ?? ''] ?? null
 }
 
-/** Words a system error that came before the contract's program was executed. */
+/** Wraps a system error that occurred before the contract's program was executed. */
 export function startError(error: unknown): ContractError {
   if (error instanceof ContractError) return error
   const message = messageOf(error)
@@ -49,7 +51,7 @@ const EXEC_FAULTS: Record<string, string> = {
     'it, or the interpreter that its first line names, may not be executed, because of its mode or a `noexec` mount'
 }
 
-/** Words a system error of execve(2). */
+/** Turns an error code of execve(2) into a ContractError with advice. */
 export function execError(code: string, binary: string): ContractError {
   const why = (code === 'ENOENT' ? checkShebang(binary) : null) ?? EXEC_FAULTS[code] ?? findRemedy(code)
   const message = `the contract ${binary} could not be started (${code})`

@@ -1,8 +1,14 @@
 /**
- * Runs the contract: an executable that is started once per closed ledger. protocols/contract.md is the contract
- * author's view of it. An interface (how the contract gets its users, inputs and outputs) is a folder: `fdlist` or
- * `hotpocket`. What both share is in `run`.
+ * Runs the contract, an executable that processes the inputs of each closed ledger (protocols/contract.md).
+ * `ContractRunner` is the entry point.
+ *
+ * - `fdlist`, `resident` and `hotpocket` are the three interfaces through which a contract gets inputs and returns
+ *   outputs. `run` holds what they share.
+ * - `start`, `launcher`, `sandbox`, `process` and `posix-fallback` start the processes, confine them and enforce
+ *   limits.
+ * - `party-line` lets the contracts of all nodes exchange messages while they execute the same ledger.
  */
+
 export { resolveBinary } from './binary.js'
 export { ContractError, type ContractErrorCode } from './errors.js'
 export { type ContractLimits, checkLimits, DEFAULT_LIMITS, NPL_MESSAGE_BYTES_MAX } from './limits.js'

@@ -1,3 +1,5 @@
+/** The resource limits of a contract, with their defaults and valid ranges. */
+
 import { CONFIG_RANGES } from '../codec/limits.js'
 import { ContractError } from './errors.js'
 
@@ -23,7 +25,7 @@ export interface ContractLimits {
   memoryBytes: number
   /** Files that a process may open besides those it is given. */
   openFiles: number
-  /** Processes of the contract alive at once. */
+  /** Processes of the contract that may be alive at the same time. */
   processes: number
   /** Bytes of one file that a process may write. */
   fileBytes: number
@@ -31,13 +33,16 @@ export interface ContractLimits {
   stateBytes: number
   /** Bytes of the sandbox's /tmp, which lies in memory. */
   tmpBytes: number
-  /** Bytes of a log file before it is rotated; no limit that fails an execution. */
+  /** Bytes of a log file before it is rotated. Exceeding this does not fail an execution. */
   logBytes: number
   /** Log files kept of each stream, the current one included. */
   logFiles: number
 }
 
-/** The largest message that a SOCK_SEQPACKET socket passes with the kernel's default buffers, and production's limit. */
+/**
+ * The largest message that a SOCK_SEQPACKET socket passes with the kernel's default buffers. It is also HotPocket's
+ * limit.
+ */
 export const NPL_MESSAGE_BYTES_MAX = 131_072
 
 const MIB = 1024 * 1024

@@ -1,3 +1,5 @@
+/** The files in log/ that receive a contract's standard output and error, rotated by size. */
+
 import {
   type BigIntStats,
   closeSync,
@@ -13,7 +15,7 @@ import {
 import { dirname, join } from 'node:path'
 import { errorCodeOf } from '../base/thrown.js'
 
-/** A log that is rotated between two uses once it is full. */
+/** A log file that is rotated once it is full. Rotation happens only in `open`, and so never during an execution. */
 export class LogFile {
   readonly #path: string
   readonly #maxBytes: number
@@ -29,7 +31,9 @@ export class LogFile {
     this.#files = files
   }
 
-  /** Returns the descriptor to append to. Rotates first when the file is full, and follows logrotate. */
+  /**
+   * Returns the descriptor to append to. Rotates first if the file is full, and reopens it if logrotate has moved it.
+   */
   open(): number {
     if (this.#fd !== null) {
       if (this.#isReady()) return this.#fd
@@ -55,7 +59,7 @@ export class LogFile {
     this.#opened = null
   }
 
-  /** The usual case takes one look: the name leads to the open file, which has room. */
+  /** The fast path, with a single lstat: the path still names the open file, and that file is not full. */
   #isReady(): boolean {
     try {
       const { dev, ino, size } = lstatSync(this.#path, { bigint: true })

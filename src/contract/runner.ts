@@ -1,3 +1,10 @@
+/**
+ * The entry point of src/contract. The node gives `ContractRunner.execute` a ledger's inputs, or a read, and gets back
+ * the outputs or the reason of a failure. The runner chooses the contract's interface, sets up the supervisor that
+ * enforces the limits, and routes party line messages between the network and the running contract. Hashing, committing
+ * and rolling back the state are left to the caller.
+ */
+
 import { BoundedMap } from '../base/collections/index.js'
 import type { Hash, PublicKey } from '../model/index.js'
 import { describeProgramFault } from '../model/program-fault.js'
@@ -124,7 +131,9 @@ export class ContractRunner {
     return this.#world.lack
   }
 
-  /** True if the last ledger ran a server whose generators agree with other nodes' only after a common start. */
+  /**
+   * True if the last ledger ran a server whose random generators match other nodes' only after a coordinated restart.
+   */
   get needsCoordinatedRestart(): boolean {
     return this.#world.needsCoordinatedRestart
   }
@@ -145,8 +154,8 @@ export class ContractRunner {
   }
 
   /**
-   * Ends a contract that an earlier run of this node left running, and tries the sandbox out. Call it before the state
-   * is looked at. Throws ContractError 'sandbox-missing' when the contract must have a sandbox and there is none.
+   * Kills a contract that an earlier run of this node left running, and probes the sandbox. Call it before the state is
+   * read. Throws ContractError 'sandbox-missing' if a sandbox is required and does not work.
    */
   async start(): Promise<void> {
     const isLeft = (await this.#tools.group?.clear()) ?? false
@@ -162,7 +171,7 @@ export class ContractRunner {
   /** Limits that the network agreed on; they hold from the next execution. Throws like the constructor. */
   setLimits(limits: Partial<ContractLimits>): void {
     const names = Object.keys(limits) as (keyof ContractLimits)[]
-    // Unchanged limits keep their object, which the launcher then compares at a glance.
+    // Unchanged limits keep their object, which makes the launcher's comparison cheap.
     if (names.every((name) => limits[name] === this.#limits[name])) return
     this.#limits = checkLimits({ ...this.#limits, ...limits })
   }
@@ -227,7 +236,8 @@ export class ContractRunner {
     const tools = this.#tools
     const context = { options, tools, spec, execution, supervisor, partyLine, clock, hasUsedPartyLine, onStarted }
     const result = await this.#runInterface(context)
-    const failure = result.reason === null ? null : supervisor.failure === null ? 'crash' : 'limit'
+    let failure: 'crash' | 'limit' | null = null
+    if (result.reason !== null) failure = supervisor.failure === null ? 'crash' : 'limit'
     const report = clock?.report(failure)
     return {
       ...result,
@@ -258,7 +268,7 @@ export class ContractRunner {
     this.#current?.supervisor.kill(reason)
   }
 
-  /** A message of another node, whose signature and membership were checked. Never throws. */
+  /** Delivers a party line message of another node, whose signature and membership were checked. Never throws. */
   deliverNpl(message: ReceivedNplMessage): void {
     if (this.#isStopped || message.sender === this.#options.publicKey) return
     const current = this.#current
@@ -272,7 +282,7 @@ export class ContractRunner {
     else this.#answerEnd(finished, message)
   }
 
-  /** Kills the running contract with all its processes and waits for its end. Idempotent. */
+  /** Kills the running contract with all its processes, and waits until they have exited. Idempotent. */
   async stop(): Promise<void> {
     this.#isStopped = true
     const current = this.#current

@@ -31,7 +31,7 @@ export class TempFiles {
   readonly dir: string
   /** Null without sealed memory files. A contract can then reopen its inputs for writing. */
   #memory: Pick<Libc, 'createFile' | 'seal'> | null
-  /** Whether O_TMPFILE works here. Otherwise a named file is created and unlinked at once. */
+  /** Whether O_TMPFILE works here. Otherwise a named file is created and immediately unlinked. */
   #nameless: boolean
 
   constructor(dir: string, libc: BoundLibc = {}, nameless = process.platform === 'linux') {

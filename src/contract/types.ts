@@ -1,3 +1,10 @@
+/**
+ * The public types of src/contract: the runner's options, the input of one execution, and its outcome.
+ *
+ * Three names come from HotPocket. `lcl` (last closed ledger) is the hash of the ledger that is executed, `unl` (unique
+ * node list) is the set of validators, and NPL (node party line) is the broadcast channel between running contracts.
+ */
+
 import type { Logger } from 'pino'
 import type { ConsensusConfig, Hash, PublicKey, UserOutput } from '../model/index.js'
 import type { ProgramFault } from '../model/program-fault.js'
@@ -16,7 +23,7 @@ export interface RunnerOptions {
   args: string[]
   /** What the contract.json of `binary` says, as `key=value`. */
   settings?: string[] | undefined
-  /** If this is false, a resident program starts anew for each execution. */
+  /** If this is false, a resident program is restarted for each execution. */
   keepsResident?: boolean | undefined
   /** This node's public key. */
   publicKey: PublicKey
@@ -41,7 +48,7 @@ export interface RunnerOptions {
   env?: Record<string, string>
   /** Lets `check` and `replay` put a tracer or a debugger around the contract. */
   intercept?: Intercept
-  /** Whether contracts run the portable way. By default they do wherever the node does not use Linux. */
+  /** Whether to use the POSIX fallback. That is the default wherever the node does not use Linux's features. */
   isPortable?: boolean
   /** Replaces this system's calls into the C library. */
   libc?: BoundLibc
@@ -88,7 +95,7 @@ export interface Execution {
   program?: DeployedProgram
   /** A resident program may keep its memory: its last execution was agreed and left this state, or this is a read. */
   continues?: boolean
-  /** All nodes start a resident program anew for this ledger. */
+  /** All nodes restart a resident program for this ledger (a coordinated restart). */
   renews?: boolean
   /** The root of the state that a read sees. */
   stateRoot?: Hash
@@ -163,7 +170,7 @@ export interface RunnerCapabilities {
   sandbox: 'none' | 'bubblewrap'
   /** What stops a fork bomb between two polls. This is known once the runner has started. */
   processBound: ProcessBound
-  /** What the portable way lacks, in one sentence. Null if the node uses Linux. */
+  /** What the POSIX fallback lacks, in one sentence. Null if the node uses Linux's features. */
   portable: string | null
   /** A sentence for each feature that is off because the C library lacks a function. */
   lacks: string[]

@@ -1,3 +1,11 @@
+/**
+ * The file descriptors of one execution under the `fdlist` interface (protocols/contract.md).
+ *
+ * The contract reads a JSON object from standard input (the "fd list") that names an input and an output descriptor for
+ * each user. Inputs and outputs are unlinked temporary files, so neither side ever blocks on them. `runFdList` fills
+ * the inputs before the start, polls the outputs' sizes against the limits, and reads the outputs after the exit.
+ */
+
 import { constants, fstatSync, openSync } from 'node:fs'
 import { checkEvents, EVENT_LIMITS, TOO_MANY_EVENT_BYTES } from '../../codec/events/list.js'
 import type { PublicKey, UserOutput } from '../../model/index.js'
@@ -21,10 +29,11 @@ export interface ChannelOptions {
   clock?: RequestClock | null
 }
 
-/** Places of the party line in `stdio`. */
+/** The descriptor numbers of the party line in the contract. */
 const NPL_READ_FD = 3
 const NPL_WRITE_FD = 4
-const FULL_LOOK_EVERY = 16
+/** Every output file is measured at least once in this many polls. */
+const FULL_POLL_EVERY = 16
 
 /** The descriptors of one execution. */
 export class FdListChannels {
@@ -41,7 +50,7 @@ export class FdListChannels {
   #marks: number | undefined
   /** The used bytes of the file system before the contract ran. */
   #usedBefore: number | null = null
-  #looks = 0
+  #polls = 0
   /** The node closes these descriptors once the contract has its copies. */
   readonly #given: number[] = []
 
@@ -90,13 +99,13 @@ export class FdListChannels {
    */
   checkOutputs(): string | null {
     const { files, outputs, limits } = this.#options
-    const isDue = this.#looks++ % FULL_LOOK_EVERY === FULL_LOOK_EVERY - 1
+    const isDue = this.#polls++ % FULL_POLL_EVERY === FULL_POLL_EVERY - 1
     const grown = (files.usedBytes() ?? Number.POSITIVE_INFINITY) - (this.#usedBefore ?? 0)
     if (!isDue && grown <= Math.min(limits.userOutputBytes, limits.ledgerOutputBytes, EVENT_LIMITS.bytes)) return null
     return this.#measure((output) => outputs.measure(output)).reason
   }
 
-  /** Returns the outputs of an ended contract, sorted by user key, or the limit that they exceed. */
+  /** Returns the outputs of a contract that has exited, sorted by user key, or the limit that they exceed. */
   collect(): { outputs: UserOutput[]; reason: string | null } {
     const { sizes, eventBytes, reason } = this.#measure((output) => this.#options.outputs.finish(output))
     if (reason !== null) return { outputs: [], reason }
@@ -138,16 +147,21 @@ export class FdListChannels {
     this.users.push(input, output.fd)
   }
 
-  /** Returns its number in the contract. The launcher resets no reused file in this place, so the file is always new. */
+  /**
+   * Returns the descriptor's number in the contract. The file is always new, because the launcher resets a reused file
+   * only if it is a user's output.
+   */
   #openEvents(): number {
     this.#events = this.#options.files.openAppend()
-    return this.common.length + this.users.push(this.#events) - 1
+    this.users.push(this.#events)
+    return this.common.length + this.users.length - 1
   }
 
   #openMarks(): number {
     this.#marks = this.#options.files.openAppend()
     this.#options.clock?.follow(this.#marks)
-    return this.common.length + this.users.push(this.#marks) - 1
+    this.users.push(this.#marks)
+    return this.common.length + this.users.length - 1
   }
 
   #openEmpty(): number {
@@ -169,17 +183,17 @@ export class FdListChannels {
     const { userOutputBytes, ledgerOutputBytes } = this.#options.limits
     const eventBytes = this.#events === undefined ? 0 : fstatSync(this.#events).size
     const sizes: number[] = []
-    const verdict = (reason: string | null) => ({ sizes, eventBytes, reason })
+    const result = (reason: string | null) => ({ sizes, eventBytes, reason })
     const tooMuch = `output limit of ${ledgerOutputBytes} bytes for a ledger`
-    if (eventBytes > EVENT_LIMITS.bytes) return verdict(TOO_MANY_EVENT_BYTES)
+    if (eventBytes > EVENT_LIMITS.bytes) return result(TOO_MANY_EVENT_BYTES)
     let total = eventBytes
     for (const output of this.#outputs) {
       const size = sizeOf(output)
-      if (size > userOutputBytes) return verdict(`output limit of ${userOutputBytes} bytes for a user`)
+      if (size > userOutputBytes) return result(`output limit of ${userOutputBytes} bytes for a user`)
       total += size
       if (total > ledgerOutputBytes) break
       sizes.push(size)
     }
-    return verdict(total > ledgerOutputBytes ? tooMuch : null)
+    return result(total > ledgerOutputBytes ? tooMuch : null)
   }
 }

@@ -9,7 +9,7 @@ export interface OutputFile {
   readonly fd: number
   /** The file's metadata at its creation, or null without statx. */
   readonly made: FileFacts | null
-  /** True if the ended contract changed neither content nor metadata. */
+  /** True if the contract has exited without changing the file's content or metadata. */
   isAsMade: boolean
 }
 
@@ -51,7 +51,7 @@ export class OutputFiles {
     return now.size
   }
 
-  /** @param areFree whether every process that could write to these files has certainly ended */
+  /** @param areFree whether every process that could write to these files has certainly exited */
   giveBack(outputs: readonly OutputFile[], areFree: boolean): void {
     for (const output of outputs) {
       if (areFree && output.isAsMade) this.#spare.push(output)

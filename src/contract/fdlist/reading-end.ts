@@ -3,7 +3,10 @@ import type { Writable } from 'node:stream'
 import type { Libc } from '../../system/libc.js'
 import { closeQuietly } from '../temp-files.js'
 
-/** The pipe from which the contract reads the party line. A socket would not do, because /dev/fd/N cannot open it. */
+/**
+ * The pipe from which an `fdlist` contract reads the party line, the messages of the contracts on other nodes. A socket
+ * would not do, because a contract cannot open it as /dev/fd/N.
+ */
 export class ReadingEnd {
   readonly childEnd: number
   readonly #ours: number
@@ -12,7 +15,9 @@ export class ReadingEnd {
   #stream: Socket | null = null
 
   constructor(libc: Pick<Libc, 'openPipe'>) {
-    ;[this.childEnd, this.#ours] = libc.openPipe()
+    const [readEnd, writeEnd] = libc.openPipe()
+    this.childEnd = readEnd
+    this.#ours = writeEnd
     this.#owned = new Set([this.childEnd, this.#ours])
   }
 

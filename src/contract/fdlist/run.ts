@@ -1,3 +1,8 @@
+/**
+ * Runs one execution under the `fdlist` interface, the default one: a new process for each ledger or read, which gets
+ * its inputs and writes its outputs through file descriptors (protocols/contract.md).
+ */
+
 import { dirname, join, relative, resolve } from 'node:path'
 import { assertRequiredCalls } from '../../system/libc.js'
 import { checkShim, resolveBinary } from '../binary.js'
@@ -21,7 +26,7 @@ interface Prepared {
   writing: MessageChannel | undefined
 }
 
-/** One execution of a contract with the `fdlist` interface, from its descriptors to its outputs. Throws ContractError. */
+/** Prepares the descriptors, runs the contract and collects its outputs. Throws ContractError. */
 export async function runFdList(context: RunContext): Promise<RunResult> {
   const { supervisor, partyLine } = context
   const { spec, channels, reading, writing } = prepare(context)
@@ -36,14 +41,14 @@ export async function runFdList(context: RunContext): Promise<RunResult> {
         writing?.start(partyLine, context.hasUsedPartyLine)
         context.onStarted()
       },
-      check: () => channels.checkOutputs() ?? context.clock?.look() ?? null,
+      check: () => channels.checkOutputs() ?? context.clock?.poll() ?? null,
       onEnded: (areFree) => {
         canReuseOutputs = areFree
         partyLine.stopDelivery()
         writing?.drain()
       }
     })
-    const reason = supervisor.failure ?? findFailure(exit, spec.binary)
+    const reason = supervisor.failure ?? checkExit(exit, spec.binary)
     return { ...exit, ...(reason === null ? channels.collect() : { reason, outputs: [] }) }
   } finally {
     channels.close(canReuseOutputs)
@@ -85,6 +90,7 @@ function prepare(context: RunContext): Prepared {
   }
 }
 
+/** Describes how to start the program for this execution. The resident interface uses it too. */
 export function specOf(context: RunContext): StartSpec {
   return withAgreedPath(usualSpecOf(context), context)
 }
@@ -108,7 +114,8 @@ function usualSpecOf({ spec, options: { readOnly }, tools }: RunContext): StartS
   return { ...spec, binary, workDir, env: { ...env, HOME: workDir, PWD: workDir } }
 }
 
-export function findFailure(exit: Exit, binary: string): string | null {
+/** Returns why an exit counts as a failed execution, or null for exit code 0. */
+export function checkExit(exit: Exit, binary: string): string | null {
   if (exit.exitCode === 0) return null
   // With `#!/usr/bin/env`, a broken shebang shows as an exit code and not as a failed start.
   const fault = exit.signal === null ? (checkShebang(binary) ?? checkShim(binary, exit.exitCode)) : null

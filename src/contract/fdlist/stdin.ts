@@ -1,3 +1,5 @@
+/** Encodes the JSON object that an `fdlist` contract reads from standard input (protocols/contract.md). */
+
 import type { PublicKey } from '../../model/index.js'
 import type { RequestClock } from '../run/marks.js'
 import type { Execution } from '../types.js'
@@ -5,7 +7,7 @@ import type { Execution } from '../types.js'
 /** Both directions are named from the contract's side. */
 export type FdPair = [read: number, write: number]
 
-/** Holds the place of the list of stops. */
+/** A placeholder for the `stopped` list, which `encodeStops` writes in a special form. */
 const STOPPED = '?'
 
 /**

@@ -1,3 +1,9 @@
+/**
+ * The file descriptors of one execution under the `hotpocket` interface: standard input, the logs, one file with all
+ * inputs, a control socket, a party line socket, and an output socket for each user. The supervisor calls the hooks of
+ * this class as the process starts, runs and exits.
+ */
+
 import { assertRequiredCalls, describeLacks, HOTPOCKET, hasCalls } from '../../system/libc.js'
 import { NPL_MESSAGE_BYTES_MAX } from '../limits.js'
 import { MessageChannel } from '../party-line/message-channel.js'
@@ -11,7 +17,7 @@ import { openPacketStream } from './packet-stream.js'
 import { OWN_KILL } from './preload.js'
 import type { EncodedExecution } from './stdin.js'
 
-/** An execution's further control messages are not parsed, so that a flood costs the node little. */
+/** Control messages beyond this many in one execution are not parsed, so that a flood costs the node little. */
 const CONTROL_MESSAGES_MAX = 256
 /** A message this short can only be `npl_end` or `own_kill`, on which the end of the run depends. */
 const SHORT_BYTES = 20

@@ -9,12 +9,12 @@ const MESSAGES_MAX = 262_144
 /** Only a contract that has filled a socket's buffer waits for the next poll. */
 const BUSY_POLL_MS = 1
 const IDLE_POLL_MS = 5
-/** One poll ends after this long, so that the rest of the node has its turn. */
+/** One poll stops reading after this long, so that it does not block the event loop. */
 const TURN_MS = 4
 const CHUNK_BYTES = 256 * 1024
 const EMPTY = Buffer.alloc(0)
 
-/** All executions share this buffer, since each chunk is copied out at once. */
+/** All executions share this buffer, since each chunk is copied out immediately. */
 let chunk: Buffer | undefined
 
 export type StreamCalls = Pick<Libc, 'openStreamSockets' | 'listReadable' | 'receive'>
@@ -74,7 +74,10 @@ export class OutputStreams {
     return this.#streams.some(({ isCut }) => isCut)
   }
 
-  /** Takes what the ended contract has left in the sockets. The limits end this loop even if an escaped process writes on. */
+  /**
+   * Reads what the contract left in the sockets when it exited. The output limits end this loop even if an escaped
+   * process keeps writing.
+   */
   drain(): void {
     for (const fd of this.#open.keys()) while (this.#read(fd));
     this.close()
@@ -101,7 +104,10 @@ export class OutputStreams {
     return readable.length > 0
   }
 
-  /** Returns whether to read on. A stream beyond its limit gets one read a poll, so that a flood costs the node little. */
+  /**
+   * Returns whether to keep reading. A stream beyond its limit gets one read per poll, so that a flood costs the node
+   * little.
+   */
   #read(fd: number): boolean {
     chunk ??= Buffer.allocUnsafeSlow(CHUNK_BYTES)
     const received = this.#libc.receive(fd, chunk)

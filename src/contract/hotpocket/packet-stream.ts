@@ -1,3 +1,5 @@
+/** Adapts a message socket to a Writable, through which the party line delivers to a `hotpocket` contract. */
+
 import { Writable } from 'node:stream'
 import type { MessageChannel } from '../party-line/message-channel.js'
 

@@ -1,3 +1,8 @@
+/**
+ * Typed, validating readers for the fields of patch.cfg, the file through which a `hotpocket` contract changes the
+ * network's configuration. The contract writes the file, so every value is untrusted. patch.ts says which fields exist.
+ */
+
 import { LIMITS } from '../../codec/limits.js'
 import { checkKey } from '../../crypto/index.js'
 import type { PublicKey } from '../../model/index.js'
@@ -20,7 +25,10 @@ interface Range {
   zero?: number
 }
 
-/** Reads one JSON object of patch.cfg. Each method returns `before` for a missing field, and throws PatchError for nonsense. */
+/**
+ * Reads one JSON object of patch.cfg. Each method returns `before` for a missing field, and throws PatchError for an
+ * invalid value.
+ */
 export class PatchFields {
   readonly notes: string[]
   readonly #values: Record<string, unknown>

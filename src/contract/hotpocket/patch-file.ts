@@ -1,3 +1,8 @@
+/**
+ * A `hotpocket` contract reads the network's configuration from ../patch.cfg, and requests a change by editing that
+ * file. This module writes the file before a run and reads the request back afterwards.
+ */
+
 import { isAbsolute, join } from 'node:path'
 import type { Logger } from 'pino'
 import { parseJson } from '../../base/json.js'
@@ -9,7 +14,9 @@ import { ensureSmallFile, readSmallFile, SMALL_FILE_BYTES } from './small-files.
 
 export const PATCH_NAME = 'patch.cfg'
 
-/** The patch.cfg of one execution. The file holds no truth of its own, so it needs neither a sync nor a rollback. */
+/**
+ * The patch.cfg of one execution. It is derived from the agreed config, so it needs neither an fsync nor a rollback.
+ */
 export class PatchFile {
   readonly path: string
   readonly #stateDir: string
@@ -25,7 +32,7 @@ export class PatchFile {
     ensureSmallFile(this.path, this.#text)
   }
 
-  /** Returns the config that the ended contract asks for, or null if it asks for no change or for nonsense. */
+  /** Returns the config that the contract has requested, or null if it requests no change or an invalid one. */
   readRequest(log: Logger, seq: number): ConsensusConfig | null {
     const text = readSmallFile(this.path)
     if (text === this.#text) return null

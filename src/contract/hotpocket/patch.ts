@@ -1,4 +1,11 @@
-/** Translates between the agreed config and patch.cfg. Every node must translate alike, so nothing here reads the machine. */
+/**
+ * Translates between the agreed consensus config and patch.cfg, the JSON file in which a `hotpocket` contract reads and
+ * changes that config. Some of its fields map to fields of the config, such as the validators and the round time. The
+ * others (`PatchSettings`) are stored as JSON text in `ConsensusConfig.patch`.
+ *
+ * Every node must translate in the same way, so nothing here depends on the machine.
+ */
+
 import { isDeepStrictEqual } from 'node:util'
 import { type JsonBounds, parseJson } from '../../base/json.js'
 import { CONFIG_RANGES, LIMITS } from '../../codec/limits.js'
@@ -96,7 +103,8 @@ export function applyPatch(agreed: ConsensusConfig, content: unknown): AppliedPa
   const consensus = fields.section('consensus')
   const limits = fields.section('round_limits')
   const { roundtimeMs, threshold, nplBytes, execTimeoutMs } = CONFIG_RANGES
-  // A network with HotPocket's steady pace keeps it, so that an input's ten ledgers last ten of the new round times.
+  // If the minimum round time equals the round time, as in HotPocket, the two change together. An input that expires
+  // after ten ledgers then lasts ten of the new round times.
   const isSteady = agreed.minRoundtimeMs === agreed.roundtimeMs && wireOf(agreed) >= WIRE.steadyPace
   const roundtime = isSteady ? roundtimeMs : { ...roundtimeMs, min: Math.max(roundtimeMs.min, agreed.minRoundtimeMs) }
   const config: ConsensusConfig = {

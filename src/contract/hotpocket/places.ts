@@ -1,4 +1,8 @@
-/** Decides where a contract finds its program, its state and the files around it. */
+/**
+ * Decides where a `hotpocket` contract finds its program, its state and the files around it. Existing contracts use
+ * paths relative to the state, such as ../patch.cfg, so the sandbox reproduces the directory tree of a HotPocket node.
+ */
+
 import { mkdirSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join } from 'node:path'
 import { linkOwnFiles, listOwnFiles } from '../run/own-files.js'
@@ -25,7 +29,10 @@ const LOGS = [
   ['contract.stderr.log', 'contract/rw.stderr.log']
 ] as const
 
-/** Puts the files of a start in place, and describes the start. patch.cfg must lie beside `stateDir`. Throws a system error. */
+/**
+ * Creates the files that the contract expects, and returns how to start it. patch.cfg must lie beside `stateDir`.
+ * Throws a system error.
+ */
 export function prepareStart(
   { spec, options, tools, execution }: RunContext,
   stateDir: string,
@@ -57,7 +64,7 @@ export function prepareStart(
   return { ...start, view, agreedEnv: withPreload(environment, preload.at) }
 }
 
-/** Nearly all contracts name /usr/bin/node. Where such a path leads nowhere, the node's own Node.js stands in. */
+/** Nearly all contracts name /usr/bin/node. If that file does not exist, the node's own Node.js is used instead. */
 function findProgram(path: string, stateDir: string): string {
   if (isAbsolute(path)) return basename(path) === 'node' && !isExecutable(path) ? process.execPath : path
   return path === 'node' && !isExecutable(join(stateDir, path)) ? process.execPath : `./${path}`

@@ -1,3 +1,5 @@
+/** Runs post_exec.sh, a hook that a `hotpocket` contract may leave in its state to be run after it has exited. */
+
 import { join } from 'node:path'
 import { describeExit } from '../process/start.js'
 import type { RunContext } from '../run/types.js'

@@ -1,6 +1,8 @@
+/** A script that the node injects into Node.js contracts of the `hotpocket` interface, so that they can exit. */
+
 import { CONTROL_FD, NPL_FD } from './stdin.js'
 
-/** The control message by which a contract says that it reads the party line no more. */
+/** The control message by which a contract announces that it has stopped reading the party line. */
 export const NPL_END = 'npl_end'
 /** The control message by which a contract says that the SIGKILL which follows is its own. */
 export const OWN_KILL = 'own_kill'

@@ -1,3 +1,9 @@
+/**
+ * Runs one execution under the `hotpocket` interface, which lets contracts written for HotPocket 0.6 run unchanged
+ * (protocols/hotpocket-contract.md). Unlike under `fdlist`, a non-zero exit code does not fail the execution, and the
+ * contract may request changes of the config and of its peers.
+ */
+
 import { realpathSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ConsensusConfig, PublicKey } from '../../model/index.js'
@@ -36,14 +42,14 @@ export class HotPocketInterface {
   /** How this interface's party line differs from that of `fdlist`. */
   partyLineRules({ seq, unl }: Execution): Pick<PartyLineOptions, 'headerOf' | 'hearsItself' | 'onLimit'> {
     const { publicKey, log } = this.#options
-    let isTold = false
+    let hasWarned = false
     return {
       headerOf: (sender) => `ed${sender}`,
       // The library knows no sender outside the UNL, and an observer must hear what the validators hear.
       hearsItself: unl.includes(publicKey),
       onLimit: (reason) => {
-        if (!isTold) log.warn({ seq }, `A message of the contract was dropped: ${reason}.`)
-        isTold = true
+        if (!hasWarned) log.warn({ seq }, `A message of the contract was dropped: ${reason}.`)
+        hasWarned = true
       }
     }
   }
@@ -85,7 +91,7 @@ export class HotPocketInterface {
     const result = { ...exit, reason, outputs: channels.outputs.collect() }
     if (readOnly !== undefined) return result
 
-    // The library's `forceTerminate` ends a healthy contract with SIGINT, and some contracts use SIGKILL for that.
+    // The library's `forceTerminate` stops a healthy contract with SIGINT, and some contracts use SIGKILL for that.
     if (exit.exitCode !== 0 && exit.signal !== 'SIGINT' && exit.signal !== 'SIGKILL')
       log.warn(
         { seq },

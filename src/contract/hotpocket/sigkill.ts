@@ -1,3 +1,9 @@
+/**
+ * Decides whether a SIGKILL fails an execution of a `hotpocket` contract. Some contracts send it to themselves when
+ * they are done, and their results must count. The kernel also sends it when memory or CPU time runs out, at a
+ * different point on each node, and such a run must fail. The signal names no sender, so we rely on indirect evidence.
+ */
+
 import { basename } from 'node:path'
 import type { ConsensusConfig } from '../../model/index.js'
 import { WIRE, wireOf } from '../../model/wire.js'
@@ -11,19 +17,19 @@ interface Evidence {
 }
 
 /**
- * Call this before a run. The result says afterwards whether a SIGKILL may have stopped the contract at an arbitrary
- * point. Otherwise the contract has ended itself, and its results count as under HotPocket.
+ * Call this before a run. The returned function says afterwards whether a SIGKILL may have interrupted the contract at
+ * an arbitrary point. If not, the contract has killed itself, and its results count as under HotPocket.
  */
 export function watchForKills(agreed: ConsensusConfig, isRead: boolean): (exit: Exit, evidence: Evidence) => boolean {
   // Older releases fail every such run, and all validators must come to one result.
   if (wireOf(agreed) < WIRE.ownSigkill) return ({ signal }) => signal === 'SIGKILL'
-  // Node.js announces its own kill through the preloaded script, which a read lacks. Otherwise only the kernel can be
-  // ruled out: it counts before it kills.
+  // Node.js announces its own kill through the preloaded script, which a read lacks. For other programs we can only
+  // rule out the OOM killer, which increments its counter before it kills.
   const announces = !isRead && basename(patchOf(agreed).bin_path) === 'node'
   const oomKills = announces ? null : countOomKills()
   return (exit, { isAnnounced, mayHaveHitCpuLimit }) => {
     if (exit.signal !== 'SIGKILL' || isAnnounced) return false
-    // This very object stands for a launcher that has died under its contract.
+    // The launcher returns this exact object if it died while its contract was running.
     const isLost = exit === KILLED
     return isLost || mayHaveHitCpuLimit || !(oomKills !== null && countOomKills() === oomKills)
   }

@@ -1,3 +1,5 @@
+/** Encodes what a `hotpocket` contract is given: the JSON object on standard input, and the file with all inputs. */
+
 import type { PublicKey } from '../../model/index.js'
 import type { Execution, RunnerOptions } from '../types.js'
 

@@ -49,7 +49,7 @@ export class LauncherConnection {
     return this.#isOpen
   }
 
-  /** Sends the contract's descriptors, unless the launcher has ended. Throws a system error. */
+  /** Sends the contract's descriptors, unless the launcher has exited. Throws a system error. */
   async order(order: Order, fds: readonly number[]): Promise<void> {
     const bytes = encodeOrder(order)
     for (let index = 0; index < fds.length && this.#isOpen; ) {
@@ -60,7 +60,7 @@ export class LauncherConnection {
     }
   }
 
-  /** Waits for the next report. Returns null once the launcher has ended. */
+  /** Waits for the next report. Returns null once the launcher has exited. */
   async next(): Promise<Report | null> {
     if (this.#reports.length === 0 && this.#isOpen) {
       this.#pipe.ref()
@@ -72,7 +72,7 @@ export class LauncherConnection {
     return this.#reports.shift() ?? null
   }
 
-  /** An idle launcher ends when it sees this. Idempotent. */
+  /** An idle launcher exits when its connection closes. Idempotent. */
   close(): void {
     if (!this.#isOpen) return
     this.#isOpen = false

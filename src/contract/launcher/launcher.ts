@@ -1,3 +1,12 @@
+/**
+ * The node's handle on a launcher, the small C program in src/native/launcher.
+ *
+ * Creating a sandbox for every ledger would cost more than most contracts do. A launcher is therefore started once,
+ * inside its sandbox if there is one, and prepares the contract's next process in advance. For each execution the node
+ * sends it an order with the contract's descriptors, and receives reports such as `started` and `ended`. `Starter` owns
+ * the launcher, and replaces it when the program, the limits or a mounted file has changed.
+ */
+
 import { constants } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
 import { errnoName } from '../../base/thrown.js'
@@ -26,11 +35,11 @@ import { encodeSetup, type LauncherMode, type Order, PROGRAM_FD, type Report } f
 
 /** A launcher answers within milliseconds, so only a stuck machine reaches this timeout. */
 const START_TIMEOUT_MS = 10_000
-/** A read has no result to agree on, so it may see an update of the machine this late. */
+/** Nodes need not agree on a read, so its sandbox may notice a change of the system's files this much later. */
 const READ_SYSTEM_AGE_MS = 1000
 /**
- * A sandbox is renewed halfway to the next execution, if that comes after the same pause as the last one. The users'
- * answers are out by then.
+ * Bounds how long the launcher waits after an execution before it creates the next namespaces. It waits for half of the
+ * last pause between executions, so that this work does not delay the answers to users.
  */
 const REST_MS = { min: 5, max: 100 }
 const NO_FILTER = new Uint8Array()
@@ -50,8 +59,8 @@ export interface LauncherOptions extends StartTools {
 }
 
 /**
- * One process of launcher.c, with its sandbox if it has one. It starts executions of a single program under fixed limits.
- * An execution that has to be killed takes the launcher with it.
+ * One launcher process, with its sandbox if it has one. It starts executions of a single program under fixed limits.
+ * Killing an execution also kills the launcher.
  */
 export class Launcher {
   /** Whether the last execution got an interpreter that was started ahead. */
@@ -66,7 +75,7 @@ export class Launcher {
   readonly #processes: Processes
   /** A busy launcher may have processes of a contract. */
   #state: 'idle' | 'busy' | 'killed' = 'idle'
-  /** A sandbox is recorded once, and an unconfined contract at each start. */
+  /** The pid that was last passed to `record`. A sandbox is recorded once, and an unconfined contract at each start. */
   #recorded: number | null = null
   #lastOrder: Order | null = null
   #endedMs = performance.now()
@@ -165,7 +174,7 @@ export class Launcher {
     }
   }
 
-  /** Ends the launcher and all its descendants, and waits for them. Idempotent. */
+  /** Stops the launcher and all its descendants, and waits until they have exited. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -235,7 +244,7 @@ export class Launcher {
     }
     if (report?.kind !== 'ended' && report?.kind !== 'ended-with-strays') return KILLED
     if (report.kind === 'ended' && this.#state === 'busy') this.#state = 'idle'
-    // Every sandbox must tell the same exit, and bwrap without a launcher knows only a shell's code.
+    // All sandboxed nodes must report the same exit, and bwrap without a launcher reports only a shell's exit code.
     return this.#launch === null ? readStatus(report.value) : readShellCode(toShellCode(report.value))
   }
 

@@ -1,4 +1,8 @@
-/** What the node and the launcher tell each other. src/native/launcher/protocol.h explains the fields. */
+/**
+ * Encodes the binary messages between the node and the launcher: the setup, which the launcher reads once, an order for
+ * each execution, and the launcher's reports. src/native/launcher/protocol.h explains the fields.
+ */
+
 import type { ResourceLimit } from '../process/command.js'
 import type { InterpreterStart } from '../start/interpreter.js'
 

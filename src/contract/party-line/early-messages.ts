@@ -23,7 +23,10 @@ export interface EarlyMessageLimits {
   totalBytes: number
 }
 
-/** Party line messages for ledgers that our contract has not started yet. */
+/**
+ * Buffers the party line messages of faster nodes for ledgers that our contract has not started yet. The runner takes
+ * them out when it starts that ledger. The buffer is bounded for each sender and in total.
+ */
 export class EarlyPartyMessages {
   readonly #limits: EarlyMessageLimits
   readonly #senders = new Map<PublicKey, Waiting[]>()

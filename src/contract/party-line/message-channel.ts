@@ -4,7 +4,7 @@ import type { MessageSocket, Sent } from '../../system/libc.js'
 const BUSY_POLL_MS = 1
 const IDLE_POLL_MS = 4
 const BUSY_POLLS = 25
-/** Messages taken before the rest of the node has its turn. */
+/** At most this many messages are read in one poll, so that the event loop is not blocked. */
 const BATCH = 64
 /** This exceeds what a socket can buffer, since each message takes at least half a kilobyte there. */
 const DRAIN_MAX = 65_536
@@ -34,7 +34,7 @@ export class MessageChannel {
   constructor(socket: MessageSocket, messageBytes: number) {
     this.#socket = socket
     this.childEnd = socket.childEnd
-    // Not every system tells the length of a truncated message. The extra byte shows that it was too long.
+    // Not every system reports the length of a truncated message. The extra byte shows that it was too long.
     this.#buffer = sharedBuffer(messageBytes + 1)
   }
 
@@ -48,7 +48,10 @@ export class MessageChannel {
     if (!this.#isClosed) this.#socket.endSending()
   }
 
-  /** @param expectsMessages if false, polling begins at its slow pace, and a quick contract ends before the first poll */
+  /**
+   * @param expectsMessages if false, polling begins at the slow interval, and a quick contract exits before the first
+   * poll
+   */
   start(events: MessageEvents, expectsMessages = true): void {
     if (!expectsMessages) this.#idlePolls = BUSY_POLLS
     this.#socket.onStarted()
@@ -56,7 +59,7 @@ export class MessageChannel {
     this.#schedule()
   }
 
-  /** Takes the messages that still wait after the contract has ended. */
+  /** Reads the messages that the contract left in the socket when it exited. */
   drain(): void {
     // The loop is bounded, because an escaped process may keep writing.
     for (let left = DRAIN_MAX; left > 0 && this.#take(); left--);
@@ -99,7 +102,7 @@ export class MessageChannel {
 
 let buffer = new Uint8Array(0)
 
-/** All channels share one buffer, since each message is copied out at once. */
+/** All channels share one buffer, since each message is copied out immediately. */
 function sharedBuffer(bytes: number): Uint8Array {
   if (buffer.length < bytes) buffer = new Uint8Array(bytes)
   return buffer.subarray(0, bytes)

@@ -1,3 +1,12 @@
+/**
+ * The node party line (NPL) is a broadcast channel between the contracts of all nodes while they execute the same
+ * ledger, for example to collect signatures. It is outside consensus: order and timing differ between nodes.
+ *
+ * This file connects our contract's end of the line to the network. It numbers and broadcasts what the contract writes,
+ * restores each remote sender's order, enforces the limits, and decides when the contract reads end of file. A node
+ * announces with an `end` message that its contract will send nothing more.
+ */
+
 import type { Writable } from 'node:stream'
 import type { Hash, PublicKey } from '../../model/index.js'
 import type { ContractLimits } from '../limits.js'
@@ -7,9 +16,9 @@ import { SenderOrder } from './sender-order.js'
 
 /** How long a message waits for a missing predecessor. */
 const REORDER_WAIT_MS = 250
-/** How long the end of a contract may come after its descriptors were closed. */
+/** How long to wait for the contract's exit after it has closed its descriptors, before we broadcast `end`. */
 const EXIT_WAIT_MS = 20
-/** Bytes from all senders that one execution takes in. */
+/** The most bytes that one execution accepts from all senders together. */
 const LEDGER_BYTES_MAX = 128 * 1024 * 1024
 
 export interface PartyLineOptions {
@@ -79,7 +88,7 @@ export class PartyLine implements MessageEvents {
     this.#startedMs = performance.now()
   }
 
-  /** The contract has ended and reads nothing more. Its last messages may still follow. */
+  /** The contract has exited and reads nothing more. Its last messages may still follow. */
   stopDelivery(): void {
     this.#hasContractEnded = true
     this.#toContract?.destroy()
@@ -87,7 +96,7 @@ export class PartyLine implements MessageEvents {
     this.#openStream = null
   }
 
-  /** A message of another node. */
+  /** Handles a message from another node. */
   receive(message: ReceivedNplMessage): void {
     const order = this.#senders.get(message.sender)
     if (order === undefined || message.sender === this.#options.self || this.#isFinished) return
@@ -102,7 +111,7 @@ export class PartyLine implements MessageEvents {
 
   onMessage(data: Uint8Array, size: number): void {
     const { self, seq, lcl, hearsItself = true } = this.#options
-    const reason = this.#findLimit(size)
+    const reason = this.#checkLimits(size)
     if (reason !== null) {
       this.#options.onLimit(reason)
       return
@@ -117,20 +126,20 @@ export class PartyLine implements MessageEvents {
   /** The contract closed its writing side, or it is gone. */
   onClosed(): void {
     if (this.#isWritingClosed || this.#isFinished) return
-    // Nobody waits on an unused line whose contract has ended, so it needs no timers.
+    // Nobody waits on an unused line whose contract has exited, so it needs no timers.
     if (this.#hasContractEnded && !this.#isWatched) return
     this.#isWritingClosed = true
     // The contract keeps half of the remaining time. Otherwise a node that never stops sending could fail it
     // everywhere.
     this.#endMs = (performance.now() + this.#startedMs + this.#options.limits.execTimeoutMs) / 2
     if (this.#isWatched) this.#sendEnd()
-    // Most contracts never touch the line and close it by their end, which we learn a moment later.
+    // Most contracts never use the line and close it only by exiting, which we learn a moment later.
     else this.#endTimer = setTimeout(() => this.#sendEnd(), EXIT_WAIT_MS)
     this.#armGrace()
     this.#endWhenOver()
   }
 
-  /** The contract is gone. Nodes that wait for us are told, if the line was used. */
+  /** Call this once the contract is gone. If the line was used, it notifies the nodes that wait for us. */
   finish(): void {
     if (this.#isFinished) return
     this.#isFinished = true
@@ -151,7 +160,7 @@ export class PartyLine implements MessageEvents {
     return this.#sentMessages > 0 || this.#hasReceived
   }
 
-  #findLimit(size: number): string | null {
+  #checkLimits(size: number): string | null {
     const { nplMessageBytes, nplBytes, nplMessages } = this.#options.limits
     if (size > nplMessageBytes) return `party line message of more than ${nplMessageBytes} bytes`
     if (this.#sentBytes + size > nplBytes) return `party line limit of ${nplBytes} bytes`
@@ -209,7 +218,7 @@ export class PartyLine implements MessageEvents {
     this.#options.send({ seq, lcl, ordinal: this.#sentMessages, end: true })
   }
 
-  /** Counts from the last message, or from the closing of the writing side. */
+  /** Restarts the grace timer, which counts from the last message or from the closing of the writing side. */
   #armGrace(): void {
     if (!this.#isWritingClosed || this.#isFinished) return
     if (this.#graceTimer !== null) clearTimeout(this.#graceTimer)

@@ -17,7 +17,7 @@ export class SenderOrder {
     this.#limits = limits
   }
 
-  /** Bytes taken in so far. */
+  /** The bytes accepted so far. */
   get bytes(): number {
     return this.#bytes
   }
@@ -32,7 +32,7 @@ export class SenderOrder {
     return this.#next
   }
 
-  /** True when something is missing: messages wait behind a gap, or the end does. */
+  /** True if a message is missing before a buffered message or before the sender's end. */
   get hasGap(): boolean {
     return this.#held.size > 0 || (this.#endAt !== null && this.#next < this.#endAt)
   }
@@ -53,7 +53,7 @@ export class SenderOrder {
     if (this.#endAt === null && Number.isSafeInteger(count) && count >= 0) this.#endAt = count
   }
 
-  /** The messages that are next in order. */
+  /** Removes and returns the messages that are next in order. */
   take(): Uint8Array[] {
     const ready: Uint8Array[] = []
     for (let data = this.#held.get(this.#next); data !== undefined; data = this.#held.get(this.#next)) {

@@ -6,8 +6,8 @@ import type { Socket } from 'node:net'
 const SCRIPT = 'while read -r line; do group=$line; done; [ -z "$group" ] || kill -s KILL -- "-$group"'
 
 /**
- * Ends the running contract if the node dies. A shell in a session of its own reads a pipe from the node, and the
- * kernel closes that pipe however the node ends.
+ * Kills the running contract if the node dies, where no sandbox does so. A shell in a session of its own reads a pipe
+ * from the node, and the kernel closes that pipe however the node exits.
  */
 export class Lifeline {
   #shell: ChildProcess | null = null

@@ -1,3 +1,5 @@
+/** Measures and kills a contract's processes on systems without /proc, such as macOS, by polling ps(1). */
+
 import { setTimeout as delay } from 'node:timers/promises'
 import type { BoundLibc } from '../../system/libc.js'
 import { GONE_WAIT_MS, sendKill } from '../process/kill.js'
@@ -11,7 +13,7 @@ export const LIST_EVERY_MS = 250
 export class ListedGroup implements Processes {
   readonly #leader: number
   readonly #libc: BoundLibc
-  /** The CPU time of every process that was ever seen, by identity. ps forgets the time of those that have ended. */
+  /** The CPU time of every process that was ever seen, by identity. ps omits those that have exited. */
   readonly #cpuSeconds = new Map<string, number>()
   /** The live processes of the last list. */
   #members: ListedProcess[] = []
@@ -34,7 +36,7 @@ export class ListedGroup implements Processes {
     }
     const residentBytes = sum(this.#members.map((member) => member.residentBytes))
     const cpuSeconds = sum([...this.#cpuSeconds.values()])
-    // ps does not tell which pages are shared, so the processes are judged as if they were one.
+    // ps does not report which pages are shared, so the processes are treated as if they were one.
     const count = this.#members.length
     return { pids: [], count, residentBytes, largestBytes: residentBytes, cpuSeconds, measuredMs: this.#listedMs }
   }

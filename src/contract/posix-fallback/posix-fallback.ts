@@ -5,7 +5,11 @@ import { Lifeline } from './lifeline.js'
 import { LIST_EVERY_MS, ListedGroup } from './listed-group.js'
 import { listProcesses } from './ps.js'
 
-/** What the direct start uses in place of /proc, control groups and a sandbox. It needs only POSIX. */
+/**
+ * The POSIX fallback, for systems such as macOS that have no /proc, control groups or sandbox. It polls the contract's
+ * processes with ps(1), and kills them through a `Lifeline` if the node dies. Messages to users call it "the portable
+ * way".
+ */
 export class PosixFallback {
   readonly #libc: BoundLibc
   readonly #lifeline = new Lifeline()
@@ -15,7 +19,7 @@ export class PosixFallback {
     this.#libc = libc
   }
 
-  /** Tells the operator what this way lacks. It is complete after `probe`. */
+  /** Describes for the operator what the fallback lacks. It is accurate once `probe` has run. */
   get lack(): string {
     const limits = this.#canList
       ? `their memory and processes are only polled, every ${LIST_EVERY_MS} ms`

@@ -1,3 +1,5 @@
+/** Runs ps(1) and parses its output, which is the POSIX fallback's only source of facts about processes. */
+
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 

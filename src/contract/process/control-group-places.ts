@@ -1,3 +1,8 @@
+/**
+ * Finds the directories of the cgroup file system (v1 or v2) in which this node may create a control group for its
+ * contract. With cgroup v2 this may first move the node into a subgroup, as the kernel requires.
+ */
+
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { errorCodeOf } from '../../base/thrown.js'
@@ -53,7 +58,7 @@ export function findPlaces(
   return places
 }
 
-/** Lines of a file, without empty ones; none when it cannot be read. */
+/** Returns the non-empty lines of a file, or none if it cannot be read. */
 export function readLines(path: string): string[] {
   try {
     return withSpareDescriptor(() => readFileSync(path, 'latin1'))

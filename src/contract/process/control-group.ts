@@ -30,7 +30,7 @@ interface Setting {
  * The kernel's memory limit lies above the watchdog's, so that the watchdog usually acts first and names the reason.
  */
 const MEMORY_FACTOR = 2
-/** Earlier executions may take this share of the memory limit out of that margin. */
+/** Memory that is still charged to the group from earlier executions may reach this share of the memory limit. */
 const BURDEN_SHARE = 0.25
 
 const SETTINGS: Setting[] = [

@@ -1,3 +1,8 @@
+/**
+ * Enforces the limit on the disk space that a contract uses, without file system quotas. The supervisor polls it during
+ * an execution, and checks once more after the exit.
+ */
+
 import {
   chmodSync,
   closeSync,
@@ -24,10 +29,13 @@ const NOT_COUNTED = new Set(['bin', 'cfg', 'hist', 'log'])
 const BLOCK_BYTES = 512
 /** Each file counts at least this much, because an empty file takes no block but still uses an inode. */
 const FILE_BYTES = 4096
-/** Time that one step of a count may take from the node. */
+/** How long one step of a count may block the event loop. */
 const STEP_MS = 2
-const ENTRIES_PER_LOOK = 64
-/** A count goes stale, because space that other processes free can hide the contract's growth. A cheap one does so sooner. */
+const ENTRIES_PER_YIELD = 64
+/**
+ * A count expires, because space that other processes free can hide the contract's growth. It stays valid this long for
+ * each step that it took, so a cheap count is repeated sooner.
+ */
 const FRESH_MS_PER_STEP = 1000
 const FRESH_MS_MAX = 60_000
 /** O_PATH of Linux, which node:fs does not list: a descriptor without any right to what it leads to. */
@@ -49,6 +57,7 @@ interface Counted {
  */
 export class DiskUsage {
   readonly #dir: string
+  /** The last count: the contract's `bytes`, and the used bytes of the whole file system (`held`) when it began. */
   #count: { bytes: number; held: number; staleAtMs: number } | null = null
   #counting: { steps: Generator<void, Counted>; held: number; freshMs: number } | null = null
   /** True if a count began while the contract could still write. */
@@ -60,14 +69,14 @@ export class DiskUsage {
   }
 
   /** Polls a running contract. Returns the reason if it holds more than `limit` bytes. */
-  look(limit: number, pids: readonly number[]): string | null {
+  poll(limit: number, pids: readonly number[]): string | null {
     this.#pids = pids
     if (!this.#isDue(limit)) return null
     this.#isProvisional = true
     return this.#step() ? this.#judge(limit) : null
   }
 
-  /** Makes the final check, after the contract has ended. */
+  /** Makes the final check, after the contract has exited. */
   async finish(limit: number): Promise<string | null> {
     this.#pids = []
     // A count that began during the execution has seen stale sizes.
@@ -131,9 +140,9 @@ export class DiskUsage {
 function* countBytes(top: string): Generator<void, number> {
   const waiting = [top]
   let bytes = 0
-  let looks = 0
+  let entriesSeen = 0
   for (let dir = waiting.pop(); dir !== undefined; dir = waiting.pop()) {
-    // readdir is avoided, because it reads a directory of any size at once.
+    // readdir is avoided, because it reads a directory of any size in one call.
     let open: Dir
     try {
       openUp(dir)
@@ -148,7 +157,7 @@ function* countBytes(top: string): Generator<void, number> {
         const path = join(dir, entry.name)
         if (entry.isDirectory()) waiting.push(path)
         bytes += blocksOf(path)
-        if (++looks % ENTRIES_PER_LOOK === 0) yield
+        if (++entriesSeen % ENTRIES_PER_YIELD === 0) yield
       }
     } finally {
       open.closeSync()
@@ -161,7 +170,7 @@ function* countBytes(top: string): Generator<void, number> {
 /** Restores the owner's access to a directory, which a contract could remove to hide files from the count. */
 function openUp(dir: string): void {
   if (!isClosed(lstatSync(dir))) return
-  // The portable way has no sandbox, so a symlink would gain the contract nothing.
+  // The POSIX fallback has no sandbox, so a symlink would gain the contract nothing.
   if (!usesLinux()) {
     chmodSync(dir, 0o700)
     return
@@ -203,12 +212,12 @@ function* countUnlinked(pids: readonly number[], dir: string): Generator<void, C
   }
   const files = new Map<number, number>()
   let isWhole = true
-  let looks = 0
+  let entriesSeen = 0
   for (const pid of pids) {
     const fds = listFds(pid)
     if (fds === null) isWhole = false
     for (const fd of fds?.slice(0, FDS_MAX) ?? []) {
-      if (++looks % ENTRIES_PER_LOOK === 0) yield
+      if (++entriesSeen % ENTRIES_PER_YIELD === 0) yield
       const file = unlinkedFile(`/proc/${pid}/fd/${fd}`)
       if (file?.dev === device) files.set(file.ino, file.blocks * BLOCK_BYTES)
     }

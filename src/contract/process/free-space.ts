@@ -16,7 +16,7 @@ export class FreeSpaceGuard {
   }
 
   /** Returns the reason if too much space is gone. Writes of other processes count as well. */
-  look(): string | null {
+  poll(): string | null {
     const isShort = this.#read().some((free, index) => free < (this.#before[index] as number) - free)
     return isShort ? 'lack of disk space: what it adds is kept twice' : null
   }

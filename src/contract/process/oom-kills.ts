@@ -2,8 +2,9 @@ import { readFileSync } from 'node:fs'
 import { usesLinux } from '../../system/platform.js'
 
 /**
- * Counts the processes that the kernel has killed for lack of memory, in any control group of the machine. Returns null
- * where the system does not tell: on macOS, without /proc, and before Linux 4.13.
+ * Counts the processes that the kernel's OOM killer has killed, in any control group of the machine. An unchanged count
+ * proves that a SIGKILL came from elsewhere. Returns null if the count is not available: on macOS, without /proc, and
+ * before Linux 4.13.
  */
 export function countOomKills(): number | null {
   if (!usesLinux()) return null

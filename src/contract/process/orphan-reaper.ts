@@ -3,10 +3,10 @@ import { type BoundLibc, hasCalls } from '../../system/libc.js'
 import { listChildren, readUsage } from './process-tree.js'
 import { isAwaited } from './start.js'
 
-const LOOK_EVERY_MS = 1_000
+const POLL_EVERY_MS = 1_000
 
 /** Counts the active reapers, since one program may run several nodes. */
-let looking = 0
+let activeReapers = 0
 
 /**
  * Reaps the zombies that contracts leave behind. A container may have no init that does it, and each zombie counts
@@ -27,8 +27,8 @@ export class OrphanReaper {
     // Orphans go to the main thread, and only that thread knows which children it awaits itself.
     if (!isMainThread || this.#timer !== null || !hasCalls(this.#libc, 'adoptOrphans', 'wait')) return
     this.#libc.adoptOrphans(true)
-    looking++
-    this.#timer = setInterval(() => this.look(), LOOK_EVERY_MS)
+    activeReapers++
+    this.#timer = setInterval(() => this.poll(), POLL_EVERY_MS)
     this.#timer.unref()
   }
 
@@ -36,7 +36,7 @@ export class OrphanReaper {
    * Reaps the zombies that the previous poll already saw. The event loop must turn between two polls, so that Node.js
    * reaps its own children first.
    */
-  look(): void {
+  poll(): void {
     const session = readUsage(process.pid)?.session
     const dead = new Map<number, number>()
     for (const pid of listChildren(process.pid)) {
@@ -55,6 +55,6 @@ export class OrphanReaper {
     if (this.#timer === null) return
     clearInterval(this.#timer)
     this.#timer = null
-    if (--looking === 0) this.#libc.adoptOrphans?.(false)
+    if (--activeReapers === 0) this.#libc.adoptOrphans?.(false)
   }
 }

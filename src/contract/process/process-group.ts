@@ -1,3 +1,8 @@
+/**
+ * Finds, measures and kills the processes of a contract that runs on Linux without a sandbox. A process can leave its
+ * process group, so descendants are also tracked through /proc, and through the control group if there is one.
+ */
+
 import { setTimeout as delay } from 'node:timers/promises'
 import type { BoundLibc } from '../../system/libc.js'
 import { type ControlGroup, taskLimit } from './control-group.js'
@@ -9,7 +14,7 @@ export type { ProcessTotals }
 const DESCENDANTS_MAX = 10_000
 
 /** Only a scan of all the machine's processes finds orphans. It runs once in this many polls. */
-const FULL_LOOK_EVERY = 10
+const FULL_POLL_EVERY = 10
 
 /** The processes of one execution. */
 export interface Processes {
@@ -29,7 +34,7 @@ export class ProcessGroup implements Processes {
   readonly #group: ControlGroup | null
   readonly #libc: BoundLibc
   readonly #launcher: number | undefined
-  #looks = 0
+  #polls = 0
 
   /** @param launcher shares the control group, but does not count as a process of the contract */
   constructor(leader: number, group: ControlGroup | null = null, libc: BoundLibc = {}, launcher?: number) {
@@ -44,12 +49,12 @@ export class ProcessGroup implements Processes {
     const pids = new Set(this.#scan(most))
     // The control group lists every process except zombies.
     if (this.#group !== null) for (const pid of this.#group.pids().slice(0, most)) pids.add(pid)
-    else if (this.#looks++ % FULL_LOOK_EVERY === 1) for (const { pid } of listGroup(this.leader)) pids.add(pid)
+    else if (this.#polls++ % FULL_POLL_EVERY === 1) for (const { pid } of listGroup(this.leader)) pids.add(pid)
     if (this.#launcher !== undefined) pids.delete(this.#launcher)
     return sumWithin(pids, max)
   }
 
-  /** Looks for descendants, remembers those outside the group; returns all pids found, the leader first. */
+  /** Lists the leader and its descendants, and remembers those that have left its process group. */
   #scan(max: number): number[] {
     const pids = listDescendants(this.leader, max)
     for (const pid of pids) {

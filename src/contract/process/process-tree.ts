@@ -1,3 +1,8 @@
+/**
+ * Reads facts about processes from Linux's /proc: CPU time, memory, children and group members. The code that limits
+ * and kills contracts polls these functions, so they are cheap, and tolerate a process that exits meanwhile.
+ */
+
 import { closeSync, openSync, readdirSync, readSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { usesLinux } from '../../system/platform.js'
@@ -26,7 +31,7 @@ export interface ProcessUsage {
   state: string
   isAlive: boolean
   cpuSeconds: number
-  /** CPU of its children that have ended and were waited for. */
+  /** CPU of its children that have exited and were waited for. */
   childrenCpuSeconds: number
   /** Ticks since boot. Together with the pid, this identifies a process despite pid reuse. */
   startTicks: number
@@ -124,7 +129,7 @@ async function readShare(pid: number): Promise<number | null> {
   return match === null ? null : Number(match[1]) * 1024
 }
 
-/** The process and its living descendants, at most `max`; cheap, but a child whose parent has ended is not found. */
+/** Lists the process and its descendants, up to `max`. This is cheap, but misses a child whose parent has exited. */
 export function listDescendants(root: number, max: number): number[] {
   const pids = [root]
   for (let index = 0; index < pids.length && pids.length < max; index++) {
@@ -145,7 +150,7 @@ export function listChildren(pid: number, thread = pid): number[] {
   return children.split(' ').filter(Boolean).map(Number)
 }
 
-/** All living members of a process group: reads every process of the machine. */
+/** Lists the live members of a process group. This reads the entry of every process of the machine. */
 export function listGroup(group: number): ProcessUsage[] {
   const members: ProcessUsage[] = []
   for (const name of readDir('/proc')) {

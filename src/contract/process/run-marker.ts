@@ -7,14 +7,15 @@ import { ProcessGroup } from './process-group.js'
 import { canReadProcesses, listGroup, readUsage } from './process-tree.js'
 
 const LENGTH = 100
-/** The contract's own shells may have gone elsewhere. */
+/** The contract's own shells may have changed these variables. */
 const CHANGED_BY_SHELLS = new Set(['PWD'])
 
 /**
- * Records the process of the latest execution, or of its sandbox. A node that was killed finds its contract there at the
- * next start, and ends it before reading the state.
+ * A pid file for the latest execution, or for its sandbox. A node that was killed may have left its contract running.
+ * At the next start it finds the contract here, and kills it before reading the state.
  *
- * The file holds `<pid> <start ticks> <scope>` or spaces. Earlier versions wrote no scope.
+ * The file holds `<pid> <start ticks> <scope>` or spaces. The start time and the scope (boot id and pid namespace)
+ * guard against pid reuse. Earlier versions wrote no scope.
  */
 export class RunMarker {
   readonly #path: string
@@ -27,10 +28,10 @@ export class RunMarker {
   }
 
   /**
-   * Kills what an earlier run of this node left behind; true when there was something. Since then the number may have
-   * come to others, also to this node's own group: only what is surely the contract's is killed.
+   * Kills the processes that an earlier run of this node left behind, and returns whether there were any. The pid may
+   * have been reused since, even by this node, so only processes that certainly belong to the contract are killed.
    *
-   * @param env that the contract is started with
+   * @param env the environment that the contract is started with
    */
   async clearLeftovers(env: Record<string, string>): Promise<boolean> {
     const left = canReadProcesses ? this.#read() : null
@@ -59,7 +60,7 @@ export class RunMarker {
     this.#write('')
   }
 
-  /** Call this once the recorded process has ended. */
+  /** Call this once the recorded process has exited. */
   close(): void {
     try {
       if (this.#isSet) this.clear()
@@ -96,7 +97,7 @@ export class RunMarker {
   }
 }
 
-/** Within what a pid and a start time name one process for good: this boot and this pid namespace. null: not known. */
+/** Identifies this boot and pid namespace, within which a pid and a start time are unique. Returns null if unknown. */
 function readScope(): string | null {
   try {
     const boot = readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim()
@@ -106,7 +107,7 @@ function readScope(): string | null {
   }
 }
 
-/** Ends what is left of a contract whose first process has ended; true when there was something. */
+/** Kills the remaining processes of a contract whose first process has exited. Returns whether there were any. */
 async function endGroup(leader: number, startTicks: number, env: Record<string, string>): Promise<boolean> {
   const findMembers = () =>
     listGroup(leader).filter(

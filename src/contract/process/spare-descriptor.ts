@@ -5,19 +5,19 @@ import { errorCodeOf } from '../../base/thrown.js'
 let spare: number | null = null
 
 /**
- * Lets `look` open and close a file even when the node is out of descriptors. A node that cannot read /proc would
- * enforce no limit, and would mistake a running contract for ended.
+ * Lets `read` open and close a file even when the node is out of descriptors, by releasing one that is held in reserve.
+ * A node that cannot read /proc would enforce no limit, and would believe that a running contract has exited.
  */
-export function withSpareDescriptor<T>(look: () => T): T {
+export function withSpareDescriptor<T>(read: () => T): T {
   spare ??= openSpare()
   try {
-    return look()
+    return read()
   } catch (error) {
     const code = errorCodeOf(error)
     if ((code !== 'EMFILE' && code !== 'ENFILE') || spare === null) throw error
     closeSync(spare)
     try {
-      return look()
+      return read()
     } finally {
       spare = openSpare()
     }

@@ -1,3 +1,5 @@
+/** Spawns a child process without Node.js's child_process, waits for its exit, and decodes exit statuses. */
+
 import { constants } from 'node:os'
 import { assertRequiredCalls, type BoundLibc, type Libc } from '../../system/libc.js'
 import type { Command } from './command.js'
@@ -29,7 +31,7 @@ export interface StartedProcess {
 }
 
 /** SIGCHLD does not reach worker threads, so the exit is also polled. */
-const LOOK_MS = 20
+const POLL_MS = 20
 
 /** Children whose exit status has not been collected yet. */
 const awaited = new Set<number>()
@@ -58,23 +60,23 @@ export function startProcess({ command, dir, env, stdio, libc }: StartOptions): 
 
 function waitFor(pid: number, libc: Pick<Libc, 'wait'>): Promise<Exit> {
   return new Promise((resolve) => {
-    const look = (): void => {
+    const poll = (): void => {
       const status = libc.wait(pid)
       if (status === null) return
       awaited.delete(pid)
-      process.off('SIGCHLD', look)
+      process.off('SIGCHLD', poll)
       clearInterval(timer)
       resolve(readStatus(status))
     }
-    const timer = setInterval(look, LOOK_MS)
-    process.on('SIGCHLD', look)
-    look()
+    const timer = setInterval(poll, POLL_MS)
+    process.on('SIGCHLD', poll)
+    poll()
   })
 }
 
 const SIGNALS = new Map(Object.entries(constants.signals).map(([name, number]) => [number, name]))
 
-/** A shell, and bwrap, tell signal n as the exit code 128 + n. */
+/** A shell and bwrap report signal n as the exit code 128 + n. */
 export function readShellCode(code: number): Exit {
   const signal = SIGNALS.get(code - 128)
   return signal === undefined ? { exitCode: code, signal: null } : { exitCode: null, signal }

@@ -3,9 +3,9 @@ import type { ContractLimits } from '../limits.js'
 import type { Processes } from './process-group.js'
 import { weighMemory } from './process-tree.js'
 
-/** Most executions are over before the first look. */
-const FIRST_LOOK_MS = 15
-const LOOK_EVERY_MS = 50
+/** Most executions are over before the first poll. */
+const FIRST_POLL_MS = 15
+const POLL_EVERY_MS = 50
 
 export interface WatchdogOptions {
   processes: Processes
@@ -16,20 +16,24 @@ export interface WatchdogOptions {
   onLimit: (reason: string) => void
 }
 
-/** Looks at a running execution from outside, and tells when it is past a limit. */
+/**
+ * Polls a running execution, and reports when it exceeds its limit of wall time, CPU time, memory, processes or /tmp.
+ * The kernel's rlimits apply to each process alone, so only polling can limit their sum. The supervisor does the
+ * killing.
+ */
 export class Watchdog {
   readonly #options: WatchdogOptions
   readonly #deadlineMs: number
   #timer: NodeJS.Timeout
   #isWeighing = false
   #isStopped = false
-  /** The CPU time that was last seen of live processes, and since when nobody has looked. */
+  /** The CPU time of the live processes at the last poll, and when that was measured. */
   #cpu = { seconds: 0, measuredMs: performance.now() }
 
   constructor(options: WatchdogOptions) {
     this.#options = options
     this.#deadlineMs = performance.now() + options.limits.execTimeoutMs
-    this.#timer = this.#schedule(FIRST_LOOK_MS)
+    this.#timer = this.#schedule(FIRST_POLL_MS)
   }
 
   stop(): void {
@@ -37,13 +41,13 @@ export class Watchdog {
     clearTimeout(this.#timer)
   }
 
-  /** True unless the processes were too far from their limit of CPU time to have reached it since the last look. */
+  /** True if the processes could have reached their CPU time limit since the last poll, by using all cores. */
   mayHaveReachedCpuLimit(): boolean {
     const unseenSeconds = (availableParallelism() * (performance.now() - this.#cpu.measuredMs)) / 1000
     return this.#cpu.seconds + unseenSeconds >= this.#options.limits.cpuSeconds
   }
 
-  /** One timer serves the next look or the deadline, whichever comes first. */
+  /** One timer serves the next poll or the deadline, whichever comes first. */
   #schedule(waitMs: number): NodeJS.Timeout {
     const leftMs = Math.ceil(this.#deadlineMs - performance.now())
     if (leftMs > waitMs) return setTimeout(() => this.#tick(), waitMs)
@@ -54,12 +58,12 @@ export class Watchdog {
   #tick(): void {
     let reason: string | null = null
     try {
-      reason = this.#look()
+      reason = this.#poll()
     } catch {
       // A fault of the node, such as a broken disk, must not fail the contract. The next poll tries again.
     }
     if (reason !== null) this.#trip(reason)
-    else this.#timer = this.#schedule(LOOK_EVERY_MS)
+    else this.#timer = this.#schedule(POLL_EVERY_MS)
   }
 
   #trip(reason: string): void {
@@ -67,7 +71,7 @@ export class Watchdog {
     this.#options.onLimit(reason)
   }
 
-  #look(): string | null {
+  #poll(): string | null {
     const { processes, limits, check } = this.#options
     const totals = processes.measure(limits.processes)
     const { pids, count, residentBytes, largestBytes, cpuSeconds, tmpBytes = 0 } = totals

@@ -1,4 +1,10 @@
-/** The frames between the node and a resident program. protocols/resident.md specifies them. */
+/**
+ * Encodes and parses the frames between the node and a resident program, which is a contract that stays alive between
+ * executions (protocols/resident.md). A frame is a line `<kind> <key> <length>` followed by that many bytes. The node
+ * sends `input` frames and then `ledger`; the program answers with frames such as `output`, and ends with `done`. The
+ * program is untrusted, so the parser enforces the output limits.
+ */
+
 import { checkEvents, EVENT_LIMITS, TOO_MANY_EVENT_BYTES } from '../../codec/events/list.js'
 import type { PublicKey, UserOutput } from '../../model/index.js'
 import type { ContractLimits } from '../limits.js'
@@ -60,7 +66,7 @@ class Bytes {
   #buffer: Buffer
   length = 0
 
-  /** @param expected spares the copies of a growing buffer */
+  /** @param expected the final size, if it is known, which avoids copying as the buffer grows */
   constructor(expected = 0) {
     this.#buffer = expected === 0 ? NOTHING : Buffer.allocUnsafe(expected)
   }
@@ -123,7 +129,7 @@ export class AnswerReader {
     return this.#writes.map(({ content }) => content)
   }
 
-  /** Returns the number of bytes that followed `done`. @throws FrameFault */
+  /** Parses a chunk, and returns how many of its bytes follow `done`. @throws FrameFault */
   take(chunk: Buffer): number {
     let rest = this.#partialHead.length === 0 ? chunk : Buffer.concat([this.#partialHead, chunk])
     this.#partialHead = NOTHING
@@ -160,7 +166,7 @@ export class AnswerReader {
     if (body.missing === 0) {
       this.#body = null
       if (body.into === this.#note) this.undoNote = body.into.content
-      // As under `fdlist`, an empty message is none, and those of a read go nowhere.
+      // As under `fdlist`, empty party line messages are dropped, and so are those of a read.
       if (body.isParty && body.into.length > 0) this.#onParty?.(body.into.content)
     }
     return bytes.subarray(part.length)

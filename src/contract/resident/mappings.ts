@@ -1,3 +1,5 @@
+/** Detects a resident program that could change the state unnoticed through mmap. Such a program is not kept alive. */
+
 import { closeSync, openSync, readFileSync } from 'node:fs'
 import { errorCodeOf } from '../../base/thrown.js'
 import { lacksSharedWritableMapping } from '../../system/shared-mappings.js'

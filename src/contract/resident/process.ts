@@ -1,3 +1,13 @@
+/**
+ * The process of a resident program, which is a contract that stays alive between executions to save its start-up time
+ * (protocols/resident.md).
+ *
+ * The program must not change the state between executions, so it is suspended with SIGSTOP after each one and
+ * continued with SIGCONT for the next. It is killed instead if keeping it would be unsafe: when it holds too much
+ * memory, has a file of the state mapped for writing, or keeps running although it was suspended. run.ts then starts a
+ * new one.
+ */
+
 import { fstatSync, ftruncateSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -18,11 +28,17 @@ import { mapsStateForWriting } from './mappings.js'
 /** The kernel counts a process's CPU time over its whole life, so only the watchdog can limit that of one execution. */
 const LIFETIME_CPU_SECONDS = 1_000_000
 const PAUSE_CHECK_MS = 1000
-/** A busy reader is stopped, and its limits are checked, as often as the watchdog looks at a long execution. */
+/**
+ * A process that serves reads may stay awake this long before it is suspended and its limits are checked. This equals
+ * the watchdog's polling interval.
+ */
 const READER_AWAKE_MS = 50
 /** A program that forks while it is being stopped gets this many passes. */
 const STOP_PASSES = 4
-/** What has piled up in memory or in /tmp during earlier executions must not make a later one fail. */
+/**
+ * A program that holds more than this share of its memory or /tmp limit is restarted, so that leftovers of earlier
+ * executions do not fail a later one.
+ */
 const KEPT_SHARE = 3 / 4
 /** A program that answers without reading would let its frames pile up in the node. */
 const UNREAD_BYTES_MAX = 16 * 1024 * 1024
@@ -30,9 +46,9 @@ const UNREAD_BYTES_MAX = 16 * 1024 * 1024
 /** The program's descriptor for marks follows those for frames. */
 export const MARKS_FD = 5
 
-/** A resident program's processes and descriptors. They stand still between executions. */
+/** A resident program's processes and descriptors. The processes are suspended between executions. */
 export class ResidentProcess {
-  /** Gets what the program writes to the node. Bytes that nobody waits for end the program. */
+  /** Receives what the program writes to the node. If it writes while this is null, it is killed. */
   onData: ((chunk: Buffer) => void) | null = null
   /** Awaiting `ended` in each execution would keep all of them in memory until the program's end. */
   onEnded: (exit: Exit | Error) => void = () => {}
@@ -47,7 +63,7 @@ export class ResidentProcess {
   readonly #contract: RunningContract
   readonly #spec: StartSpec
   readonly #fromContract: Socket
-  /** A process that stands still never notices that its node has died. */
+  /** Kills the program if the node dies. A suspended process would never notice that by itself. */
   readonly #lifeline = new Lifeline()
   #isOver = false
   /** The CPU time of earlier executions. */
@@ -71,13 +87,18 @@ export class ResidentProcess {
   /** Throws ContractError 'start-failed'. */
   static async start({ tools, supervisor, clock }: RunContext, spec: StartSpec): Promise<ResidentProcess> {
     const { libc, files, stdout, stderr } = tools
-    const [given, own, logs]: [number[], number[], LogPipe[]] = [[], [], []]
+    const given: number[] = []
+    const own: number[] = []
+    const logs: LogPipe[] = []
     try {
       assertRequiredCalls(libc)
       for (const log of [stdout, stderr]) logs.push(new LogPipe(libc, log.open(), spec.limits.logBytes))
       given.push(files.openContent([STANDARD_INPUT]))
       for (const contractsEnd of [0, 1]) {
-        for (const [end, fd] of libc.openPipe().entries()) (end === contractsEnd ? given : own).push(fd)
+        for (const [end, fd] of libc.openPipe().entries()) {
+          if (end === contractsEnd) given.push(fd)
+          else own.push(fd)
+        }
       }
       const marks = clock === null ? [] : [files.openAppend()]
       own.push(...marks)
@@ -137,7 +158,10 @@ export class ResidentProcess {
     return { ...totals, cpuSeconds: totals.cpuSeconds - this.#cpuSeconds }
   }
 
-  /** An execution has ended. A stop costs more than a read, so a program that cannot write is stopped a little later. */
+  /**
+   * Suspends the program after an execution. That costs more than a read does, so a program that cannot write is
+   * suspended a little later, in case more reads follow.
+   */
   rest(): void {
     const leftMs = this.#spec.view?.isReadOnly ? this.#wokenMs + READER_AWAKE_MS - performance.now() : 0
     if (leftMs > 0) this.#pauseTimer = setTimeout(() => this.#pause(), leftMs).unref()
@@ -157,7 +181,8 @@ export class ResidentProcess {
       const running = (group === undefined ? pids : [-group]).filter((pid) => !this.#stopped.includes(pid))
       for (const pid of running) sendSignal(pid, 'SIGSTOP')
       this.#stopped.push(...running)
-      // A second look would cost as much as a small execution, and a lone process rarely forks at this very moment.
+      // Measure again to catch a child that was forked meanwhile. A lone process skips this, because a second pass
+      // costs as much as a small execution, and it rarely forks at this very moment.
       if (running.length > 0 && this.#stopped.length > 1) continue
       if (this.#spec.view?.isReadOnly !== true && pids.some((pid) => mapsStateForWriting(pid, this.isAdapter))) break
       this.#cpuSeconds = cpuSeconds
@@ -185,7 +210,7 @@ export class ResidentProcess {
     return isLarge || count > limits.processes || this.toContract.writableLength > UNREAD_BYTES_MAX
   }
 
-  /** The program also runs without a lifeline, since the node's next start ends what is left. */
+  /** If the lifeline cannot be opened, the program runs without one. The node's next start kills any leftovers. */
   async #tieToNode(): Promise<void> {
     const { looseGroup } = this.#contract
     if (looseGroup === undefined) return
@@ -193,7 +218,10 @@ export class ResidentProcess {
     this.#lifeline.hold(looseGroup)
   }
 
-  /** A program can wake itself, with a timer that sends SIGCONT. One rise of its CPU time may still be its last execution's. */
+  /**
+   * Kills a suspended program that keeps using CPU time: it can wake itself with a timer that sends SIGCONT. The first
+   * increase is tolerated, because it may belong to the last execution.
+   */
   #watchPause(): void {
     let rises = 0
     this.#pauseTimer = setInterval(() => {

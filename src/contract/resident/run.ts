@@ -1,7 +1,16 @@
+/**
+ * Runs executions under the resident interface, where one long-lived process serves many ledgers or reads through
+ * frames on a pipe (protocols/resident.md).
+ *
+ * The program's memory is only a cache of the state. The process is therefore reused only if the caller vouches that
+ * its last execution was agreed (`continues`), and the program, its limits and its sandbox are unchanged. Otherwise,
+ * and after every failure, it is restarted.
+ */
+
 import { Writable } from 'node:stream'
 import { isDeepStrictEqual } from 'node:util'
 import type { WrittenFile } from '../../system/file-writes.js'
-import { findFailure, specOf } from '../fdlist/run.js'
+import { checkExit, specOf } from '../fdlist/run.js'
 import type { Exit } from '../process/start.js'
 import { adapterOf, needsCoordinatedRestart } from '../run/agreed-world.js'
 import type { RunContext, RunResult } from '../run/types.js'
@@ -11,14 +20,14 @@ import { MARKS_FD, ResidentProcess } from './process.js'
 import { applyWrites } from './writes.js'
 
 /**
- * All nodes start the program anew when the ledgers' time passes a multiple of this. Nodes whose programs remember
- * different things thus find together again, without a message and without anything that a liar could trigger.
+ * All nodes restart the program when the ledger time passes a multiple of this. Nodes whose programs have diverged in
+ * memory thus converge again, without a message and without anything that a Byzantine node could trigger.
  */
 const LIFETIME_MS = 5 * 60_000
 export const periodOf = (timeMs: number): number => Math.floor(timeMs / LIFETIME_MS)
 const DONE: Exit = { exitCode: 0, signal: null }
 const UNDO = 'a request has failed, and its writes are undone'
-/** An adapter gets this long to stop its server in order. */
+/** An adapter gets this long to shut its server down gracefully. */
 const FAREWELL_MS = 6000
 const EARLY_EXIT = 'it exited without the frame "done": a resident program needs a current library, and must not exit'
 
@@ -49,7 +58,7 @@ export class ResidentInterface {
     let exit: Exit | undefined
     try {
       clock?.follow(...process.resetMarks())
-      // Several reads need no marks: their caller ends them within one budget, and then repeats each alone.
+      // A batch of reads needs no marks: the caller aborts it within one budget, and then repeats each read alone.
       const budgeted = readers.length === 1 ? clock?.facts(MARKS_FD) : undefined
       const frames = encodeExecution(shown, options.publicKey, isRead, budgeted)
       exit = await supervisor.attend(asExecution(process, readers, context, write), spec.limits, {
@@ -59,10 +68,10 @@ export class ResidentInterface {
           if (!isRead) partyLine.start(() => leaveOpen(process.toContract))
           context.onStarted()
         },
-        check: () => clock?.look() ?? null,
+        check: () => clock?.poll() ?? null,
         onEnded: () => partyLine.stopDelivery()
       })
-      const reason = supervisor.failure ?? (last.isDone ? null : (findFailure(exit, spec.binary) ?? EARLY_EXIT))
+      const reason = supervisor.failure ?? (last.isDone ? null : (checkExit(exit, spec.binary) ?? EARLY_EXIT))
       const note = reason === UNDO ? last.undoNote?.toString('base64') : undefined
       const undo = note !== undefined && clock !== null && { undo: { note, ledgerMs: clock.ledgerMs } }
       if (reason !== null) return { ...exit, reason, outputs: [], ...undo }
@@ -72,13 +81,13 @@ export class ResidentInterface {
       clock?.finish()
       supervisor.settleLogs(process.logs, exit)
       if (!isRead && process.isAdapter) context.tools.adapterWarnings.pass(process.logs[1].tail, execution.seq)
-      // A server that starts anew on one node alone gets other random bytes there.
+      // A server that restarted on one node alone would get other random bytes there, so it is always kept.
       const isKept = options.keepsResident !== false || needsCoordinatedRestart(execution, options)
       if (!last.isDone || supervisor.failure !== null || !isKept) await this.stop()
     }
   }
 
-  /** Ends the program, if it runs. No execution may be under way. */
+  /** Kills the program, if it runs. No execution may be in progress. */
   async stop(): Promise<void> {
     const process = this.#kept?.process
     if (process === undefined) return
@@ -94,7 +103,8 @@ export class ResidentInterface {
     const kept = this.#kept
     const isSame = kept?.period === period && !execution.renews && isDeepStrictEqual(spec, kept.spec)
     // A program that began before requests had budgets lacks the descriptor for marks.
-    if (kept?.process.hasMarks === (clock === null)) await this.stop()
+    const needsMarks = clock !== null
+    if (kept !== null && kept.process.hasMarks !== needsMarks) await this.stop()
     if (execution.continues && isSame && kept.process.isUsable()) {
       kept.process.logs[0].continueIn(tools.stdout.open())
       kept.process.logs[1].continueIn(tools.stderr.open())
@@ -110,7 +120,10 @@ export class ResidentInterface {
   }
 }
 
-/** The end of its frames lets an adapter stop its server in order. What the server saves belongs to the coming execution. */
+/**
+ * Closes an adapter's input, so that it shuts its server down gracefully. What the server saves then belongs to the
+ * coming execution.
+ */
 async function bidFarewell(process: ResidentProcess, context: RunContext): Promise<void> {
   const { options, execution, supervisor, spec, tools } = context
   if (options.readOnly !== undefined || options.intercept !== undefined || !process.isAdapter) return
@@ -136,7 +149,7 @@ async function bidFarewell(process: ResidentProcess, context: RunContext): Promi
 /**
  * To the supervisor, one execution looks like a program that exits with 0 at its last `done`.
  *
- * @param write runs once the program stands still, and before its use of the disk is checked
+ * @param write runs once the program is suspended, and before its use of the disk is checked
  */
 function asExecution(
   process: ResidentProcess,
@@ -155,7 +168,7 @@ function asExecution(
           if (!reader.isDone) return
         }
         if (rest.length > 0) process.kill()
-        // The end of its frames lets the program exit. The user's shell or debugger goes on until it is left.
+        // Closing its input lets the program exit. The user's shell or debugger keeps running until the user quits it.
         if (process.isDebugger) process.toContract.destroy()
         else resolve(DONE)
       } catch (error) {
@@ -182,7 +195,10 @@ function asExecution(
   }
 }
 
-/** The party line ends its stream with each execution, and the channel must outlast that. */
+/**
+ * Wraps the channel in a stream that can be ended without closing it, since the party line ends its stream after each
+ * execution.
+ */
 function leaveOpen(channel: Writable): Writable {
   return new Writable({
     write: (chunk, _, done) => {

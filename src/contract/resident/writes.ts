@@ -1,4 +1,8 @@
-/** The frame `write`, with which a resident program leaves its changes of a large file to the node. */
+/**
+ * Parses and applies `write` frames, with which a resident program asks the node to change parts of a large file
+ * (protocols/resident.md). The node then knows which blocks have changed, and need not hash the whole file again.
+ */
+
 import { join } from 'node:path'
 import { errorCodeOf } from '../../base/thrown.js'
 import { type FileWrites, type WrittenFile, writeParts } from '../../system/file-writes.js'
@@ -24,7 +28,8 @@ export function parseWrites(bodies: readonly Buffer[], fileBytes: number): FileW
     for (let at = head.length; at < body.length; ) {
       const start = at + PART_HEAD_BYTES
       if (start > body.length) return MALFORMED
-      const [offset, length] = [Number(body.readBigUInt64BE(at)), body.readUInt32BE(at + 8)]
+      const offset = Number(body.readBigUInt64BE(at))
+      const length = body.readUInt32BE(at + 8)
       at = start + length
       if (at > body.length || offset + length > file.size) return MALFORMED
       if (++count > WRITE_LIMITS.parts) return `limit of ${WRITE_LIMITS.parts} parts in the frames "write"`

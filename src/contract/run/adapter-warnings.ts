@@ -1,4 +1,5 @@
-/** Brings an adapter's warnings into the node's log, where the operator looks. */
+/** Copies an adapter's warnings from its standard error into the node's log, where the operator sees them. */
+
 import type { Logger } from 'pino'
 
 const WARNING = /^\[adapter\] Warning: (.{1,600})$/gm
@@ -8,7 +9,7 @@ const KINDS_MAX = 4
 
 export class AdapterWarnings {
   #sinceMs = Number.NEGATIVE_INFINITY
-  readonly #told = new Set<string>()
+  readonly #reported = new Set<string>()
 
   constructor(private readonly log: Logger) {}
 
@@ -17,10 +18,10 @@ export class AdapterWarnings {
     for (const [, text = ''] of printed.matchAll(WARNING)) {
       if (performance.now() - this.#sinceMs > PAUSE_MS) {
         this.#sinceMs = performance.now()
-        this.#told.clear()
+        this.#reported.clear()
       }
-      if (this.#told.has(text) || this.#told.size >= KINDS_MAX) continue
-      this.#told.add(text)
+      if (this.#reported.has(text) || this.#reported.size >= KINDS_MAX) continue
+      this.#reported.add(text)
       this.log.warn({ seq }, `the adapter warns: ${text.replace(/\p{Cc}/gu, ' ')}`)
     }
   }

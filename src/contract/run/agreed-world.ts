@@ -1,4 +1,10 @@
-/** Decides whether an adapter's program gets the agreed clock and random bytes. protocols/agreed-world.md specifies them. */
+/**
+ * Decides whether an adapted program runs in the "agreed world": under a ptrace-based tracer that gives it the same
+ * clock and random bytes on every node, so that an unmodified program behaves deterministically
+ * (protocols/agreed-world.md). That needs a sandbox, a working tracer and the ledger's secret. If one is missing, the
+ * program runs without, and the operator is told why.
+ */
+
 import { WIRE, wireOf } from '../../model/wire.js'
 import type { StartSpec } from '../start/types.js'
 import type { Execution, RunnerOptions } from '../types.js'
@@ -45,7 +51,7 @@ export function withAgreedPath(spec: StartSpec, { execution, options, tools }: R
   return { ...spec, view, workDir: AGREED_DIR, env: { ...spec.env, HOME: AGREED_DIR, PWD: AGREED_DIR } }
 }
 
-/** Its fields tell of the last execution. */
+/** The public fields describe the last execution. */
 export class AgreedWorld {
   lack: WorldLack | null = null
   needsCoordinatedRestart = false
@@ -61,7 +67,7 @@ export class AgreedWorld {
   /**
    * Returns what the execution's start must add. Reads need not agree, and run at full speed on this machine's clock and bytes.
    *
-   * @param makeRoom ends a resident program, because the first call tries the tracer out
+   * @param makeRoom stops a resident program, because the first call probes the tracer with a process of its own
    */
   async prepare(execution: Execution, makeRoom: () => Promise<void>): Promise<Pick<StartSpec, 'tracing'>> {
     const program = execution.program ?? this.#options

@@ -1,3 +1,5 @@
+/** Decides whether an execution may emit events, and stores them among its outputs under a reserved key. */
+
 import type { UserOutput } from '../../model/index.js'
 import { EVENTS_KEY } from '../../model/reserved-keys.js'
 import { WIRE, wireOf } from '../../model/wire.js'

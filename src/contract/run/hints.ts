@@ -1,4 +1,7 @@
-/** Tells from a contract's last words what its program lacks, or does wrong. The names are repeated in the log, so their form is strict. */
+/**
+ * Recognises common mistakes, such as a missing package, in the end of a contract's standard error, and returns a hint
+ * for its log. Matched names are repeated in that log, so the patterns accept only harmless characters.
+ */
 
 const NPM_PACKAGE = /Cannot find (?:package|module) '((?:@[\w.-]{1,100}\/)?\w[\w.-]{0,99})(?:\/[^']*)?'/
 const PYTHON_MODULE = /No module named '(\w{1,100})[\w.]*'/

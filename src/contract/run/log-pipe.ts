@@ -5,7 +5,7 @@ import { closeQuietly } from '../temp-files.js'
 
 /** The most that Linux gives to any user. A program that prints less never waits for the node. */
 const PIPE_BYTES = 1024 * 1024
-/** A program's last words usually say why it has failed, so they are kept even after a flood. */
+/** The end of a program's output usually says why it failed, so this much is kept even after a flood. */
 const TAIL_BYTES = 4096
 /** Each chunk is used up before the next read, so all pipes can share this. */
 const chunk = Buffer.allocUnsafeSlow(64 * 1024)
@@ -13,7 +13,7 @@ const chunk = Buffer.allocUnsafeSlow(64 * 1024)
 /**
  * Standard output or standard error of one program. The node copies it into the log.
  *
- * A descriptor of the log itself could be opened anew through /dev/stdout or /proc, to read or to empty the file. A pipe
+ * A descriptor of the log itself could be reopened through /dev/stdout or /proc, to read or to empty the file. A pipe
  * takes writes in their order however it is opened, and holds nothing of any other execution.
  */
 export class LogPipe {
@@ -46,7 +46,7 @@ export class LogPipe {
     this.#socket = new Socket(options).on('error', () => {}).resume()
   }
 
-  /** The last that the program has printed. */
+  /** The end of what the program has printed. */
   get tail(): string {
     return this.#tail.toString()
   }

@@ -1,4 +1,20 @@
-/** Follows the marks by which a program says which request it runs. protocols/retries.md specifies them. */
+/**
+ * Times the individual requests of an execution, so that a request that hangs or crashes can be blamed on its sender
+ * and the others can be retried without it (protocols/retries.md).
+ *
+ * - A mark is a 12-byte record that the program appends to a file: its kind, the user, the index of that user's
+ *   request, and a proposed budget. The kinds say that a request runs, waits or has ended, or that leftover work such
+ *   as a timer runs.
+ * - The budget is the time that one request may take. All requests of an execution may take twice that.
+ * - The suspect is the request that was running or waiting when the execution failed.
+ *
+ * Only the last mark is read, at each of the watchdog's polls, so times are samples and differ between nodes. The
+ * report is therefore only this node's opinion, which the network still has to agree on.
+ *
+ * For example, with a budget of 2 s a program marks Alice's request 0, then Bob's request 0, and hangs. Once the polls
+ * have seen Bob's mark for 2 s, `poll` returns a reason to kill the program, and `report` names Bob's request.
+ */
+
 import { fstatSync, readSync } from 'node:fs'
 import { RETRY_LIMITS } from '../../codec/limits.js'
 import type { ConsensusConfig, PublicKey } from '../../model/index.js'
@@ -8,7 +24,10 @@ import type { Execution } from '../types.js'
 
 /** The requests of one execution may take this many budgets together. */
 const LEDGER_BUDGETS = 2
-/** A node that was held up does not know whether the program ran meanwhile, so a long gap counts only this much. */
+/**
+ * If the node was stalled, it cannot know whether the program ran meanwhile. A gap between two polls counts at most
+ * this much.
+ */
 const GAP_MS_MAX = 250
 const MARK_BYTES = 12
 const FILE_BYTES_MAX = 16 * 1024 * 1024
@@ -37,8 +56,8 @@ export function budgetOf(config: ConsensusConfig | undefined, settings: readonly
 }
 
 /**
- * Times the requests of one execution. The program appends its marks to a file, which wakes nobody. The node looks at
- * the last mark along with the other limits, so a request that is over between two looks costs it nothing.
+ * Times the requests of one execution. Marks go to a file and not to a pipe, so that writing one does not wake the
+ * node, and a request that finishes between two polls costs the node nothing.
  */
 export class RequestClock {
   /** The time for which each user's requests were seen running. */
@@ -49,21 +68,21 @@ export class RequestClock {
   #fd: number | null = null
   #last: Mark | null = null
   #count = 0
-  #lookedMs = 0
+  #polledMs = 0
   #requestMs = 0
   #totalMs = 0
   #unmarkedMs = 0
-  /** The users with input, if the process has marked requests of earlier executions. Otherwise 0. */
+  /** The number of users with input, if the same process has marked requests in earlier executions. Otherwise 0. */
   #laterSenders = 0
-  /** Why this clock has ended the execution. */
-  #verdict: { cause: StopCause; mark: Mark } | null = null
+  /** Why this clock has aborted the execution, and at which mark. */
+  #aborted: { cause: StopCause; mark: Mark } | null = null
 
   constructor(execution: Execution, budget: Budget) {
     this.#execution = execution
     this.#budget = budget
   }
 
-  /** The keys that a program gets beside the others. @param marks the descriptor's number in the program */
+  /** The fields that are added to the execution's JSON object. @param marks the descriptor's number in the program */
   facts(marks: number): { budget: number; marks: number; stopped: Execution['stopped'] } {
     return { budget: this.#budget.ms, marks, stopped: this.#execution.stopped }
   }
@@ -76,14 +95,15 @@ export class RequestClock {
     const senders = this.#execution.users.filter(({ inputs }) => inputs.some(({ length }) => length > 0))
     this.#laterSenders = hasServed ? senders.length : 0
     this.#fd = fd
-    this.#lookedMs = performance.now()
+    this.#polledMs = performance.now()
   }
 
-  /** Returns the reason if the execution must end. */
-  look(): string | null {
-    const [before, nowMs] = [this.#last, performance.now()]
-    const passedMs = Math.min(nowMs - this.#lookedMs, GAP_MS_MAX)
-    this.#lookedMs = nowMs
+  /** Samples the last mark. Returns a reason if the execution must be aborted. */
+  poll(): string | null {
+    const before = this.#last
+    const nowMs = performance.now()
+    const passedMs = Math.min(nowMs - this.#polledMs, GAP_MS_MAX)
+    this.#polledMs = nowMs
     const mark = this.#read()
     if (this.#count * MARK_BYTES > FILE_BYTES_MAX) return `limit of ${FILE_BYTES_MAX} bytes of marks`
     if (mark === null) return this.#awaitFirstMark(passedMs)
@@ -107,33 +127,35 @@ export class RequestClock {
     return this.#end(mark, 'full', `the requests took longer than ${LEDGER_BUDGETS * budgetMs} ms together`)
   }
 
-  /** Reads the last mark, once the program has ended or stands still. */
+  /** Reads the last mark, once the program has exited or is suspended. */
   finish(): void {
     this.#read()
     this.#fd = null
   }
 
   /**
-   * Undefined if the program has marked no request.
+   * Returns how many requests should fit into a retry, and the suspect of a failure. Returns undefined if the program
+   * has written no mark.
    *
-   * @param failure how the execution has failed, unless this clock has ended it
+   * @param failure how the execution failed, or null if it succeeded
    */
   report(failure: 'crash' | 'limit' | null): RequestReport | undefined {
     if (this.#last === null) return undefined
     // Without a budget, a retry that aimed at the whole limit of an execution would break that limit again.
     const aimMs = this.#budget.isSet || this.#last.budgetMs > 0 ? this.#budgetMs : this.#budget.ms / 4
-    const pace = this.#totalMs === 0 ? RETRY_LIMITS.requests : (this.#count * aimMs) / this.#totalMs
-    const fits = Math.max(1, Math.min(RETRY_LIMITS.requests, Math.floor(pace)))
+    const estimate = this.#totalMs === 0 ? RETRY_LIMITS.requests : (this.#count * aimMs) / this.#totalMs
+    const fits = Math.max(1, Math.min(RETRY_LIMITS.requests, Math.floor(estimate)))
     // The program may have gone on to the next request before it was killed.
-    const { kind, user, index } = this.#verdict?.mark ?? this.#last
+    const { kind, user, index } = this.#aborted?.mark ?? this.#last
     const isInRequest = (kind === KINDS.request || kind === KINDS.wait) && index <= RETRY_LIMITS.index
     if (failure === null || !isInRequest || user === undefined) return { fits }
-    return { fits, suspect: { user, index, cause: this.#verdict?.cause ?? failure } }
+    return { fits, suspect: { user, index, cause: this.#aborted?.cause ?? failure } }
   }
 
   /**
-   * True if a failure may be the doing of an earlier execution, and no retry by the network would clear its users. The
-   * network repeats nothing without a mark, and believes a crash at once where only one user's requests have run.
+   * True if a failure may be caused by what an earlier execution left in the process, and the network's retries would
+   * not exonerate this execution's users. The network retries nothing without a mark, and blames a crash immediately if
+   * only one user's requests have run.
    */
   mayBeInherited(failure: 'crash' | 'limit' | null): boolean {
     if (failure === null || this.#laterSenders === 0) return false
@@ -157,7 +179,7 @@ export class RequestClock {
   }
 
   #end(mark: Mark, cause: StopCause, reason: string): string {
-    this.#verdict = { cause, mark }
+    this.#aborted = { cause, mark }
     return reason
   }
 

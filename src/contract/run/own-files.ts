@@ -1,4 +1,8 @@
-/** A read-only run has a copy of the state, and finds the contract's other files beside that copy through symlinks. */
+/**
+ * A read runs on a copy of the state, away from the contract directory. It still needs the contract's other files, such
+ * as bin/, so those appear beside the copy as symlinks.
+ */
+
 import { opendirSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { NODE_FOLDERS, OWN_MAX } from '../sandbox/layout.js'
@@ -6,7 +10,7 @@ import { NODE_FOLDERS, OWN_MAX } from '../sandbox/layout.js'
 /** Lists the entries of a contract directory, except for the state and the node's folders. */
 export function listOwnFiles(dir: string): string[] {
   const names: string[] = []
-  // A contract may have made millions of entries, which readdir would read all at once.
+  // A contract may have made millions of entries, which readdir would read in one call.
   const open = opendirSync(dir)
   try {
     for (let entry = open.readSync(); entry !== null && names.length < OWN_MAX; entry = open.readSync()) {

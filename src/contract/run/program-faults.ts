@@ -1,5 +1,5 @@
 /**
- * Finds the faults that a contract library survives, and only prints: a failed `onLedger`, and migrations that no longer
+ * Finds the faults that a contract library only prints and survives: a failed `onLedger`, and migrations that no longer
  * fit the state. They are read from standard error, so that they change no agreed result, and so that programs with the
  * library of an older release are covered too. The libraries print these lines last, which puts them into the log's tail.
  */

@@ -1,3 +1,5 @@
+/** The environment variables that make Python contracts deterministic. */
+
 import type { ConsensusConfig } from '../../model/index.js'
 import { WIRE, wireOf } from '../../model/wire.js'
 

@@ -39,7 +39,11 @@ export interface SupervisorOptions {
   onLogCut: () => void
 }
 
-/** Runs the programs of one execution in turn, and holds them to the limits. Both interfaces use it. */
+/**
+ * Runs the processes of one execution in turn, and enforces the limits: it starts a program, polls it with a watchdog,
+ * kills it if necessary, removes leftover processes and checks the disk. All three interfaces use it. The first reason
+ * for a failure is the one that is kept.
+ */
 export class Supervisor {
   /** What the library of the last program has reported. */
   faults: ProgramFault[] = []
@@ -65,7 +69,7 @@ export class Supervisor {
     return this.#failure
   }
 
-  /** The kernel sends SIGKILL to a process that ignores SIGXCPU. True if that may have ended the last program. */
+  /** The kernel sends SIGKILL to a process that ignores SIGXCPU. True if that may have killed the last program. */
   get mayHaveHitCpuLimit(): boolean {
     return this.#mayHaveHitCpuLimit
   }
@@ -99,12 +103,12 @@ export class Supervisor {
     })
   }
 
-  /** The second step of `run`: it holds a started program to the limits until it has ended. */
+  /** The second step of `run`: it enforces the limits on a started program until it has exited. */
   async attend(contract: RunningContract, limits: ContractLimits, channels: Hooks): Promise<Exit> {
     const exit = await this.#follow(contract, limits, channels)
     if (exit instanceof Error) throw exit
     await this.#checkDisk(limits)
-    this.#failure ??= findKernelLimit(exit, limits)
+    this.#failure ??= checkKernelLimits(exit, limits)
     return exit
   }
 
@@ -131,7 +135,7 @@ export class Supervisor {
     return fds.toSpliced(1, 2, ...pipes.map(({ fd }) => fd))
   }
 
-  /** Ends the contract's processes now; the execution has failed with `reason`. */
+  /** Kills the contract's processes, and fails the execution with `reason`. */
   kill(reason: string): void {
     this.#failure ??= reason
     this.#contract?.kill()
@@ -168,16 +172,16 @@ export class Supervisor {
 
   #check(channels: Hooks, { stateBytes }: ContractLimits, pids: readonly number[]): string | null {
     this.#restoreDirMode()
-    return channels.check?.() ?? this.#freeSpace?.look() ?? this.#options.disk?.look(stateBytes, pids) ?? null
+    return channels.check?.() ?? this.#freeSpace?.poll() ?? this.#options.disk?.poll(stateBytes, pids) ?? null
   }
 
-  /** Checks what the ended contract left on the disk. */
+  /** Checks what the contract left on the disk when it exited. */
   async #checkDisk({ stateBytes }: ContractLimits): Promise<void> {
     const { disk, devices } = this.#options
     const device = devices.restore()
     if (device !== null) this.#failure ??= `it changed the mode of ${device}`
     if (this.#failure !== null || disk === null) return
-    const reason = this.#freeSpace?.look() ?? (await disk.finish(stateBytes))
+    const reason = this.#freeSpace?.poll() ?? (await disk.finish(stateBytes))
     this.#failure ??= reason
   }
 
@@ -193,7 +197,7 @@ function isKilled(exit: Exit | Error): boolean {
   return (exit.exitCode === null ? exit : readShellCode(exit.exitCode)).signal === 'SIGKILL'
 }
 
-function findKernelLimit({ signal }: Exit, limits: ContractLimits): string | null {
+function checkKernelLimits({ signal }: Exit, limits: ContractLimits): string | null {
   if (signal === 'SIGXCPU') return `CPU time limit of ${limits.cpuSeconds} s`
   return signal === 'SIGXFSZ' ? `limit of ${limits.fileBytes} bytes for a file` : null
 }

@@ -1,3 +1,8 @@
+/**
+ * Assembles the long-lived parts of a `ContractRunner`: logs, temporary files, control group, sandbox and starter. This
+ * is where the runner chooses between Linux's features and the POSIX fallback.
+ */
+
 import { tmpdir } from 'node:os'
 import { loadLibc } from '../../system/libc.js'
 import { explainPosixFallback, usesLinux } from '../../system/platform.js'

@@ -1,9 +1,10 @@
 import type { Execution } from '../types.js'
 
 /**
- * Tells an adapter of a deploy's trial, which has no request that would start its program.
+ * Returns HP_TRIAL=1 for an adapter during the trial execution of a newly deployed program. An adapter normally starts
+ * its program for a request, and a trial has none, so a broken program would otherwise pass.
  *
- * @param original has the settings that count while no program is deployed
+ * @param original has the settings that apply while no program is deployed
  */
 export function trialVariables(
   { config, program }: Execution,

@@ -1,3 +1,5 @@
+/** What `ContractRunner` passes to a contract interface (`fdlist`, `resident` or `hotpocket`), and gets back. */
+
 import type { PartyLine } from '../party-line/party-line.js'
 import type { StartSpec } from '../start/types.js'
 import type { Execution, ExecutionOutcome, RunnerOptions } from '../types.js'

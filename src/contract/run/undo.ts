@@ -1,10 +1,15 @@
-/** Runs an execution again when its program asks the node to undo a request. protocols/retries.md specifies it. */
+/**
+ * Undoes a failed request within one ledger (protocols/retries.md). A resident program that cannot revert a request's
+ * writes itself sends an `undo` frame. The node then rolls the state back and repeats the whole execution in a new
+ * process, passing the list of undone requests so that the program can treat them differently.
+ */
+
 import type { PublicKey } from '../../model/index.js'
 import type { Execution, ExecutionOutcome, UndoneRequest } from '../types.js'
 
-/** An execution that the network has kept is not timed, so only this bounds its runs. */
+/** An execution that the network has already agreed on is not timed, so only this bounds its runs. */
 const UNDONE_MAX = 4096
-/** An adapter first tries a request on a new server, and then gives it up. */
+/** An adapter first retries a request on a new server, and then rejects it. */
 const PER_REQUEST_MAX = 2
 
 /**
@@ -37,7 +42,7 @@ export async function executeUndoing(
   }
 }
 
-/** A run that was given up counts as the cost of the user whose request has ended it. */
+/** Charges the time of each abandoned run to the user whose request caused it. */
 function withCosts(outcome: ExecutionOutcome, wasted: Map<PublicKey, number>, spentMs: number): ExecutionOutcome {
   if (wasted.size === 0) return outcome
   const costs = new Map(outcome.costs)

@@ -1,3 +1,8 @@
+/**
+ * What the node knows about bubblewrap (bwrap), the program that creates the sandbox: where it is installed, which
+ * options its version has, the arguments for the namespaces, and what its errors mean.
+ */
+
 import { execFile } from 'node:child_process'
 import { accessSync, constants, statSync } from 'node:fs'
 import { delimiter, isAbsolute, join } from 'node:path'
@@ -16,9 +21,9 @@ type Version = [major: number, minor: number]
 export interface BwrapFacts {
   path: string
   version: string
-  /** --size of a tmpfs: 0.7. */
+  /** Whether it has --size for a tmpfs, which came with version 0.7. */
   hasSize: boolean
-  /** --disable-userns: 0.8. */
+  /** Whether it has --disable-userns, which came with version 0.8. */
   hasDisableUserns: boolean
   /** A set-uid bwrap refuses --disable-userns. */
   isSetuid: boolean
@@ -90,7 +95,8 @@ export function explainFailure(text: string): string {
   if (words === undefined) return 'bubblewrap started no program, and did not say why'
   const isForbidden = /namespace|uid map|gid map|Operation not permitted|RTM_NEWADDR/.test(words)
   const isFull = words.includes('Resource temporarily unavailable')
-  const advice = isFull ? findRemedy('EAGAIN') : isForbidden ? NAMESPACE_ADVICE : null
+  let advice = isForbidden ? NAMESPACE_ADVICE : null
+  if (isFull) advice = findRemedy('EAGAIN')
   return `bubblewrap does not work here (${words})${advice === null ? '' : `: ${advice}`}`
 }
 

@@ -3,8 +3,8 @@ import type { BoundLibc } from '../../system/libc.js'
 import { SANDBOX_DEVICES } from './layout.js'
 
 /**
- * Keeps the modes of the machine's devices. They cannot be shown read-only and stay devices, so a contract of a node
- * that runs as root, to whom they belong, could change their mode.
+ * Restores the permissions of devices such as /dev/null after an execution. A device cannot be mounted read-only and
+ * remain usable. If the node runs as root, its contract owns the devices and could chmod them for the whole machine.
  */
 export class DeviceGuard {
   readonly #devices: { fd: number; path: string; mode: number }[] = []
@@ -24,7 +24,7 @@ export class DeviceGuard {
     }
   }
 
-  /** Undoes a change; the path of what was changed, or null. */
+  /** Undoes any change. Returns the path of a device that was changed, or null. */
   restore(): string | null {
     let changed: string | null = null
     for (const { fd, path, mode } of this.#devices) {

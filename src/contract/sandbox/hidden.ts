@@ -1,4 +1,8 @@
-/** Tells from a failed contract's last words whether it has missed something that the sandbox keeps from it. */
+/**
+ * Recognises from a failed contract's standard error that it needed something that the sandbox hides, such as a file, a
+ * library or the network, and says which setting would provide it.
+ */
+
 import { dirname, join, normalize } from 'node:path'
 import { NODE_FOLDERS } from './layout.js'
 import { isWithin } from './programs.js'
@@ -15,6 +19,7 @@ const PATH =
 const OWN_FOLDER = new RegExp(`(?:^|[\\s'"])(?:\\.\\.?/)?(?:${NODE_FOLDERS.join('|')})/`)
 const RELATIVE_BIN = /(?:^|[\s'"])(?:\.\.?\/)?bin\//
 
+/** What the contract can see and do in its sandbox. */
 export interface Sight {
   /** The paths in the sandbox that show something of the host. */
   shown: readonly string[]
@@ -27,8 +32,8 @@ export interface Sight {
 }
 
 /**
- * Returns a sentence for the operator, or null. It rests on the text alone: a look at the host would let a contract find out
- * which files exist there.
+ * Returns a sentence for the operator, or null. It relies on the text alone, because checking the host's files would
+ * let a contract find out which of them exist.
  */
 export function explainHidden(stderr: string, sight: Sight): string | null {
   const { shown, dir, binTarget, isReadOnly, hasNetwork } = sight

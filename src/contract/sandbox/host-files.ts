@@ -1,3 +1,9 @@
+/**
+ * Detects when a long-lived sandbox has become stale. Its mounts were chosen from facts about the host's files, such as
+ * a path's type, target or inode. `HostFiles` records each such query with its answer, and repeats the queries before
+ * an execution. Where inotify reports no change on the way to a path, the query is skipped.
+ */
+
 import { readdirSync, realpathSync, statSync } from 'node:fs'
 import { countPathChanges, watchPath } from '../../system/path-watch.js'
 import { kindOf } from './system-paths.js'
@@ -36,7 +42,7 @@ export class HostFiles {
   /**
    * Returns a path about which an answer has changed, or null.
    *
-   * @param systemAgeMs how old the last look at the system's files may be, where they cannot be watched
+   * @param systemAgeMs how old the last check of the system's files may be, where they cannot be watched
    */
   findChange(systemAgeMs = 0): string | null {
     const changes = countPathChanges()

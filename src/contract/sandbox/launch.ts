@@ -1,3 +1,5 @@
+/** Assembles the command line and the descriptors for one run of bubblewrap, and reads the status that it reports. */
+
 import type { Command } from '../process/command.js'
 import { type Exit, readShellCode } from '../process/start.js'
 import { closeQuietly, readWhole, type TempFiles } from '../temp-files.js'
@@ -56,7 +58,7 @@ export class SandboxLaunch {
     return this.#firstPid
   }
 
-  /** Returns how the program ended, or null if it never started. */
+  /** Returns how the program exited, or null if it never started. */
   readExit(): Exit | null {
     const code = this.#readNumber('exit-code')
     return code === null ? null : readShellCode(code)

@@ -1,3 +1,12 @@
+/**
+ * Computes the file system that a sandboxed contract sees, as mount arguments for bubblewrap.
+ *
+ * The contract must not read the node's keys, history or logs, and must not write to any program or setting that is
+ * used outside the sandbox. It can change its own directory between two starts, for example by replacing an entry with
+ * a symlink, so no path there is trusted. Every fact about the host on which the layout depends is recorded in
+ * `HostFiles`, so that a stale sandbox can be detected.
+ */
+
 import { basename, dirname, join, relative, sep } from 'node:path'
 import { HostFiles, realPathOrNull } from './host-files.js'
 import { isWithin } from './programs.js'
@@ -184,8 +193,8 @@ export function checkLayout(dir: string): string | null {
   return null
 }
 
-/** Why this entry of `sandboxpaths` cannot be shown to the contract, or null. */
-export function findPathProblem(dir: string, path: string): string | null {
+/** Returns why this entry of `sandboxpaths` cannot be shown to the contract, or null. */
+export function checkSandboxPath(dir: string, path: string): string | null {
   const real = realPathOrNull(dir) ?? dir
   const target = realPathOrNull(path)
   if (target === null) return `sandboxpaths names ${path}, which does not exist: correct or remove it`

@@ -1,3 +1,5 @@
+/** The synthetic user, host name and files of /etc that every sandbox has in place of the machine's. */
+
 /** The user and group of every contract in a sandbox. */
 export const CONTRACT_ID = 1000
 /** Its user name, and the name of its host. */

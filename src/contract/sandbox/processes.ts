@@ -8,7 +8,7 @@ import { countNeighbours, listDescendants, type ProcessUsage, readUsage, sumUsag
 import type { SandboxLaunch } from './launch.js'
 import { countSupervisors } from './types.js'
 
-const QUICK_LOOKS = 20
+const QUICK_POLLS = 20
 const TMP_BYTES_PER_FILE = 4096
 /** The sandbox's first process has one of these names. */
 const FIRST_NAMES = ['bwrap', 'hp-launcher']
@@ -18,7 +18,9 @@ type Usages = Map<number, ProcessUsage | null>
 
 const readUsages = (pids: number[]): Usages => new Map(pids.map((pid) => [pid, readUsage(pid)]))
 
-/** The processes in a sandbox. They all descend from the sandbox's init process, and die with it. */
+/**
+ * Measures and kills the processes in a sandbox, from outside. They all descend from its init process, and die with it.
+ */
 export class SandboxProcesses implements Processes {
   /** The bwrap process outside the sandbox. */
   readonly leader: number
@@ -74,7 +76,7 @@ export class SandboxProcesses implements Processes {
 
   kill(): boolean {
     const first = this.#find()
-    // Killing the init process ends every process inside at once.
+    // Killing the init process of a pid namespace kills every process in it.
     const hasFirst = first !== null && sendKill(first)
     const hasGroup = first === null && (this.#group?.kill() ?? false)
     return sendKill(-this.leader) || hasFirst || hasGroup
@@ -85,9 +87,9 @@ export class SandboxProcesses implements Processes {
     // Without an init process, bwrap's leftovers are still in its process group.
     const hadSome = first === null ? sendKill(-this.leader) : sendKill(first)
     const deadline = Date.now() + GONE_WAIT_MS
-    // The init process ends after all others, which usually takes no time.
-    for (let looks = 0; this.#find() !== null && Date.now() < deadline; looks++) {
-      await (looks < QUICK_LOOKS ? immediate() : delay(1))
+    // The init process exits after all others, which usually takes no time.
+    for (let polls = 0; this.#find() !== null && Date.now() < deadline; polls++) {
+      await (polls < QUICK_POLLS ? immediate() : delay(1))
     }
     // The outer bwrap does not reap the init process, so the node has adopted it.
     const orphan = this.#first?.pid ?? this.#firstPid()

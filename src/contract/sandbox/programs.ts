@@ -1,3 +1,8 @@
+/**
+ * Works out which executables a contract needs in its sandbox, by following shebang lines and `env`. Whatever is found
+ * here gets mounted, so nothing that the contract itself can write may name a path.
+ */
+
 import { closeSync, openSync, readSync, realpathSync } from 'node:fs'
 import { basename, delimiter, dirname, join, resolve } from 'node:path'
 import { isExecutable } from './bwrap.js'
@@ -27,12 +32,15 @@ function realPathOf(path: string): string {
   }
 }
 
-/** Whether the contract can write it: it could name any file of the machine there, to be shown it. */
+/**
+ * Whether the path lies in the state. The contract can write such a file, and could name any host file in it to have
+ * that mounted.
+ */
 export function isInState(path: string, dir: string): boolean {
   return isWithin(path, join(dir, 'state')) || isWithin(realPathOf(path), join(realPathOf(dir), 'state'))
 }
 
-/** The program, its interpreter, the interpreter's interpreter. */
+/** Lists the program, its interpreter, that interpreter's interpreter, and so on. */
 function chainOf(command: string[], dir: string, searchPath: string): string[] {
   const chain: string[] = []
   for (let words = command, depth = 0; depth <= SCRIPTS_DEEP; depth++) {

@@ -1,4 +1,8 @@
-/** Finds the parts of a runtime's installation that a sandbox must show, wherever it is installed. */
+/**
+ * Finds the parts of a runtime's installation that a sandbox must mount, wherever it is installed, as by nvm, pyenv or
+ * conda. It selects libraries and data only, because the rest of an installation or a home may hold credentials.
+ */
+
 import { readFileSync, readlinkSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path'

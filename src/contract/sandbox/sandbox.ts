@@ -10,7 +10,7 @@ import type { TempFiles } from '../temp-files.js'
 import { type BwrapFacts, findBwrap } from './bwrap.js'
 import { explainHidden } from './hidden.js'
 import { SandboxLaunch } from './launch.js'
-import { buildLayout, checkLayout, findPathProblem, type Layout, type LayoutOptions } from './layout.js'
+import { buildLayout, checkLayout, checkSandboxPath, type Layout, type LayoutOptions } from './layout.js'
 import { findPrograms } from './programs.js'
 import { findRuntimes } from './runtimes.js'
 import { buildSyscallFilter, type FilterPart } from './seccomp.js'
@@ -48,7 +48,10 @@ export interface SandboxStart extends Pick<LayoutOptions, 'binary' | 'workDir' |
   givenFds: number
 }
 
-/** The sandbox of a node's contract, made by bubblewrap. Whether it works here is found out once, by running it. */
+/**
+ * The bubblewrap sandbox of a node's contract. `probe` finds out once whether it works on this machine, by running it.
+ * `prepare` then combines the file system layout, the namespaces and the seccomp filter for each start.
+ */
 export class Sandbox {
   readonly #config: SandboxConfig
   #bwrap: BwrapFacts | null = null
@@ -132,7 +135,7 @@ export class Sandbox {
   async probe(tryOut: () => Promise<string | null>): Promise<void> {
     const { mode, dir, paths, network, log } = this.#config
     if (mode === 'off') return
-    const problems = paths.map((path) => findPathProblem(dir, path))
+    const problems = paths.map((path) => checkSandboxPath(dir, path))
     this.#paths = paths.filter((_, index) => problems[index] === null)
     this.#leftOut = problems.filter((problem) => problem !== null)
     this.#reason = this.#config.obstacle ?? checkLayout(dir)

@@ -1,6 +1,12 @@
+/**
+ * Compiles the sandbox's seccomp filter, a deny list of system calls, to classic BPF for x86-64 and ARM64. It refuses
+ * calls that could escape the sandbox or the resource limits, or that expose much of the kernel. All others are
+ * allowed.
+ */
+
 import { constants } from 'node:os'
 
-// Of linux/bpf_common.h, linux/seccomp.h and linux/audit.h.
+// These constants come from linux/bpf_common.h, linux/seccomp.h and linux/audit.h.
 const LOAD = 0x20
 const JUMP_EQUAL = 0x15
 const JUMP_NOT_BELOW = 0x35
@@ -33,7 +39,7 @@ interface Machine {
   numbers: Numbers
 }
 
-/** The same on every machine: all calls that are younger than the common numbering. */
+/** The newer system calls, which have the same number on every architecture. */
 const COMMON: Numbers = {
   io_uring_setup: 425,
   io_uring_enter: 426,
@@ -94,8 +100,8 @@ const REFUSED = [
 ]
 
 /**
- * Calls that look as on a kernel without them, so that programs fall back on others: the filter cannot see what is
- * behind a pointer (clone3, openat2), io_uring goes around it, and memory of memfd_create and shmget counts nowhere.
+ * These calls fail with ENOSYS, so that programs fall back on others. The filter cannot inspect arguments behind a
+ * pointer (clone3, openat2), io_uring bypasses it, and memory from memfd_create and shmget counts against no limit.
  */
 const ABSENT = [
   ...['clone3', 'openat2', 'io_uring_setup', 'io_uring_enter', 'io_uring_register'],

@@ -1,3 +1,5 @@
+/** The host's system folders and the files of /etc that every sandbox mounts read-only. */
+
 import { lstatSync, readdirSync, readlinkSync } from 'node:fs'
 
 /** The folders of programs and libraries. On many systems the others are symlinks into /usr. */
@@ -49,7 +51,7 @@ export function isShownToAll(path: string): boolean {
   return isInSystem(path) || SETTINGS.some((setting) => path === setting || path.startsWith(`${setting}/`))
 }
 
-/** A Java of the system keeps its settings there and does not start without. */
+/** A system-wide Java keeps its settings in /etc/java*, and does not start without them. */
 function javaSettings(): string[] {
   try {
     return readdirSync('/etc')

@@ -1,3 +1,5 @@
+/** The operator's options for the sandbox, its reported status, and the methods by which a contract can be started. */
+
 /** auto: used where it works, else the node warns. on: nothing runs without it. off: never used. */
 export type SandboxMode = 'auto' | 'on' | 'off'
 

@@ -1,3 +1,5 @@
+/** Decides whether it pays to start a contract's interpreter speculatively, before its ledger has closed. */
+
 import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 
@@ -13,7 +15,10 @@ export function hasIdleCore(): boolean {
   }
 }
 
-/** Decides whether to start an interpreter ahead. A start that is thrown away doubles the cost, so repeated misses pause it. */
+/**
+ * Backs off exponentially after misses. A miss is an interpreter that was started ahead and could not be used, which
+ * doubles the cost of that start.
+ */
 export class AheadPolicy {
   hits = 0
   #isWaiting = false

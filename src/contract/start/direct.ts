@@ -8,7 +8,7 @@ import type { RecordProcess, RunningContract, StartSpec, StartTools } from './ty
 
 /**
  * Starts a contract on a machine that cannot run the launcher. A shell sets the limits, and bwrap makes a sandbox for
- * this execution alone. The portable way starts every contract like this. Throws a system error.
+ * this execution alone. The POSIX fallback starts every contract like this. Throws a system error.
  */
 export async function startDirectly(
   { libc, group, sandbox, portable }: StartTools,

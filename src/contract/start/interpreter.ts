@@ -1,4 +1,9 @@
-/** Recognises the starts of Node.js and Python in which no code of the contract runs before the interpreter looks for its script. */
+/**
+ * Decides whether a contract's interpreter may be started ahead of its ledger, to hide its start-up time. The launcher
+ * then pauses the interpreter when it first touches the script. That is safe only if no code of the contract can run
+ * earlier, so only plain commands of Node.js and Python qualify.
+ */
+
 import { basename, join } from 'node:path'
 import { interpreterOf, isInState, isWithin } from '../sandbox/programs.js'
 import { isInSystem } from '../sandbox/system-paths.js'

@@ -1,3 +1,9 @@
+/**
+ * Starts a contract's process, for the supervisor. At the node's start it probes the methods in `StartMethod`, and
+ * keeps the cheapest that works. It owns the launcher, replaces it when it is stale, and uses the idle time between
+ * executions to prepare the next sandbox or to start an interpreter ahead.
+ */
+
 import type { Logger } from 'pino'
 import { errorCodeOf } from '../../base/thrown.js'
 import { type BoundLibc, hasCalls } from '../../system/libc.js'
@@ -49,7 +55,7 @@ export interface StartFacts {
   lastReason: string | null
 }
 
-/** Starts contracts by the cheapest method that works on this machine, and replaces a launcher that is stale. */
+/** Starts contracts by the cheapest method that works on this machine. */
 export class Starter {
   readonly facts: StartFacts = { method: 'direct', replaced: 0, lastReason: null }
   readonly ahead = new AheadPolicy()

@@ -1,4 +1,9 @@
-/** Puts the tracer of src/native/tracer around a contract. */
+/**
+ * Builds the command that runs a contract under the tracer (src/native/tracer), which intercepts system calls with
+ * ptrace. The tracer gives adapted programs a deterministic clock and random bytes, and lets `hp-p2p check` simulate
+ * different machines.
+ */
+
 import { type BoundLibc, hasCalls } from '../../system/libc.js'
 import { readNativeProgram } from '../../system/native-programs.js'
 

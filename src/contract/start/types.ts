@@ -1,3 +1,5 @@
+/** The types between the code that decides what to start and the code that starts it. */
+
 import type { BoundLibc } from '../../system/libc.js'
 import type { ContractLimits } from '../limits.js'
 import type { PosixFallback } from '../posix-fallback/posix-fallback.js'
@@ -40,20 +42,20 @@ export interface StartTools {
   group: ControlGroup | null
   /** Null if the contract runs without a sandbox. */
   sandbox: Sandbox | null
-  /** This is set on the portable way, which has neither a group nor a sandbox. */
+  /** This is set under the POSIX fallback, which has neither a control group nor a sandbox. */
   portable?: PosixFallback | undefined
 }
 
-/** Records the process through which a restarted node can end this contract. If it throws, the start fails. */
+/** Records the pid through which a restarted node can kill this contract. If it throws, the start fails. */
 export type RecordProcess = (pid: number) => void
 
 /** The caller waits for `whenEnded` once, and then calls `clear`. */
 export interface RunningContract extends Processes {
   /** The process group to signal, where `measure` can name no pids. */
   group?: number
-  /** The process group of a contract that the kernel would not end with the node. */
+  /** The process group of a contract that the kernel would not kill when the node dies. */
   looseGroup?: number | undefined
-  /** True for a command of the user, which ends when the user says so. */
+  /** True for a command of the user, such as a debugger, which runs until the user quits it. */
   isDebugger?: boolean
   /** True if the sandbox no longer shows or hides the files that a new one would. */
   isStale?(): boolean

@@ -77,7 +77,7 @@ export class MarkedRun {
       this.#passedMs = untilMs
       if (untilMs < this.#nextLookMs) break
       this.#nextLookMs += LOOK_MS
-      this.#isOvertime = typeof this.#clock?.look() === 'string' || untilMs >= limitMs
+      this.#isOvertime = typeof this.#clock?.poll() === 'string' || untilMs >= limitMs
       if (this.#isOvertime) return false
     }
     return true

@@ -26,14 +26,14 @@ describe('what a contract adds to a disk', needs('root, to mount a file system',
     writeFileSync(join(dir, 'before'), Buffer.alloc(10 * MB, 1))
     const room = new FreeSpaceGuard(dir)
     writeFileSync(join(dir, 'first'), Buffer.alloc(10 * MB, 1))
-    expect(room.look()).toBeNull()
+    expect(room.poll()).toBeNull()
     writeFileSync(join(dir, 'second'), Buffer.alloc(2 * MB, 1))
-    expect(room.look()).toBe('lack of disk space: what it adds is kept twice')
+    expect(room.poll()).toBe('lack of disk space: what it adds is kept twice')
     rmSync(join(dir, 'second'))
-    expect(room.look()).toBeNull()
+    expect(room.poll()).toBeNull()
     // What was there before it counts for nothing.
     writeFileSync(join(dir, 'second'), Buffer.alloc(10 * MB, 1))
-    expect(new FreeSpaceGuard(dir).look()).toBeNull()
+    expect(new FreeSpaceGuard(dir).poll()).toBeNull()
   })
 
   it('has to where the state lies on a disk of its own', () => {
@@ -41,6 +41,6 @@ describe('what a contract adds to a disk', needs('root, to mount a file system',
     mountSmallDisk(join(dir, 'state'), 8)
     const room = new FreeSpaceGuard(dir)
     writeFileSync(join(dir, 'state', 'data'), Buffer.alloc(5 * MB, 1))
-    expect(room.look()).toMatch(/^lack of disk space/)
+    expect(room.poll()).toMatch(/^lack of disk space/)
   })
 })

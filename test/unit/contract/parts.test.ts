@@ -415,9 +415,9 @@ describe('DiskUsage', () => {
       })
     const usage = new DiskUsage(dir)
     // Fewer bytes than anything has.
-    expect(usage.look(-1, [])).toBeNull()
+    expect(usage.poll(-1, [])).toBeNull()
     expect(isOpen()).toBe(true)
-    while (usage.look(-1, []) === null);
+    while (usage.poll(-1, []) === null);
     expect(isOpen()).toBe(false)
   })
 
@@ -428,7 +428,7 @@ describe('DiskUsage', () => {
     for (let index = 0; index < 10_000; index++) closeSync(openSync(join(many, String(index)), 'w'))
     const usage = new DiskUsage(dir)
     const limit = 48 * 1024 * 1024
-    expect(usage.look(limit, [])).toBeNull()
+    expect(usage.poll(limit, [])).toBeNull()
     writeFileSync(join(dir, 'large'), Buffer.alloc(limit / 2))
     expect(await usage.finish(limit)).toBe(`disk limit of ${limit} bytes`)
   })
@@ -462,7 +462,7 @@ describe('DiskUsage', () => {
 
     it('does not end an execution on a count that was made during it', async () => {
       const { usage, growUnseen } = mount()
-      expect(usage.look(limit, [])).toBeNull()
+      expect(usage.poll(limit, [])).toBeNull()
       growUnseen()
       expect(await usage.finish(limit)).toBe(reason)
     })
@@ -472,7 +472,7 @@ describe('DiskUsage', () => {
       expect(await usage.finish(limit)).toBeNull()
       growUnseen()
       clock.mockReturnValue(1001)
-      expect(usage.look(limit, [])).toBe(reason)
+      expect(usage.poll(limit, [])).toBe(reason)
     })
   })
 
@@ -496,9 +496,9 @@ describe('DiskUsage', () => {
     unlinkSync(join(dir, 'file'))
     const usage = new DiskUsage(dir)
     const pids = Array<number>(200).fill(process.pid)
-    expect(usage.look(512 * 1024, pids)).toBeNull()
+    expect(usage.poll(512 * 1024, pids)).toBeNull()
     let reason: string | null = null
-    while (reason === null) reason = usage.look(512 * 1024, pids)
+    while (reason === null) reason = usage.poll(512 * 1024, pids)
     expect(reason).toBe('disk limit of 524288 bytes')
   })
 
@@ -516,13 +516,13 @@ describe('DiskUsage', () => {
       const clock = vi.spyOn(performance, 'now').mockReturnValue(0)
       onCleanup(() => clock.mockRestore())
       // Root's, which shows nothing to others.
-      const look = () => usage.look(limit, [1])
-      expect(look()).toBeNull()
+      const poll = () => usage.poll(limit, [1])
+      expect(poll()).toBeNull()
       const file = openSync(join(dir, 'file'), 'w+')
       onCleanup(() => closeQuietly(file))
       unlinkSync(join(dir, 'file'))
       writeSync(file, Buffer.alloc(2 * limit))
-      expect(look()).toBe(`disk limit of ${limit} bytes`)
+      expect(poll()).toBe(`disk limit of ${limit} bytes`)
     }
   )
 })

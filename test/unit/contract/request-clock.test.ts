@@ -32,7 +32,7 @@ function start(isSet = true) {
     pass(ms: number, stepMs = 50): string | null {
       for (let left = ms; left > 0; left -= stepMs) {
         vi.advanceTimersByTime(stepMs)
-        const reason = clock.look()
+        const reason = clock.poll()
         if (reason !== null) return reason
       }
       return null

@@ -69,15 +69,15 @@ describe('what contracts leave behind', () => {
     // The event loop stands still here, so the first poll sees a zombie that Node.js has yet to collect.
     ofNode.kill('SIGKILL')
     while (readUsage(ofNode.pid as number)?.state !== 'Z');
-    reaper.look()
+    reaper.poll()
     expect(readUsage(ofNode.pid as number)?.state).toBe('Z')
     expect(await told).toEqual([null, 'SIGKILL'])
     const stray = Number(execFileSync('/bin/sh', ['-c', STRAY]))
     await until(() => {
-      reaper.look()
+      reaper.poll()
       return readUsage(stray) === null
     })
-    reaper.look()
+    reaper.poll()
     expect(await own.whenEnded()).toEqual({ exitCode: 7, signal: null })
   })
 
