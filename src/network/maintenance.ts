@@ -8,7 +8,7 @@ const CHECK_INTERVAL_MS = 1000
 export function startMaintenance(parts: Parts): void {
   const { options, limits, log, tasks, scores, dialer, liveness, peerExchange, relays } = parts
   const localAddresses = new LocalAddresses()
-  localAddresses.look()
+  localAddresses.poll()
   tasks.every(CHECK_INTERVAL_MS, () => check(parts, localAddresses))
   tasks.every(limits.pingIntervalMs, () => liveness.pingAll())
   tasks.every(limits.peersExchangeIntervalMs, () => {
@@ -22,7 +22,7 @@ export function startMaintenance(parts: Parts): void {
 function check(parts: Parts, localAddresses: LocalAddresses): void {
   parts.trustedIps.refresh()
   parts.time.check()
-  if (localAddresses.look()) onAddressChange(parts)
+  if (localAddresses.poll()) onAddressChange(parts)
   parts.peers.abortFrom(localAddresses.isGone)
   parts.gossipMonitor.check()
   if (parts.liveness.check()) parts.statusExchange.announceStatus()

@@ -1,7 +1,7 @@
 /** What keeps a node from voting, as it tells its peers. Only bits travel, so no peer chooses words that an operator reads. */
 
 /** The position in this list gives the bit, from the second lowest on. New entries go to the end. */
-const TOLD = [
+const REASONS = [
   'journal-lost',
   'ledgers-lost',
   'parent-replaced',
@@ -13,20 +13,23 @@ const TOLD = [
 ] as const
 
 /** `other` stands for the bits of a later release. */
-export type NonVotingReason = (typeof TOLD)[number] | 'other'
+export type NonVotingReason = (typeof REASONS)[number] | 'other'
 
 /** The lowest bit tells a node without handicaps from a release that knows none. */
-const TELLS = 1
+const IS_REPORTED = 1
 const bitOf = (index: number): number => 2 << index
 
-export function encodeNonVotingReasons(handicaps: readonly NonVotingReason[] | undefined): number {
-  if (handicaps === undefined) return 0
-  return TOLD.reduce((bits, name, index) => (handicaps.includes(name) ? bits | bitOf(index) : bits), TELLS)
+export function encodeNonVotingReasons(nonVotingReasons: readonly NonVotingReason[] | undefined): number {
+  if (nonVotingReasons === undefined) return 0
+  return REASONS.reduce(
+    (bits, name, index) => (nonVotingReasons.includes(name) ? bits | bitOf(index) : bits),
+    IS_REPORTED
+  )
 }
 
 /** Returns the field for a hello or status, which is absent if the sender does not tell. */
-export function decodeNonVotingReasons(bits: number): { handicaps?: NonVotingReason[] } {
-  if ((bits & TELLS) === 0) return {}
-  const handicaps: NonVotingReason[] = TOLD.filter((_, index) => (bits & bitOf(index)) !== 0)
-  return { handicaps: bits >= bitOf(TOLD.length) ? [...handicaps, 'other'] : handicaps }
+export function decodeNonVotingReasons(bits: number): { nonVotingReasons?: NonVotingReason[] } {
+  if ((bits & IS_REPORTED) === 0) return {}
+  const nonVotingReasons: NonVotingReason[] = REASONS.filter((_, index) => (bits & bitOf(index)) !== 0)
+  return { nonVotingReasons: bits >= bitOf(REASONS.length) ? [...nonVotingReasons, 'other'] : nonVotingReasons }
 }

@@ -64,7 +64,7 @@ export class SelfInfo {
 
   status(): PeerStatus {
     const { options, nat, liveness } = this.#parts
-    const { seq, lcl, role, handicaps, fullHistory } = options.node.describe()
+    const { seq, lcl, role, nonVotingReasons, fullHistory } = options.node.describe()
     return {
       seq,
       lcl,
@@ -73,7 +73,7 @@ export class SelfInfo {
       addresses: this.addresses(),
       relay: nat.offersRelay,
       unreached: liveness.unreached,
-      ...(handicaps && { handicaps }),
+      ...(nonVotingReasons && { nonVotingReasons }),
       fullHistory
     }
   }

@@ -26,7 +26,7 @@ export interface SelfDescription {
   /** The recoveries that the operator has named. One that is not in the ledgers yet has the number 0. */
   recoveries?: { hash: Hash; seq: number }[]
   /** What keeps the node from voting, or would if it were a validator. Releases before wire version 6 do not tell. */
-  handicaps?: NonVotingReason[]
+  nonVotingReasons?: NonVotingReason[]
   /** The node has every ledger, and deletes none. Those releases do not tell this either. */
   fullHistory?: boolean
 }
@@ -64,7 +64,7 @@ export interface PeerStatus {
   relay: boolean
   /** Members of the UNL to which the node has no working connection. */
   unreached: PublicKey[]
-  handicaps?: NonVotingReason[]
+  nonVotingReasons?: NonVotingReason[]
   fullHistory?: boolean
 }
 
@@ -102,7 +102,7 @@ export interface PeerInfo {
   /** The same in its last hello, even a refused one; null if there was none. */
   lastWireVersion: number | null
   /** What it says keeps it from voting; null while not connected, and if its release does not tell. */
-  handicaps: NonVotingReason[] | null
+  nonVotingReasons: NonVotingReason[] | null
   /** Whether it says that it keeps every ledger; null in the same cases. */
   fullHistory: boolean | null
   seq: number | null

@@ -18,9 +18,9 @@ export function networkOptions(
   {
     users,
     wire,
-    handicaps,
+    nonVotingReasons,
     guests
-  }: { users: UserInputs; wire: WireUpgrade; handicaps: OwnNonVotingReasons; guests: Guests },
+  }: { users: UserInputs; wire: WireUpgrade; nonVotingReasons: OwnNonVotingReasons; guests: Guests },
   log: Logger
 ): NetworkOptions {
   const { networkId, genesis, ledgers, chain } = disk
@@ -38,7 +38,7 @@ export function networkOptions(
         recoveries: disk.recoveries.listed,
         seq: ledgers.tip().seq,
         lcl: ledgers.tip().hash,
-        handicaps: handicaps.current,
+        nonVotingReasons: nonVotingReasons.current,
         fullHistory: keepsFullHistory(config, ledgers)
       }),
       oldestWire: (peer) => wire.oldestFor(peer),

@@ -23,7 +23,7 @@ import { DEFAULT_LIMITS as NETWORK_LIMITS, openNetwork } from '../network/index.
 import { serveOperator } from '../operator/index.js'
 import type { NodeView } from '../operator/node-view.js'
 import { OwnNonVotingReasons } from '../operator/own-non-voting-reasons.js'
-import { findReasonToWait } from '../operator/quorum-guard.js'
+import { checkProposalSafety } from '../operator/quorum-guard.js'
 import { CloseTimes } from '../replication/close-times.js'
 import { Differences } from '../replication/differences/differences.js'
 import { openDisk } from '../replication/disk.js'
@@ -102,10 +102,10 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const { signal } = lifecycle
   const wire = new WireUpgrade(chain, signer.publicKey, log, disk.tip.seq)
   const users = new UserInputs({ config, networkId, chain, wire, tip: { ...disk.tip, knownFrom }, log })
-  const handicaps = new OwnNonVotingReasons()
+  const nonVotingReasons = new OwnNonVotingReasons()
   const lists = await GuestLists.open({ self: signer.publicKey, ledgers, chain })
   const guests = new Guests({ lists, chain, isClosed: config.network.restrict, signal, log })
-  const network = await openNetwork(networkOptions(config, disk, { users, wire, handicaps, guests }, log))
+  const network = await openNetwork(networkOptions(config, disk, { users, wire, nonVotingReasons, guests }, log))
   wire.connect(network)
   disk.recoveries.connect(network)
   lifecycle.onStop('network', () => network.stop())
@@ -155,8 +155,8 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const { publicKey } = signer
   approvals.guardWith(
     (approval, carried) =>
-      (approval.kind === 'program' ? programs.faults.findRefusal(approval.hash) : null) ??
-      findReasonToWait({ ...base, publicKey, closes, driver, handicaps, approvals }, approval, carried)
+      (approval.kind === 'program' ? programs.faults.checkProgram(approval.hash) : null) ??
+      checkProposalSafety({ ...base, publicKey, closes, driver, nonVotingReasons, approvals }, approval, carried)
   )
 
   // Inputs
@@ -199,7 +199,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const subscriptions = events.serve(reads)
   const http = createHttpService({ ...baseFor('users'), requests, reads, subscriptions, programs, agreedState })
 
-  handicaps.connect({ network, driver, executor, programs, backlog })
+  nonVotingReasons.connect({ network, driver, executor, programs, backlog })
 
   // These two lines close the circle: what consensus draws on, and what follows from each closed ledger, in order.
   driver.connect({ source, executor, catchUp })
@@ -266,7 +266,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     recoveries: disk.recoveries,
     approvals,
     wire,
-    handicaps,
+    nonVotingReasons,
     invitations,
     guests,
     pool,

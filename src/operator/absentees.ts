@@ -5,27 +5,27 @@ import type { NonVotingReason } from '../network/index.js'
 import { type Obstacle, Voters, type VotersView } from './voters.js'
 
 /** `forget-votes` ends these. */
-const FORGETFUL: readonly NonVotingReason[] = ['journal-lost', 'ledgers-lost', 'parent-replaced']
+const LOST_VOTES: readonly NonVotingReason[] = ['journal-lost', 'ledgers-lost', 'parent-replaced']
 
 const ASK_IT = '`hp-p2p doctor` on that node'
 
 /** What the network can do without the absent validators. */
-type Outlook = 'closes' | 'stands' | 'stands-until-votes-are-forgotten'
+type Outlook = 'closes' | 'halted' | 'halted-until-votes-are-forgotten'
 
-/** @param isStill no ledger has closed for a long time */
-export function findAbsentees(node: VotersView, isStill: boolean): Absentee[] {
+/** @param isStalled no ledger has closed for a long time */
+export function findAbsentees(node: VotersView, isStalled: boolean): Absentee[] {
   const { unl } = node.chain.agreed
   const size = { validators: unl.length, quorum: node.driver.quorum }
-  const voters = new Voters(node, isStill)
+  const voters = new Voters(node, isStalled)
   const absent = unl.flatMap((publicKey) => {
     const obstacle = voters.findObstacle(publicKey, size)
     return obstacle === null ? [] : [{ publicKey, obstacle }]
   })
   const spare = size.validators - size.quorum
-  const forgetful = absent.filter(({ obstacle }) => isForgetful(obstacle))
-  let outlook: Outlook = absent.length > spare ? 'stands' : 'closes'
+  const withLostVotes = absent.filter(({ obstacle }) => hasLostVotes(obstacle))
+  let outlook: Outlook = absent.length > spare ? 'halted' : 'closes'
   // Forgetting votes risks a fork, so it is advised only when no other validator's return would help.
-  if (isStill && forgetful.length > spare) outlook = 'stands-until-votes-are-forgotten'
+  if (isStalled && withLostVotes.length > spare) outlook = 'halted-until-votes-are-forgotten'
   return absent.map(({ publicKey, obstacle }) => ({
     publicKey,
     cause: nameCause(obstacle),
@@ -34,15 +34,15 @@ export function findAbsentees(node: VotersView, isStill: boolean): Absentee[] {
   }))
 }
 
-function isForgetful(obstacle: Obstacle): boolean {
-  return obstacle.cause === 'handicap' && FORGETFUL.includes(obstacle.handicap)
+function hasLostVotes(obstacle: Obstacle): boolean {
+  return obstacle.cause === 'self-reported' && LOST_VOTES.includes(obstacle.reason)
 }
 
 function nameCause(obstacle: Obstacle): Absentee['cause'] {
   if (obstacle.cause === 'cut-off') return 'unreachable'
   if (obstacle.cause === 'unheard') return 'silent'
-  if (obstacle.cause !== 'handicap') return obstacle.cause
-  return isAbstentionCause(obstacle.handicap) || obstacle.handicap === 'other' ? 'silent' : 'lagging'
+  if (obstacle.cause !== 'self-reported') return obstacle.cause
+  return isAbstentionCause(obstacle.reason) || obstacle.reason === 'other' ? 'silent' : 'lagging'
 }
 
 /** Completes a sentence that begins with the node's name. */
@@ -63,24 +63,24 @@ export function describeObstacle(obstacle: Obstacle): string {
     case 'frozen':
       return 'is connected, but has stopped answering'
     case 'too-old':
-      return `is too old: it speaks wire version ${obstacle.speaks}, and the network needs ${obstacle.needed}`
+      return `is too old: it speaks wire version ${obstacle.wireVersion}, and the network needs ${obstacle.needed}`
     case 'lagging':
       return `is not in sync yet${obstacle.seq === null ? '' : `: it is at ledger ${obstacle.seq} of ${obstacle.tip}`}`
     case 'unheard':
       return 'is connected, but sends no votes'
-    case 'handicap':
-      return describeNonVotingReason(obstacle.handicap)
+    case 'self-reported':
+      return describeNonVotingReason(obstacle.reason)
   }
 }
 
-function describeNonVotingReason(handicap: NonVotingReason): string {
-  if (isAbstentionCause(handicap)) return `abstains: ${explainAbstention(handicap)}`
+function describeNonVotingReason(reason: NonVotingReason): string {
+  if (isAbstentionCause(reason)) return `abstains: ${explainAbstention(reason)}`
   return {
     'no-state': 'lacks the agreed state',
     'no-program': 'lacks the deployed program',
     backlog: 'is far behind with its executions',
     other: 'does not vote, for a reason that only a newer release knows'
-  }[handicap]
+  }[reason]
 }
 
 function adviseOn(obstacle: Obstacle, outlook: Outlook): string {
@@ -111,20 +111,20 @@ function adviseOn(obstacle: Obstacle, outlook: Outlook): string {
       return `wait while it catches up; if it does not, run ${ASK_IT}`
     case 'unheard':
       return `run ${ASK_IT}, and read its log`
-    case 'handicap':
-      return adviseOnNonVoting(obstacle.handicap, outlook)
+    case 'self-reported':
+      return adviseOnNonVoting(obstacle.reason, outlook)
   }
 }
 
-function adviseOnNonVoting(handicap: NonVotingReason, outlook: Outlook): string {
-  if (FORGETFUL.includes(handicap)) {
+function adviseOnNonVoting(reason: NonVotingReason, outlook: Outlook): string {
+  if (LOST_VOTES.includes(reason)) {
     if (outlook === 'closes') return 'wait, and keep the other validators running: it votes again within about a minute'
-    if (outlook === 'stands')
+    if (outlook === 'halted')
       return 'it votes again after ledgers have closed without it: bring back the other validators'
     return 'too few validators remember their votes: once no node has newer ledgers, stop the validators that abstain, run `hp-p2p forget-votes` on each, and start them'
   }
-  if (isAbstentionCause(handicap))
+  if (isAbstentionCause(reason))
     return 'it repairs the ledger from peers; if no peer has that ledger, stop the node and give it an export with `hp-p2p ledger import`'
-  if (handicap === 'backlog') return 'wait; if it stays behind, it needs a faster machine'
-  return handicap === 'other' ? `run ${ASK_IT}` : `it fetches that from peers; if this lasts, ${ASK_IT} says why`
+  if (reason === 'backlog') return 'wait; if it stays behind, it needs a faster machine'
+  return reason === 'other' ? `run ${ASK_IT}` : `it fetches that from peers; if this lasts, ${ASK_IT} says why`
 }

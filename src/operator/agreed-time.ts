@@ -45,7 +45,7 @@ export class TimeWatch {
     this.#log = log
   }
 
-  look(): void {
+  poll(): void {
     const aheadMs = timeAheadMs(this.#node)
     if (aheadMs > 0 === this.#isAhead) return
     this.#isAhead = aheadMs > 0

@@ -21,7 +21,7 @@ import type { NodeView } from './node-view.js'
 const SELF_UPGRADING =
   'a hotpocket contract is part of the agreed state and replaces itself: send it the new version as an input, and let it write the files, and bin_path in patch.cfg'
 
-function findRefusal({ chain, wire, approvals }: NodeView): string | null {
+function checkDeployable({ chain, wire, approvals }: NodeView): string | null {
   if (chain.agreed.interface === 'hotpocket') return SELF_UPGRADING
   if (wireOf(chain.agreed) >= WIRE.programs) return null
   return (
@@ -32,7 +32,7 @@ function findRefusal({ chain, wire, approvals }: NodeView): string | null {
 export async function viewDeployments(node: NodeView): Promise<DeploymentsView> {
   return {
     deployments: await readDeployments(node.ledgers),
-    refusal: findRefusal(node),
+    refusal: checkDeployable(node),
     wireVersion: wireOf(node.chain.agreed),
     grants: grantsOf(node.config.contract)
   }
@@ -45,7 +45,7 @@ export function describeProgram(node: NodeView, hash: Hash, signal: AbortSignal)
 
 /** Fetches a program before its approval. The quorum that puts it in force can therefore run it and hand it on. */
 export async function prepareApproval(node: NodeView, hash: Hash): Promise<void> {
-  const refusal = findRefusal(node)
+  const refusal = checkDeployable(node)
   if (refusal !== null) throw new AdminError('bad-request', refusal)
   const { programs, config, signal } = node
   await checkBin(config.dir)
@@ -69,7 +69,7 @@ async function checkReadsState({ chain, programs }: NodeView, hash: Hash): Promi
   // Naming the program in force takes an approval back, which must always be possible.
   if (hash === (chain.agreed.program ?? ORIGINAL_PROGRAM)) return
   await programs.faults.examine(hash)
-  const refusal = programs.faults.findRefusal(hash)
+  const refusal = programs.faults.checkProgram(hash)
   if (refusal !== null) throw new AdminError('bad-request', refusal)
 }
 

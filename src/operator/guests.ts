@@ -42,14 +42,14 @@ export async function expelGuest(node: NodeView, publicKey: PublicKey): Promise<
   const revoked = await node.invitations.revoke(publicKey)
   const wasGuest = (await node.guests.setObserver(publicKey, false)) || revoked > 0
   if (wasGuest) node.log.info({ peer: publicKey }, `the operator has expelled node ${publicKey}`)
-  const way = findWayIn(node, publicKey)
+  const way = checkShutOut(node, publicKey)
   if (way !== null)
     throw new AdminError('refused', `${wasGuest ? 'that node is no guest here any more, but ' : ''}${way}`)
   if (!wasGuest) throw new AdminError('not-found', 'that node is no guest: `hp-p2p peers guests` lists them')
   return { publicKey }
 }
 
-function findWayIn({ config, chain, guests }: NodeView, key: PublicKey): string | null {
+function checkShutOut({ config, chain, guests }: NodeView, key: PublicKey): string | null {
   if (chain.isValidator(key)) return 'it is a validator: `hp-p2p unl remove` it'
   if (!config.network.restrict) return 'this node admits everybody: set "restrict": true in hp.cfg on all nodes'
   if (config.network.observers.includes(key)) return 'hp.cfg lists it in "observers": take it out, and restart the node'

@@ -16,9 +16,9 @@ const RISKS_MS = 60_000
 export async function serveOperator(node: NodeView, lock: NodeLock, lifecycle: Lifecycle): Promise<AdminSource> {
   const { config, log, signal } = node
   lifecycle.directory.watch((problem) => lifecycle.fail(problem))
-  const watches = [new StandstillWatch(node, log), new TimeWatch(node, log), node.handicaps]
+  const watches = [new StandstillWatch(node, log), new TimeWatch(node, log), node.nonVotingReasons]
   const timer = setInterval(() => {
-    for (const watch of watches) watch.look()
+    for (const watch of watches) watch.poll()
   }, WATCH_MS)
   signal.addEventListener('abort', () => {
     clearInterval(timer)
@@ -37,13 +37,13 @@ export async function serveOperator(node: NodeView, lock: NodeLock, lifecycle: L
 /** Logs each risk once, when it appears. */
 function logRisks(node: NodeView): void {
   let known: string[] = []
-  const look = (): void => {
+  const poll = (): void => {
     const risks = describeRisks(node)
     for (const risk of risks) if (!known.includes(risk)) node.log.warn(risk)
     known = risks
   }
-  look()
-  const timer = setInterval(look, RISKS_MS)
+  poll()
+  const timer = setInterval(poll, RISKS_MS)
   node.signal.addEventListener('abort', () => clearInterval(timer))
 }
 

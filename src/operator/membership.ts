@@ -19,7 +19,7 @@ import type { ConfigApproval, PublicKey } from '../model/index.js'
 import { prepareApproval } from './deploys.js'
 import { describeLostGuests } from './guests.js'
 import { type NodeView, quorumStatus } from './node-view.js'
-import { findDanger } from './quorum-guard.js'
+import { checkApprovalSafety } from './quorum-guard.js'
 
 function roleOf(node: NodeView): 'validator' | 'observer' {
   return node.driver.isValidator ? 'validator' : 'observer'
@@ -103,7 +103,7 @@ export async function approve(
       await node.trials.noteApproval()
     }
     const next = node.approvals.preview(wanted, node.chain.agreed)
-    const danger = wanted.kind === 'program' ? null : findDanger(node, wanted, next)
+    const danger = wanted.kind === 'program' ? null : checkApprovalSafety(node, wanted, next)
     if (danger !== null && !force) throw new AdminError('refused', danger)
     if (danger !== null) notes.push(danger)
     if (wanted.kind === 'remove-validator') notes.push(...describeLostGuests(node, wanted.key))

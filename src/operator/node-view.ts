@@ -42,7 +42,7 @@ export interface NodeView {
   readonly trials: Trials
   readonly invitations: Invitations
   readonly guests: Guests
-  readonly handicaps: OwnNonVotingReasons
+  readonly nonVotingReasons: OwnNonVotingReasons
   readonly wire: WireUpgrade
   readonly state: StateStore
   readonly log: Logger

@@ -28,15 +28,15 @@ export class OwnNonVotingReasons {
   get current(): NonVotingReason[] {
     if (this.#parts === null) return []
     const { driver, executor, programs, backlog } = this.#parts
-    const handicaps: NonVotingReason[] = [...driver.abstentionCauses]
-    if (executor.diverged !== null) handicaps.push('no-state')
-    if (programs.problem !== null) handicaps.push('no-program')
-    if (backlog.lagMs > BACKLOG_MS) handicaps.push('backlog')
-    return handicaps
+    const nonVotingReasons: NonVotingReason[] = [...driver.abstentionCauses]
+    if (executor.diverged !== null) nonVotingReasons.push('no-state')
+    if (programs.problem !== null) nonVotingReasons.push('no-program')
+    if (backlog.lagMs > BACKLOG_MS) nonVotingReasons.push('backlog')
+    return nonVotingReasons
   }
 
   /** Each ledger sends a status anyway, but a handicap may be the reason why no ledger closes. */
-  look(): void {
+  poll(): void {
     const current = this.current.join()
     if (current !== this.#lastAnnounced) this.#parts?.network.updateSelf()
     this.#lastAnnounced = current

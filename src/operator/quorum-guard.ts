@@ -20,10 +20,10 @@ function changesQuorum(approval: ConfigApproval): boolean {
 }
 
 /** Returns why the operator should not approve this, or null. `next` is the config that would result. */
-export function findDanger(node: VotersView, approval: ConfigApproval, next: Unl): string | null {
+export function checkApprovalSafety(node: VotersView, approval: ConfigApproval, next: Unl): string | null {
   const voters = new Voters(node)
-  const unready = findUnready(voters, approval, next)
-  if (unready === null || approval.kind !== 'add-validator') return findLostQuorum(voters, next)
+  const unready = checkCandidate(voters, approval, next)
+  if (unready === null || approval.kind !== 'add-validator') return checkQuorum(voters, next)
   // This may quote the peer, so the reason of a held approval, which the console shows to anybody, leaves it out.
   const { lastError } = node.network.peer(approval.key)
   return lastError === null ? unready : `${unready} (last error: ${lastError})`
@@ -33,7 +33,7 @@ export function findDanger(node: VotersView, approval: ConfigApproval, next: Unl
  * Returns why a proposal should not carry the approval now, or null. Other validators may approve other changes, so a ledger can
  * fulfil it together with any part of the `carried` approvals. A quorum must vote after each of these outcomes.
  */
-export function findReasonToWait(
+export function checkProposalSafety(
   node: VotersView,
   approval: ConfigApproval,
   carried: readonly ConfigApproval[]
@@ -42,11 +42,11 @@ export function findReasonToWait(
   if (!changesQuorum(approval) || isFulfilled(approval, agreed)) return null
   const voters = new Voters(node)
   const next = applyApprovals(agreed, [approval])
-  const unready = findUnready(voters, approval, next)
+  const unready = checkCandidate(voters, approval, next)
   if (unready !== null) return unready
   const open = carried.filter((other) => changesQuorum(other) && !isFulfilled(other, next))
   for (const outcome of listWorstOutcomes(voters, next, open)) {
-    const lost = findLostQuorum(voters, outcome)
+    const lost = checkQuorum(voters, outcome)
     if (lost !== null) return lost
   }
   return null
@@ -56,25 +56,25 @@ export function findReasonToWait(
 function* listWorstOutcomes(voters: Voters, { unl, threshold }: Unl, approvals: ConfigApproval[]): Generator<Unl> {
   const keysOf = (kind: ConfigApproval['kind']): PublicKey[] =>
     approvals.flatMap((approval) => (approval.kind === kind && 'key' in approval ? [approval.key] : []))
-  const [coming, leaving] = [keysOf('add-validator'), keysOf('remove-validator')]
+  const [joining, leaving] = [keysOf('add-validator'), keysOf('remove-validator')]
   for (const percent of [
     threshold,
     ...approvals.flatMap((approval) => (approval.kind === 'set' ? [approval.value] : []))
   ]) {
-    for (let added = 0; added <= coming.length; added++) {
+    for (let added = 0; added <= joining.length; added++) {
       // No ledger removes the last validator.
       for (let removed = 0; removed <= leaving.length && removed < unl.length + added; removed++) {
         const size = sizeOf(unl.length + added - removed, percent)
         const votes = (key: PublicKey): number => Number(voters.findObstacle(key, size) === null)
-        const gone = [...leaving].sort((a, b) => votes(b) - votes(a)).slice(0, removed)
-        const come = [...coming].sort((a, b) => votes(a) - votes(b)).slice(0, added)
-        yield { unl: [...unl.filter((key) => !gone.includes(key)), ...come], threshold: percent }
+        const dropped = [...leaving].sort((a, b) => votes(b) - votes(a)).slice(0, removed)
+        const admitted = [...joining].sort((a, b) => votes(a) - votes(b)).slice(0, added)
+        yield { unl: [...unl.filter((key) => !dropped.includes(key)), ...admitted], threshold: percent }
       }
     }
   }
 }
 
-function findUnready(voters: Voters, approval: ConfigApproval, { unl, threshold }: Unl): string | null {
+function checkCandidate(voters: Voters, approval: ConfigApproval, { unl, threshold }: Unl): string | null {
   if (approval.kind !== 'add-validator') return null
   const obstacle = voters.findObstacle(approval.key, sizeOf(unl.length, threshold))
   if (obstacle === null) return null
@@ -85,7 +85,7 @@ function findUnready(voters: Voters, approval: ConfigApproval, { unl, threshold 
     : `${found}; ${NOT_READY_YET}`
 }
 
-function findLostQuorum(voters: Voters, { unl, threshold }: Unl): string | null {
+function checkQuorum(voters: Voters, { unl, threshold }: Unl): string | null {
   const size = sizeOf(unl.length, threshold)
   const absent = unl.flatMap((key) => {
     const obstacle = voters.findObstacle(key, size)

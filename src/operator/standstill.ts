@@ -26,8 +26,8 @@ export function findStandstill(node: View): Standstill | null {
   const { closes, driver, backlog } = node
   const { agreed } = node.chain
   const { silenceMs } = closes
-  const patienceMs = SILENCE_MS + agreed.roundtimeMs + (backlog.isExecuting ? agreed.execTimeoutMs : 0)
-  if (silenceMs <= patienceMs) return null
+  const thresholdMs = SILENCE_MS + agreed.roundtimeMs + (backlog.isExecuting ? agreed.execTimeoutMs : 0)
+  if (silenceMs <= thresholdMs) return null
   // More validators are ahead than may be faulty: the network goes on, and only this node lags.
   if (agreed.unl.filter((key) => node.catchUp.isBehind(key)).length > agreed.unl.length - driver.quorum) return null
   const heard = new Set(driver.heardWithin(HEARD_MS))
@@ -73,11 +73,11 @@ export class StandstillWatch {
     this.#log = log
   }
 
-  look(): void {
+  poll(): void {
     const { closes } = this.#node
     const nowMs = performance.now()
     const closedMs = nowMs - closes.silenceMs
-    if (this.#lastWarning !== null && closedMs > this.#lastWarning.atMs) this.#tellEnd(closedMs)
+    if (this.#lastWarning !== null && closedMs > this.#lastWarning.atMs) this.#reportEnd(closedMs)
     const standstill = findStandstill(this.#node)
     if (standstill === null) return
     const cause = describeCause(standstill)
@@ -94,7 +94,7 @@ export class StandstillWatch {
   }
 
   /** @param closedMs when the last ledger closed, by performance.now() */
-  #tellEnd(closedMs: number): void {
+  #reportEnd(closedMs: number): void {
     if (this.#lastWarning === null) return
     const seconds = Math.round((closedMs - this.#lastWarning.sinceMs) / 1000)
     this.#lastWarning = null

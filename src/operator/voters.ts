@@ -8,15 +8,15 @@ import type { NodeView } from './node-view.js'
 /** Validators resend their messages until the ledger closes: every second, or every four in a large network. */
 export const HEARD_MS = 5000
 /** A peer has told whom it cannot reach by this time after it connected. */
-const REACH_TOLD_MS = 10_000
+const REACH_REPORTED_MS = 10_000
 
 /** Why a node does not vote. */
 export type Obstacle =
   | { cause: 'down' | 'unreachable' | 'banned' | 'frozen' | 'cut-off' | 'unheard' }
   | { cause: 'refused'; by: 'us' | 'peer'; isOverRecovery: boolean }
-  | { cause: 'too-old'; speaks: number; needed: number }
+  | { cause: 'too-old'; wireVersion: number; needed: number }
   | { cause: 'lagging'; seq: number | null; tip: number }
-  | { cause: 'handicap'; handicap: NonVotingReason }
+  | { cause: 'self-reported'; reason: NonVotingReason }
 
 export interface UnlSize {
   validators: number
@@ -25,30 +25,30 @@ export interface UnlSize {
 
 export type VotersView = Pick<
   NodeView,
-  'chain' | 'closes' | 'driver' | 'handicaps' | 'network' | 'publicKey' | 'approvals'
+  'chain' | 'closes' | 'driver' | 'nonVotingReasons' | 'network' | 'publicKey' | 'approvals'
 >
 
 /** One look at the nodes. It keeps what it has seen, so each question needs a new one. */
 export class Voters {
   readonly #node: VotersView
-  readonly #isStill: boolean
+  readonly #isStalled: boolean
   readonly #peers = new Map<PublicKey, PeerInfo>()
 
-  /** @param isStill no ledger closes, so that every validator that takes part repeats its messages */
-  constructor(node: VotersView, isStill = false) {
+  /** @param isStalled no ledger closes, so that every validator that takes part repeats its messages */
+  constructor(node: VotersView, isStalled = false) {
     this.#node = node
-    this.#isStill = isStill
+    this.#isStalled = isStalled
   }
 
   /** Returns why the node would not vote in a UNL of this size, or null if nothing speaks against it. */
   findObstacle(key: PublicKey, size: UnlSize): Obstacle | null {
-    if (key === this.#node.publicKey) return findNonVotingReason(this.#node.handicaps.current, size)
+    if (key === this.#node.publicKey) return findNonVotingReason(this.#node.nonVotingReasons.current, size)
     const peer = this.#peer(key)
     if (!peer.connected) return this.#explainAbsence(peer)
     if (!peer.isResponsive) return { cause: 'frozen' }
-    const handicap = findNonVotingReason(peer.handicaps ?? [], size)
-    if (handicap !== null) return handicap
-    if (this.#isStill && this.#isCutOff(peer, size)) return { cause: 'cut-off' }
+    const reported = findNonVotingReason(peer.nonVotingReasons ?? [], size)
+    if (reported !== null) return reported
+    if (this.#isStalled && this.#isCutOff(peer, size)) return { cause: 'cut-off' }
     // A message about a recent ledger is newer than any status.
     if (this.#isHeard(peer)) return null
     const tip = this.#node.driver.tip.seq
@@ -57,15 +57,15 @@ export class Voters {
     return this.#shouldBeHeard(peer) ? { cause: 'unheard' } : null
   }
 
-  #explainAbsence({ publicKey, bannedUntil, lastWireVersion: speaks, refusal }: PeerInfo): Obstacle {
+  #explainAbsence({ publicKey, bannedUntil, lastWireVersion: wireVersion, refusal }: PeerInfo): Obstacle {
     const { agreed } = this.#node.chain
     if (bannedUntil !== null) return { cause: 'banned' }
     if (refusal?.code === 'recovery') return { cause: 'refused', by: refusal.by, isOverRecovery: true }
     const needed = Math.max(WIRE.oldestPeer, wireOf(agreed))
-    if (speaks !== null && speaks < needed) return { cause: 'too-old', speaks, needed }
+    if (wireVersion !== null && wireVersion < needed) return { cause: 'too-old', wireVersion, needed }
     if (refusal !== undefined) return { cause: 'refused', by: refusal.by, isOverRecovery: false }
     if (!agreed.unl.includes(publicKey)) return { cause: 'down' }
-    const witnesses = this.#answering().filter((peer) => connectedMs(peer) > REACH_TOLD_MS)
+    const witnesses = this.#answering().filter((peer) => connectedMs(peer) > REACH_REPORTED_MS)
     const reaching = witnesses.filter(({ unreached }) => !unreached.includes(publicKey))
     return { cause: 2 * reaching.length > witnesses.length ? 'unreachable' : 'down' }
   }
@@ -87,7 +87,7 @@ export class Voters {
   /** The time in which a voting validator has surely spoken. It spans the last ledger, however long that took. */
   get #windowMs(): number {
     const { closes } = this.#node
-    return this.#isStill ? HEARD_MS : HEARD_MS + closes.silenceMs + (closes.lastTookMs ?? 0)
+    return this.#isStalled ? HEARD_MS : HEARD_MS + closes.silenceMs + (closes.lastTookMs ?? 0)
   }
 
   /** Messages from before the connection do not count, because the peer may have restarted without its journal. */
@@ -104,7 +104,7 @@ export class Voters {
     if (!peer.inUnl) return false
     const { closes, driver } = this.#node
     // The messages of a slow validator come too late to be heard, but a ledger that needs them waits.
-    const hasMissed = this.#isStill || (closes.lastTookMs !== null && !driver.slowValidators.includes(peer.publicKey))
+    const hasMissed = this.#isStalled || (closes.lastTookMs !== null && !driver.slowValidators.includes(peer.publicKey))
     return hasMissed && connectedMs(peer) > this.#windowMs
   }
 
@@ -119,7 +119,10 @@ function connectedMs({ connectedSince }: PeerInfo): number {
   return connectedSince === null ? 0 : Date.now() - connectedSince
 }
 
-function findNonVotingReason(handicaps: readonly NonVotingReason[], { validators, quorum }: UnlSize): Obstacle | null {
-  const handicap = handicaps.find((name) => !isAbstentionCause(name) || forcesAbstention(name, validators, quorum))
-  return handicap === undefined ? null : { cause: 'handicap', handicap }
+function findNonVotingReason(
+  nonVotingReasons: readonly NonVotingReason[],
+  { validators, quorum }: UnlSize
+): Obstacle | null {
+  const reason = nonVotingReasons.find((name) => !isAbstentionCause(name) || forcesAbstention(name, validators, quorum))
+  return reason === undefined ? null : { cause: 'self-reported', reason }
 }

@@ -11,7 +11,7 @@ import { Pacer } from '../state/disk/pacer.js'
 import { byPath, type ContractFile, linkEntry, PIECE_BYTES, targetOf } from './manifest.js'
 
 /** Thousands of small files would otherwise wait for the thread pool one call at a time. */
-const FILES_AT_ONCE = 8
+const CONCURRENT_FILES = 8
 /** Up to this size a file is read synchronously, which costs a fraction of the calls through the thread pool. */
 const SMALL_BYTES = 64 * 1024
 
@@ -23,10 +23,10 @@ export async function forEachFile<T>(items: readonly T[], work: (item: T) => Pro
   const run = async (): Promise<void> => {
     while (next < items.length && errors.length === 0) {
       await work(items[next++] as T).catch((error: unknown) => errors.push(error))
-      if (pacer.due(FILES_AT_ONCE)) await pacer.pause()
+      if (pacer.due(CONCURRENT_FILES)) await pacer.pause()
     }
   }
-  await Promise.all(Array.from({ length: Math.min(FILES_AT_ONCE, items.length) }, run))
+  await Promise.all(Array.from({ length: Math.min(CONCURRENT_FILES, items.length) }, run))
   if (errors.length > 0) throw errors[0]
 }
 

@@ -20,7 +20,7 @@ import {
 
 export interface ListingOptions {
   /** Says why the file or folder at this real path may not be published, or returns null. */
-  findBar(real: string): string | null
+  checkPublishable(real: string): string | null
   /** Hears of an entry that cannot belong to a program. The listing goes on without it, unless this throws. */
   onProblem(words: string): void
   /** Only the problems and limits are of interest: no file is read, and none is listed. */
@@ -57,10 +57,10 @@ interface Entry {
 type Link = Entry & { link: string }
 
 /** A manifest lists no empty folder, so a link to one would lead nowhere. Dropping a link may empty another folder. */
-function withoutIdleLinks(links: Link[], files: ReadonlySet<string>): Link[] {
+function withoutDanglingLinks(links: Link[], files: ReadonlySet<string>): Link[] {
   const paths = [...files, ...links.map(({ path }) => path)].sort()
   const kept = links.filter(({ link }) => files.has(link) || hasBelow(paths, link))
-  return kept.length === links.length ? kept : withoutIdleLinks(kept, files)
+  return kept.length === links.length ? kept : withoutDanglingLinks(kept, files)
 }
 
 class Lister {
@@ -81,7 +81,7 @@ class Lister {
   async list(): Promise<Listing> {
     const found = await statOrNull(this.source)
     if (found?.isDirectory()) await this.#addWhole({ path: 'bin', place: await realpath(this.source) })
-    else if (found !== null) await this.#addAlone(found)
+    else if (found !== null) await this.#addSingleFile(found)
     for (const entry of this.#waiting) await this.#addLink(entry)
     const files: ContractFile[] = []
     await forEachFile(this.options.skipsContent ? [] : [...this.#files], async ([path, place]) => {
@@ -91,7 +91,7 @@ class Lister {
         (error: unknown) => this.#reportUnreadable(place, error)
       )
     })
-    const links = withoutIdleLinks(this.#links, new Set(files.map(({ path }) => path)))
+    const links = withoutDanglingLinks(this.#links, new Set(files.map(({ path }) => path)))
     return {
       files: [...files, ...links.map(({ path, link }) => linkEntry(path, link))].sort(byPath),
       sources: new Map([...this.#files, ...links.map(({ path, place }) => [path, place] as const)]),
@@ -99,10 +99,10 @@ class Lister {
     }
   }
 
-  async #addAlone(found: Stats): Promise<void> {
+  async #addSingleFile(found: Stats): Promise<void> {
     const path = `bin/${basename(this.source)}`
     if (isLeftOut(path)) this.options.onProblem(`${this.source} has the name of a hidden or temporary file: rename it`)
-    else if (this.#isNameSound({ path, place: this.source })) this.#addFile(path, await realpath(this.source), found)
+    else if (this.#isNameValid({ path, place: this.source })) this.#addFile(path, await realpath(this.source), found)
   }
 
   async #addWhole(folder: Entry): Promise<void> {
@@ -123,7 +123,7 @@ class Lister {
       const entry = { path: `${folder.path}/${each.name}`, place: join(folder.place, each.name) }
       const omission = findOmission(entry.path)
       if (omission === 'secret') this.#leftOut.push(entry.path)
-      if (omission !== null || !this.#isNameSound(entry)) continue
+      if (omission !== null || !this.#isNameValid(entry)) continue
       if (each.isSymbolicLink()) this.#waiting.push(entry)
       else if (each.isDirectory()) await this.#addFolder(entry, isPipScriptFolder(each.name, names))
       else files.push(entry)
@@ -144,8 +144,8 @@ class Lister {
   }
 
   #addFile(path: string, real: string, info: Stats): void {
-    const bar = this.options.findBar(real)
-    if (bar !== null) this.options.onProblem(`${real} ${bar}`)
+    const refusal = this.options.checkPublishable(real)
+    if (refusal !== null) this.options.onProblem(`${real} ${refusal}`)
     else if (!info.isFile()) this.#leftOut.push(path)
     else {
       this.#files.set(path, real)
@@ -162,8 +162,8 @@ class Lister {
     const link = this.#findInProgram(real)
     if (link === 'bin' || (link === null && `${place}/`.startsWith(`${real}/`)))
       return refuse('leads to a folder around it: remove it')
-    const bar = this.options.findBar(real)
-    if (bar !== null) return refuse(`leads to ${real}, which ${bar}`)
+    const refusal = this.options.checkPublishable(real)
+    if (refusal !== null) return refuse(`leads to ${real}, which ${refusal}`)
     if (link !== null && isLeftOut(link)) return refuse(`leads to ${real}, which stays behind: replace it with a copy`)
     if (link === null && real.includes('/node_modules/.pnpm/'))
       return refuse("leads to one of pnpm's packages, whose dependencies lie beside it: link the whole node_modules")
@@ -182,7 +182,7 @@ class Lister {
     return null
   }
 
-  #isNameSound({ path, place }: Entry): boolean {
+  #isNameValid({ path, place }: Entry): boolean {
     // U+FFFD stands for bytes that are not UTF-8.
     if (isProgramPath(path) && !path.includes('\uFFFD')) return true
     const rule = `a path in a program is UTF-8, without a backslash, and at most ${PATH_BYTES_MAX} bytes long`

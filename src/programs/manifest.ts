@@ -165,7 +165,7 @@ export function targetOf(path: string, link: string): string {
 }
 
 /** Says what keeps a release before wire version 6 from reading a manifest, or returns null. */
-function findNewFeature(manifest: ContractManifest): string | null {
+function describeNewFeature(manifest: ContractManifest): string | null {
   const { files, settings } = manifest
   const link = files.find((file) => file.link !== undefined)
   if (link !== undefined) return `the link ${link.path}`
@@ -185,7 +185,7 @@ export function describeTooNew(manifest: ContractManifest, wireVersion: number):
   const setting = manifest.settings?.find((each) => LATER_SETTINGS.has(keyOfSetting(each)))
   const needed = LATER_SETTINGS.get(keyOfSetting(setting ?? '')) ?? WIRE.largePrograms
   if (wireVersion >= needed) return null
-  const feature = setting === undefined ? findNewFeature(manifest) : `the setting ${setting}`
+  const feature = setting === undefined ? describeNewFeature(manifest) : `the setting ${setting}`
   if (feature === null) return null
   return `the program has ${feature}, which older releases cannot take, and the network is at wire version ${wireVersion}: update all validators, so that it moves to ${needed}`
 }

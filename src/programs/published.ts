@@ -9,10 +9,10 @@ import { hasSecretName, isLeftOut } from './left-out.js'
 import { listProgram } from './listing.js'
 import { type ContractManifest, checkPath, PIECE_BYTES, type ProgramCommand } from './manifest.js'
 
-type FindBar = (real: string) => string | null
+type PublishCheck = (real: string) => string | null
 
 /** A link may pass through a folder that the contract can write to, so only real paths are judged. */
-async function barsOf(dir: string, secrets: string[]): Promise<FindBar> {
+async function createPublishCheck(dir: string, secrets: string[]): Promise<PublishCheck> {
   const { cfg, hist, log } = contractPaths(dir)
   const resolve = (place: string) => realpath(place).catch(() => null)
   const [root, ...hidden] = await Promise.all([dir, cfg, hist, log, ...secrets].map(resolve))
@@ -24,12 +24,12 @@ async function barsOf(dir: string, secrets: string[]): Promise<FindBar> {
 }
 
 /** Unlike a deployed program, the original is whatever the operator has put into bin/. Its secrets must stay here. */
-async function openOriginal(config: NodeConfig): Promise<{ root: string; findBar: FindBar }> {
+async function openOriginal(config: NodeConfig): Promise<{ root: string; checkPublishable: PublishCheck }> {
   const root = await findOriginalRoot(config.dir)
-  const findPrivate = await barsOf(root, config.users.tls === null ? [] : [config.users.tls.keyPath])
+  const checkPrivate = await createPublishCheck(root, config.users.tls === null ? [] : [config.users.tls.keyPath])
   const realRoot = await realpath(root).catch(() => root)
-  const findSecret = (path: string) => (hasSecretName(path) || isLeftOut(path) ? 'may hold secrets' : null)
-  return { root, findBar: (real) => findPrivate(real) ?? findSecret(relative(realRoot, real)) }
+  const checkSecret = (path: string) => (hasSecretName(path) || isLeftOut(path) ? 'may hold secrets' : null)
+  return { root, checkPublishable: (real) => checkPrivate(real) ?? checkSecret(relative(realRoot, real)) }
 }
 
 /**
@@ -51,8 +51,8 @@ export async function checkOriginal(config: NodeConfig, onWithheld: (words: stri
 }
 
 async function listOriginal(config: NodeConfig, onProblem: (words: string) => void, skipsContent: boolean) {
-  const { root, findBar } = await openOriginal(config)
-  const listing = await listProgram(contractPaths(root).bin, { findBar, onProblem, skipsContent })
+  const { root, checkPublishable } = await openOriginal(config)
+  const listing = await listProgram(contractPaths(root).bin, { checkPublishable, onProblem, skipsContent })
   for (const path of listing.leftOut) onProblem(`${path} is hidden, or no ordinary file`)
   return listing
 }
@@ -68,11 +68,11 @@ export function commandOf(config: NodeConfig): ProgramCommand {
 
 /** Reads from files of the original program, as `readPieceBelow` does. */
 export async function readPiece(config: NodeConfig, paths: string[], offset: number): Promise<Uint8Array> {
-  const { root, findBar } = await openOriginal(config)
+  const { root, checkPublishable } = await openOriginal(config)
   // A hidden name may be a link to a file whose own name tells nothing.
   const hidden = paths.find(isLeftOut)
   if (hidden !== undefined) throw new NodeError(`there is no file ${hidden}`)
-  return await readJoined(root, paths, offset, findBar)
+  return await readJoined(root, paths, offset, checkPublishable)
 }
 
 /**
@@ -81,16 +81,21 @@ export async function readPiece(config: NodeConfig, paths: string[], offset: num
  * @throws NodeError when there is no such file
  */
 export async function readPieceBelow(root: string, paths: string[], offset: number): Promise<Uint8Array> {
-  return await readJoined(root, paths, offset, await barsOf(root, []))
+  return await readJoined(root, paths, offset, await createPublishCheck(root, []))
 }
 
-async function readJoined(root: string, paths: string[], offset: number, findBar: FindBar): Promise<Uint8Array> {
+async function readJoined(
+  root: string,
+  paths: string[],
+  offset: number,
+  checkPublishable: PublishCheck
+): Promise<Uint8Array> {
   const parts: Buffer[] = []
   let room = PIECE_BYTES
   for (const path of paths) {
     checkPath(path)
     const real = await realpath(join(root, path)).catch(() => null)
-    const found = real === null || findBar(real) !== null ? null : fs.statSync(real)
+    const found = real === null || checkPublishable(real) !== null ? null : fs.statSync(real)
     // Opening a named pipe would otherwise block until it has a writer.
     if (real === null || found?.isFile() !== true) throw new NodeError(`there is no file ${path}`)
     const length = Math.min(room, found.size - offset)

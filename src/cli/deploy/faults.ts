@@ -1,10 +1,10 @@
 import { describeProgramFault, type ProgramFault } from '../../model/program-fault.js'
-import { type FaultyFile, findFaultRefusal, formatFault, reportFaults } from '../../programs/known-faults.js'
+import { checkDeploySafety, type FaultyFile, formatFault, reportFaults } from '../../programs/known-faults.js'
 import { CliError } from '../errors.js'
 import { printable, printNote } from '../terminal/output.js'
 
 export function refuseDestructive(faulty: FaultyFile[], dir: string): void {
-  const refusal = findFaultRefusal(faulty, dir)
+  const refusal = checkDeploySafety(faulty, dir)
   if (refusal !== null) throw new CliError(refusal)
 }
 

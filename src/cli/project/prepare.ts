@@ -206,7 +206,7 @@ const isInside = (path: string, folder: string): boolean => `${path}/`.startsWit
 
 /** Every peer may fetch a program, so links may lead only into `roots`, and to nothing that looks like a secret. */
 function list(source: string, roots: string[], signal: AbortSignal | undefined): Promise<Listing> {
-  const findBar = (real: string): string | null => {
+  const checkPublishable = (real: string): string | null => {
     if (basename(real) === 'hp.cfg') return "holds a node's secret key: name only the program's own folder"
     const root = roots.find((each) => isInside(real, each))
     const copy = /^python/.test(basename(real))
@@ -218,7 +218,7 @@ function list(source: string, roots: string[], signal: AbortSignal | undefined):
   const onProblem = (words: string): never => {
     throw new CliError(words)
   }
-  return listProgram(source, { findBar, onProblem, signal })
+  return listProgram(source, { checkPublishable, onProblem, signal })
 }
 
 async function findFirstState(root: string, { state }: ContractJson, notes: string[]): Promise<FirstState | null> {

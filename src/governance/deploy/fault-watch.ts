@@ -5,9 +5,9 @@ import { findOriginalRoot, isDeployed } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import type { Hash } from '../../model/index.js'
 import {
+  checkDeploySafety,
   type FaultReport,
   type FaultyFile,
-  findFaultRefusal,
   findFaultsBelow,
   formatFault,
   reportFaults
@@ -49,7 +49,7 @@ function reportFailure(error: unknown): FaultReport {
 export class FaultWatch {
   #faulty: FaultyFile[] = []
   #failure: FaultReport | null = null
-  #looking = Promise.resolve()
+  #scanning = Promise.resolve()
   #logged = new Set<string>()
   readonly #approved = new BoundedMap<Hash, FaultyFile[] | FaultReport>(EXAMINED_MAX)
   readonly #examining = new Set<Hash>()
@@ -69,16 +69,16 @@ export class FaultWatch {
 
   /** Waits until the program in bin/ has been examined. */
   async settled(): Promise<FaultReport[]> {
-    await this.#looking
+    await this.#scanning
     return this.reports
   }
 
   /** Called whenever bin/ may hold another program. */
-  look(): void {
-    this.#looking = this.#looking.then(() => this.#look())
+  rescan(): void {
+    this.#scanning = this.#scanning.then(() => this.#scan())
   }
 
-  /** Examines a stored program, so that `findRefusal` can judge it. */
+  /** Examines a stored program, so that `checkProgram` can judge it. */
   async examine(hash: Hash): Promise<void> {
     this.#examining.add(hash)
     this.#approved.set(hash, await findStoredFaults(this.dir, hash).catch(reportFailure))
@@ -89,20 +89,20 @@ export class FaultWatch {
    * Says why the program must not come into force on the present state, or returns null. Each proposal asks anew,
    * because it follows the execution of the last ledger: it thus judges the very state that the program would get.
    */
-  findRefusal(hash: Hash): string | null {
+  checkProgram(hash: Hash): string | null {
     const found = this.#approved.get(hash)
     if (!Array.isArray(found)) {
       if (!this.#examining.has(hash)) void this.examine(hash)
       return found === undefined ? 'the program is being checked for known faults' : formatFault(found)
     }
     try {
-      return findFaultRefusal(found, this.dir)
+      return checkDeploySafety(found, this.dir)
     } catch (error) {
       return formatFault(reportFailure(error))
     }
   }
 
-  async #look(): Promise<void> {
+  async #scan(): Promise<void> {
     try {
       this.#faulty = await findFaultsBelow(this.dir)
       this.#failure = null

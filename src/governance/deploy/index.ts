@@ -37,7 +37,7 @@ export async function openPrograms(parts: DeployParts): Promise<Programs> {
     return { hashes: [...approved, ...selectKept(await readDeployments(ledgers), ledgers.first())], agreedMs }
   }
   const faults = new FaultWatch(config.dir, log)
-  faults.look()
+  faults.rescan()
   // A stored approval is held back until its program is examined.
   if (approvals.program !== undefined) await faults.examine(approvals.program)
   const originalBinary = commandOf(config).binary

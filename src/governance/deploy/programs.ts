@@ -159,7 +159,7 @@ export class Programs {
     try {
       await this.#switching
       this.#installed = next
-      this.faults.look()
+      this.faults.rescan()
     } finally {
       this.#switching = null
     }

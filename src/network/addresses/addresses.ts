@@ -45,7 +45,7 @@ function checkDirect(parts: readonly Part[]): string | null {
 }
 
 /** What is wrong with an address without its last /p2p part, or null. */
-function findFault(parts: readonly Part[], peerId: string | null): string | null {
+function checkParts(parts: readonly Part[], peerId: string | null): string | null {
   const circuit = parts.findIndex(({ name }) => name === 'p2p-circuit')
   if (circuit === -1) return checkDirect(parts)
   const after = parts.slice(circuit + 1).map(({ name }) => name)
@@ -78,7 +78,7 @@ export function parseAddress(text: string, maxLength = DEFAULT_LIMITS.maxAddress
   const last = all.at(-1)
   const peerId = last?.name === 'p2p' ? (last.value ?? null) : null
   const parts = peerId === null ? all : all.slice(0, -1)
-  const fault = findFault(parts, peerId)
+  const fault = checkParts(parts, peerId)
   if (fault !== null) fail(fault)
   return parsed.touch(text, () => ({ transport: describeParts(parts), peerId }))
 }
@@ -138,7 +138,7 @@ export function ipOf(address: string): string | null {
 export function checkToldAddresses(
   told: readonly string[],
   about: PublicKey,
-  teller: string,
+  reporter: string,
   max: number,
   maxLength: number
 ): string[] {
@@ -150,7 +150,7 @@ export function checkToldAddresses(
       const address = parseAddress(text, maxLength)
       if (address.peerId !== null && address.peerId !== peerId) continue
       if (address.transport.startsWith('/dnsaddr/')) continue
-      if (isLoopback(address.transport) && !isLoopback(teller)) continue
+      if (isLoopback(address.transport) && !isLoopback(reporter)) continue
       good.add(address.transport)
     } catch {
       // A peer may run a newer version with kinds of addresses that we do not know.

@@ -32,7 +32,7 @@ export class LocalAddresses {
   }
 
   /** Runs every second. Returns true if the addresses have changed. */
-  look(): boolean {
+  poll(): boolean {
     const own = new Set(this.#read().map(plainIp))
     let isOther = false
     for (const [address, misses] of this.#misses) {

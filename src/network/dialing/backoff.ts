@@ -31,7 +31,7 @@ function redialDelayMs(failures: number, waiting: number, isEager: boolean, limi
  * How many dials of a rank run in parallel. The sum stays below libp2p's limit, so no dial waits in its queue.
  * Untrusted nodes get few slots, because a peer can invent any number of them.
  */
-export function dialsAtOnce(rank: Rank, { maxParallelDials }: NetworkLimits): number {
+export function maxConcurrentDials(rank: Rank, { maxParallelDials }: NetworkLimits): number {
   return Math.ceil([maxParallelDials / 4, maxParallelDials / 2, Math.min(6, maxParallelDials / 8)][rank] as number)
 }
 

@@ -11,10 +11,10 @@ export interface DialOrderParts extends Context {
 }
 
 /** The rank of addresses through a relay that is connected. */
-const RELAY_AT_HAND = 1
+const CONNECTED_RELAY = 1
 
 /** After this many unconfirmed addresses in a row, a confirmed address is dialled. */
-export const TOLD_IN_A_ROW = 2
+export const MAX_UNCONFIRMED_IN_A_ROW = 2
 
 export interface Candidate {
   transport: string
@@ -35,15 +35,15 @@ export class DialOrder {
    * Confirmed addresses are retried in between, so that a stream of newly reported addresses cannot starve them.
    *
    * @param tried the addresses tried so far, in order
-   * @param told how many in a row were unconfirmed
+   * @param unconfirmed how many in a row were unconfirmed
    */
-  next(peer: PublicKey, tried: ReadonlySet<string>, told: number): Candidate | undefined {
+  next(peer: PublicKey, tried: ReadonlySet<string>, unconfirmed: number): Candidate | undefined {
     const candidates = this.of(peer)
     const best = candidates.find(({ transport }) => !tried.has(transport))
-    if (best === undefined || told < TOLD_IN_A_ROW) return best
+    if (best === undefined || unconfirmed < MAX_UNCONFIRMED_IN_A_ROW) return best
     const order = [...tried]
-    const sure = candidates.filter(({ isConfirmed }) => isConfirmed)
-    return sure.sort((a, b) => order.indexOf(a.transport) - order.indexOf(b.transport))[0] ?? best
+    const confirmed = candidates.filter(({ isConfirmed }) => isConfirmed)
+    return confirmed.sort((a, b) => order.indexOf(a.transport) - order.indexOf(b.transport))[0] ?? best
   }
 
   of(peer: PublicKey): Candidate[] {
@@ -59,14 +59,14 @@ export class DialOrder {
         .filter(({ transport }) => relayOf(transport) !== own)
         .map((address) => ({ ...address, rank: this.#rank(address) }))
         // A connected relay fails fast, so its earlier failures do not matter.
-        .map((address) => (address.rank === RELAY_AT_HAND ? { ...address, failures: 0 } : address))
+        .map((address) => (address.rank === CONNECTED_RELAY ? { ...address, failures: 0 } : address))
         .sort((a, b) => a.failures - b.failures || a.rank - b.rank || isConfigured(b) - isConfigured(a))
         .map(({ transport, workedMs }) => ({ transport, isConfirmed: workedMs > 0 || configured.includes(transport) }))
     )
   }
 
-  isRelayAtHand(transport: string): boolean {
-    return this.#rank({ transport, workedMs: 0 }) === RELAY_AT_HAND
+  usesConnectedRelay(transport: string): boolean {
+    return this.#rank({ transport, workedMs: 0 }) === CONNECTED_RELAY
   }
 
   /**
@@ -77,6 +77,6 @@ export class DialOrder {
     const relay = relayOf(transport)
     if (relay === null) return workedMs > 0 ? 0 : 2
     if (transport.endsWith('/webrtc')) return 4
-    return this.#parts.peers.isRelayAt(relay) ? RELAY_AT_HAND : 3
+    return this.#parts.peers.isRelayAt(relay) ? CONNECTED_RELAY : 3
   }
 }

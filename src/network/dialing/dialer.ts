@@ -9,9 +9,9 @@ import { type DialAddress, relayOf, withPeerId } from '../addresses/addresses.js
 import { toPeerId, toPublicKey } from '../addresses/peer-id.js'
 import type { Endpoint } from '../endpoint.js'
 import type { Peers } from '../peers/peers.js'
-import { backoffMs, dialsAtOnce, type Rank, rankOf } from './backoff.js'
+import { backoffMs, maxConcurrentDials, type Rank, rankOf } from './backoff.js'
 import { dialOnce } from './dial-once.js'
-import { type Candidate, DialOrder, TOLD_IN_A_ROW } from './dial-order.js'
+import { type Candidate, DialOrder, MAX_UNCONFIRMED_IN_A_ROW } from './dial-order.js'
 import { DialQueue } from './dial-queue.js'
 import { createTarget, explainNoAddress, NO_ADDRESS, type Target } from './dial-target.js'
 import { shouldYield, type TurnParts, Turns } from './turns.js'
@@ -46,7 +46,7 @@ export class Dialer {
     this.#parts = parts
     this.#order = new DialOrder(parts)
     this.#turns = new Turns(parts)
-    const queueOf = (rank: Rank): DialQueue<Target> => new DialQueue(dialsAtOnce(rank, parts.limits))
+    const queueOf = (rank: Rank): DialQueue<Target> => new DialQueue(maxConcurrentDials(rank, parts.limits))
     this.#queues = { 0: queueOf(0), 1: queueOf(1), 2: queueOf(2) }
     const { events } = parts.peers
     events.on('connect', ({ publicKey, hello }) => {
@@ -317,16 +317,16 @@ export class Dialer {
 
   async #dialKnown(target: Target, key: PublicKey): Promise<boolean> {
     target.tried.clear()
-    let told = 0
+    let unconfirmed = 0
     // Each dial chooses again, because better addresses may have become known meanwhile.
-    const next = (): Candidate | undefined => this.#order.next(key, target.tried, told)
+    const next = (): Candidate | undefined => this.#order.next(key, target.tried, unconfirmed)
     if (next() === undefined) target.lastError = { text: NO_ADDRESS, atMs: Date.now() }
     for (let chosen = next(); chosen !== undefined; chosen = next()) {
       if (this.#parts.peers.isResponsive(key)) return true
       if (this.#parts.tasks.signal.aborted) return false
       const { transport, isConfirmed } = chosen
-      const isFixed = isConfirmed && told >= TOLD_IN_A_ROW
-      told = isConfirmed ? 0 : told + 1
+      const isFixed = isConfirmed && unconfirmed >= MAX_UNCONFIRMED_IN_A_ROW
+      unconfirmed = isConfirmed ? 0 : unconfirmed + 1
       const isAgain = target.tried.delete(transport)
       target.tried.add(transport)
       const startMs = performance.now()
@@ -335,10 +335,10 @@ export class Dialer {
       const result = await dialOnce(this.#parts, this.#targets, target, withPeerId(transport, key), turn.signal)
       target.current = null
       if (result.key === key) return true
-      if (!isAgain && performance.now() - startMs > SLOW_DIAL_MS && !this.#order.isRelayAtHand(transport)) {
+      if (!isAgain && performance.now() - startMs > SLOW_DIAL_MS && !this.#order.usesConnectedRelay(transport)) {
         // The peer may have reserved at a relay meanwhile, and relays answer fast. This happens once for each slow
         // address, or the remaining addresses would starve.
-        for (const each of target.tried) if (this.#order.isRelayAtHand(each)) target.tried.delete(each)
+        for (const each of target.tried) if (this.#order.usesConnectedRelay(each)) target.tried.delete(each)
       }
       if (turn.signal.aborted && !result.connected) {
         // We aborted the dial ourselves, so the address is retried later.

@@ -22,7 +22,7 @@ interface Attempt {
 
 const DELAYS_MS = [1000, 3000, 10_000, 30_000, 60_000, 120_000, 300_000]
 /** Failing dials are slow, and missing validators need libp2p's dial slots more. */
-const AT_ONCE = 6
+const MAX_CONCURRENT = 6
 
 /** Tries to get a direct connection to each peer that is connected through a relay. */
 export class Upgrades {
@@ -53,7 +53,7 @@ export class Upgrades {
       .filter(({ attempt }) => !attempt.running && attempt.dueMs <= nowMs)
       .sort((a, b) => Number(b.isTrusted) - Number(a.isTrusted) || a.attempt.dueMs - b.attempt.dueMs)
     for (const { peer, attempt } of due) {
-      if (this.#running >= AT_ONCE) return
+      if (this.#running >= MAX_CONCURRENT) return
       attempt.running = true
       this.#running++
       this.#parts.tasks.run(this.#try(peer, attempt).finally(() => this.#running--))

@@ -29,7 +29,7 @@ export function messageIdOf(data: Uint8Array): Uint8Array {
  * Returns the problem of an invalid message, or null. `topics` holds gossipsub's topic names.
  * A topic validator would come too late: gossipsub has then noted the id, and would drop a valid copy as a duplicate.
  */
-export function findProblem(
+export function checkMessage(
   { topic, data, from, signature, seqno, key }: Partial<RPC.Message>,
   topics: Record<Topic, string>,
   maxContentBytes: number

@@ -9,7 +9,7 @@ import type { Peers } from '../peers/peers.js'
 import type { GossipHandler, GossipValidation, Topic } from '../types.js'
 import { chooseForwards, type Reach } from './forwarding.js'
 import type { FramePart } from './gossip-frame.js'
-import { findProblem, HEADER_BYTES, messageIdOf, TOPICS } from './gossip-message.js'
+import { checkMessage, HEADER_BYTES, messageIdOf, TOPICS } from './gossip-message.js'
 import { UnreadBudget } from './unread.js'
 
 /** The approximate cost of a frame's part without its handler, on a modest machine. */
@@ -96,7 +96,7 @@ export class Intake {
       await receive(peerId, part.rpc)
       return baseMs + performance.now() - startMs
     }
-    const problem = findProblem(part.message, topics, limits.maxGossipBytes)
+    const problem = checkMessage(part.message, topics, limits.maxGossipBytes)
     if (problem === null) await receive(peerId, part.rpc)
     else peers.report(from, problem.rule, problem.detail)
     const handlerMs = this.#handlerMs.get(from) ?? 0
@@ -113,11 +113,11 @@ export class Intake {
   validate(from: PublicKey, { topic: name, data }: Message): TopicValidatorResult | Promise<TopicValidatorResult> {
     const topic = name === this.#parts.topics.npl ? 'npl' : 'consensus'
     const startMs = performance.now()
-    const verdict = this.#handle(from, topic, data)
-    const costMs = verdict === 'uncharged' ? -costOf(data) : performance.now() - startMs
+    const validation = this.#handle(from, topic, data)
+    const costMs = validation === 'uncharged' ? -costOf(data) : performance.now() - startMs
     this.#handlerMs.set(from, (this.#handlerMs.get(from) ?? 0) + costMs)
-    if (verdict === 'ignore') return new Promise(() => {})
-    if (verdict === 'reject') {
+    if (validation === 'ignore') return new Promise(() => {})
+    if (validation === 'reject') {
       this.#parts.peers.report(from, 'rejected-message', `on ${topic}`)
       return TopicValidatorResult.Reject
     }

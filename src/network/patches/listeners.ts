@@ -73,7 +73,7 @@ function hardenWebSockets({ server, http }: WebSocketListener, limits: NetworkLi
 
 /** Hides a socket from libp2p until the dialer sends its first bytes. A silent socket then costs a tenth as much. */
 function deferUntilData(server: Server, timeoutMs: number, gate: SocketGate): void {
-  const takers = server.listeners('connection') as ((socket: Socket) => void)[]
+  const handlers = server.listeners('connection') as ((socket: Socket) => void)[]
   server.removeAllListeners('connection')
   server.on('connection', (socket: Socket) => {
     const timer = setTimeout(() => socket.destroy(), timeoutMs)
@@ -92,7 +92,7 @@ function deferUntilData(server: Server, timeoutMs: number, gate: SocketGate): vo
       gate.queueHandshake(socket, false, () => {
         socket.off('readable', onReadable)
         if (!server.listening) socket.destroy()
-        else for (const take of takers) take.call(server, socket)
+        else for (const take of handlers) take.call(server, socket)
       })
     }
     socket.on('readable', onReadable)
@@ -103,11 +103,11 @@ type OnUpgrade = (request: { socket: Socket }, socket: Socket, head: Buffer) => 
 
 /** The same for sockets that have asked for a WebSocket. */
 function deferUpgrades(http: Server, gate: SocketGate): void {
-  const takers = http.listeners('upgrade') as OnUpgrade[]
+  const handlers = http.listeners('upgrade') as OnUpgrade[]
   http.removeAllListeners('upgrade')
   http.on('upgrade', (...request: Parameters<OnUpgrade>) => {
     gate.queueHandshake(request[1], true, () => {
-      for (const take of takers) take.apply(http, request)
+      for (const take of handlers) take.apply(http, request)
     })
   })
 }

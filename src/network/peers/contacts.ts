@@ -63,8 +63,8 @@ export class Contacts {
     const remote = primary.connection.remoteAddr.toString()
     const used = primary.connection.direction === 'outbound' ? [remote] : []
     const told = [...used, ...this.#usable(publicKey, status.addresses)].filter((address) => !needsRelay(address))
-    const teller = remoteOf(primary.connection)
-    const good = checkToldAddresses(told, publicKey, teller, maxAddressesPerPeer, maxAddressLength)
+    const reporter = remoteOf(primary.connection)
+    const good = checkToldAddresses(told, publicKey, reporter, maxAddressesPerPeer, maxAddressLength)
     return good.length > 0 ? good : this.#parts.book.addresses(publicKey).filter((transport) => !needsRelay(transport))
   }
 
@@ -84,12 +84,12 @@ export class Contacts {
   }
 
   /** Stores the addresses reported for another node. Returns whether any is new, or null if none is usable. */
-  hear(teller: Peer, about: PublicKey, addresses: readonly string[]): boolean | null {
-    const remote = remoteOf(teller.primary.connection)
+  hear(reporter: Peer, about: PublicKey, addresses: readonly string[]): boolean | null {
+    const remote = remoteOf(reporter.primary.connection)
     const { maxAddressesPerPeer, maxAddressLength } = this.#parts.limits
-    const usable = this.#usable(teller.publicKey, addresses)
+    const usable = this.#usable(reporter.publicKey, addresses)
     const good = checkToldAddresses(usable, about, remote, maxAddressesPerPeer, maxAddressLength)
-    if (good.length === 0 || !this.#mayTell(teller.publicKey, about)) return null
+    if (good.length === 0 || !this.#mayReport(reporter.publicKey, about)) return null
     const isNews = this.#add(about, good)
     return this.#parts.book.has(about) ? isNews : null
   }
@@ -98,18 +98,18 @@ export class Contacts {
    * DNS names count only from trusted peers. A stranger could otherwise make this node flood name servers, and fill the
    * queue in which unknown names wait.
    */
-  #usable(teller: PublicKey, told: readonly string[]): readonly string[] {
-    return this.#parts.members.isTrusted(teller) ? told : told.filter((address) => !address.startsWith('/dns'))
+  #usable(reporter: PublicKey, told: readonly string[]): readonly string[] {
+    return this.#parts.members.isTrusted(reporter) ? told : told.filter((address) => !address.startsWith('/dns'))
   }
 
-  #mayTell(teller: PublicKey, about: PublicKey): boolean {
+  #mayReport(reporter: PublicKey, about: PublicKey): boolean {
     if (this.#isPinned(about) || this.#parts.book.has(about)) return true
-    const told = this.#reportedBy.get(teller) ?? new Set()
+    const told = this.#reportedBy.get(reporter) ?? new Set()
     if (told.size >= MAX_UNMET) {
       for (const each of told) if (!this.#isUnmet(each)) told.delete(each)
       if (told.size >= MAX_UNMET) return false
     }
-    this.#reportedBy.set(teller, told.add(about))
+    this.#reportedBy.set(reporter, told.add(about))
     return true
   }
 

@@ -10,7 +10,7 @@ type Level = ClassicLevel<string, Uint8Array>
 
 /** This file has one byte for each process in a row that died while opening the store. LevelDB ignores the file. */
 const OPENING = 'opening'
-const ENDS_MAX = 2
+const CRASHES_MAX = 2
 
 /** The node can do without the store's contents, so a damaged store is set aside, and an empty one begun. */
 export async function openPeerStore(store: LevelDatastore, log: Logger): Promise<void> {
@@ -19,13 +19,14 @@ export async function openPeerStore(store: LevelDatastore, log: Logger): Promise
   const mark = join(path, OPENING)
   await makeDirs(path)
   try {
-    const ends = await stat(mark).then(
+    const crashes = await stat(mark).then(
       ({ size }) => size,
       () => 0
     )
     // On a full disk this attempt goes uncounted.
     await appendFile(mark, '.').catch(() => {})
-    const damage = ends < ENDS_MAX ? await openWhole(level) : `${ends} processes in a row ended while they opened it`
+    const damage =
+      crashes < CRASHES_MAX ? await openWhole(level) : `${crashes} processes in a row ended while they opened it`
     if (damage === null) return
     await level.close()
     await requireUnused(path)

@@ -10,7 +10,7 @@ import type { HelloInfo, SelfDescription } from '../types.js'
 import type { Deadline } from '../wire/deadline.js'
 import { decodeLenient, fromHex, wellFormed } from '../wire/decode.js'
 import { FRAME_MESSAGE, FrameReader, writeFrame } from '../wire/frames.js'
-import { findVersionGap } from './versions.js'
+import { checkVersionOverlap } from './versions.js'
 
 export const HELLO_PROTOCOL = '/hp/hello/1'
 export const GOODBYE_PROTOCOL = '/hp/goodbye/1'
@@ -68,7 +68,7 @@ export function encodeHello(info: HelloInfo): Uint8Array {
     relay: info.relay,
     recoveries: (info.recoveries ?? []).map(({ hash, seq }) => ({ hash: fromHex(hash), seq })),
     observed: info.observed,
-    handicaps: encodeNonVotingReasons(info.handicaps),
+    handicaps: encodeNonVotingReasons(info.nonVotingReasons),
     fullHistory: info.fullHistory
   })
 }
@@ -133,7 +133,7 @@ function sentence(whose: string, things: string[]): string {
 
 /** What to tell the peer, or null when it may stay. 'your UNL differs' */
 export function judgeHello(ours: HelloInfo, theirs: HelloInfo): HelloDecision | null {
-  const gap = findVersionGap(ours, theirs)
+  const gap = checkVersionOverlap(ours, theirs)
   if (gap !== null) return { accepted: false, code: 'version', reason: gap }
   const differences = findDifferences(ours, theirs)
   if (differences.length === 0) return null

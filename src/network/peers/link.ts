@@ -69,6 +69,16 @@ export function createLink(connection: Connection, publicKey: PublicKey): Link {
 }
 
 export function statusOf(hello: HelloInfo): PeerStatus {
-  const { seq, lcl, role, agent, addresses, relay, handicaps, fullHistory } = hello
-  return { seq, lcl, role, agent, addresses, relay, unreached: [], ...(handicaps && { handicaps }), fullHistory }
+  const { seq, lcl, role, agent, addresses, relay, nonVotingReasons, fullHistory } = hello
+  return {
+    seq,
+    lcl,
+    role,
+    agent,
+    addresses,
+    relay,
+    unreached: [],
+    ...(nonVotingReasons && { nonVotingReasons }),
+    fullHistory
+  }
 }

@@ -15,7 +15,7 @@ export function describeOutdated(version: number, needed: number): string {
 }
 
 /** Returns the reason for the peer if the two ranges have no version in common, and otherwise null. */
-export function findVersionGap(ours: Versions, theirs: Versions): string | null {
+export function checkVersionOverlap(ours: Versions, theirs: Versions): string | null {
   if (newestOf(theirs) < ours.protocolVersion) return describeOutdated(newestOf(theirs), ours.protocolVersion)
   if (theirs.protocolVersion <= newestOf(ours)) return null
   return `your protocol version ${theirs.protocolVersion} is beyond this node's ${newestOf(ours)}: this node needs an update`

@@ -240,9 +240,9 @@ export class Greeter {
     this.#parts.peers.cut(link, new Error('hello failed'))
   }
 
-  #refused(publicKey: PublicKey, verdict: HelloDecision, by: 'us' | 'peer'): void {
-    const reason = verdict.reason === '' ? verdict.code : verdict.reason
-    this.#parts.peers.notes.rememberRefusal(publicKey, { by, code: verdict.code }, reason)
+  #refused(publicKey: PublicKey, decision: HelloDecision, by: 'us' | 'peer'): void {
+    const reason = decision.reason === '' ? decision.code : decision.reason
+    this.#parts.peers.notes.rememberRefusal(publicKey, { by, code: decision.code }, reason)
     if (this.#parts.peers.notes.isNews(`${publicKey} ${by} ${reason}`)) {
       const peer = publicKey
       if (by === 'us') this.#parts.log.warn({ peer, reason }, `peer ${short(peer)} is refused; we tell it: ${reason}`)
@@ -251,10 +251,10 @@ export class Greeter {
     const { limits, dialer, peers, events } = this.#parts
     // The duplicate may be the same node before a power loss. Its old connection counts as dead after the shorter time.
     // A closed node may admit this one at any moment, and knows no address at which to tell it.
-    const isBrief = verdict.code === DUPLICATE_KEY || (by === 'peer' && verdict.code === RESTRICTED.code)
+    const isBrief = decision.code === DUPLICATE_KEY || (by === 'peer' && decision.code === RESTRICTED.code)
     const delayMs = isBrief ? limits.suspectPeerAfterMs : limits.mismatchRedialMs
-    dialer.postpone(publicKey, delayMs, peers.notes.lastError(publicKey)?.text ?? verdict.reason)
-    events.emit('peer:refused', { publicKey, reason: verdict.reason, by })
+    dialer.postpone(publicKey, delayMs, peers.notes.lastError(publicKey)?.text ?? decision.reason)
+    events.emit('peer:refused', { publicKey, reason: decision.reason, by })
   }
 }
 

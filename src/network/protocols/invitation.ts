@@ -41,7 +41,7 @@ const ADDRESSES_MAX = 4096
 const RESTRICTED_REMEDY =
   'is in a closed network ("restrict"): join with a line that a validator has made by `hp-p2p invite`, or by `hp-p2p invite --observer`'
 
-type FindRefusal = (deadline: Deadline) => Promise<string | null>
+type RequestCheck = (deadline: Deadline) => Promise<string | null>
 
 async function readOne(stream: Stream, maxBytes: number, deadline: Deadline) {
   const reader = new FrameReader(stream)
@@ -81,13 +81,13 @@ export class Inviter {
       })
   }
 
-  #serve(stream: Stream, connection: Connection, findRefusal: FindRefusal): void {
+  #serve(stream: Stream, connection: Connection, checkRequest: RequestCheck): void {
     const from = connection.remoteAddr.toString()
     if (!this.#mayAsk(ipOf(from) ?? from)) {
       stream.abort(new Error('asked too often'))
       return
     }
-    this.#answer(stream, findRefusal).catch((error: unknown) => {
+    this.#answer(stream, checkRequest).catch((error: unknown) => {
       stream.abort(toError(error))
       this.#log.debug({ err: error }, 'a stranger who asked for the network went away')
     })
@@ -98,10 +98,10 @@ export class Inviter {
     return bucket.take() && this.#all.take()
   }
 
-  async #answer(stream: Stream, findRefusal: FindRefusal): Promise<void> {
+  async #answer(stream: Stream, checkRequest: RequestCheck): Promise<void> {
     const deadline = new Deadline(ANSWER_TIMEOUT_MS, undefined, true)
     try {
-      const refusal = await findRefusal(deadline)
+      const refusal = await checkRequest(deadline)
       if (refusal !== null) await writeFrame(stream, FRAME_ERROR, Buffer.from(refusal), deadline)
       else await writeFrame(stream, FRAME_MESSAGE, this.#invitation(), deadline)
       await finishStream(stream)

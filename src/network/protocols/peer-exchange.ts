@@ -33,16 +33,16 @@ const MAX_TOLD_ADDRESSES = 8
 /** After the start, peers are asked for missing members every second. */
 const EAGER_MS = 15_000
 /** This many peers are asked for addresses at a time. */
-const ASKED_AT_ONCE = 3
+const PEERS_ASKED = 3
 /** This many peers are asked in each regular round. */
-const POLLED_AT_ONCE = 6
+const PEERS_POLLED = 6
 const TIMEOUTS = { dialMs: 5000, firstByteMs: 5000, totalMs: 10_000 }
 
 export class PeerExchange {
   readonly #parts: PeerExchangeParts
   readonly #startedMs = performance.now()
   /** Peers that connect at the same time know much the same addresses, so a few of them are asked. */
-  readonly #asksAfterHello = new TokenBucket(1, ASKED_AT_ONCE)
+  readonly #asksAfterHello = new TokenBucket(1, PEERS_ASKED)
   /** The regular round in which each peer was last asked, or connected. */
   readonly #lastRounds = new WeakMap<Peer, number>()
   #rounds = 0
@@ -94,7 +94,7 @@ export class PeerExchange {
     this.#askedMs = nowMs
     if (missing.length === 0) return
     const shuffled = peers.keys().sort(() => Math.random() - 0.5)
-    const count = this.#parts.liveness.isConnecting ? 1 : ASKED_AT_ONCE
+    const count = this.#parts.liveness.isConnecting ? 1 : PEERS_ASKED
     for (const key of shuffled.slice(0, count)) tasks.run(this.askForPeers(key))
   }
 
@@ -103,7 +103,7 @@ export class PeerExchange {
     const round = ++this.#rounds
     const lastRound = (peer: Peer): number => this.#lastRounds.get(peer) ?? 0
     const peers = this.#parts.peers.all().sort((a, b) => lastRound(a) - lastRound(b))
-    for (const peer of peers.slice(0, POLLED_AT_ONCE)) {
+    for (const peer of peers.slice(0, PEERS_POLLED)) {
       this.#lastRounds.set(peer, round)
       void this.askForPeers(peer.publicKey)
     }
@@ -134,8 +134,8 @@ export class PeerExchange {
     return PeerList.encode({ peers })
   }
 
-  #takePeers(teller: PublicKey, body: Uint8Array): void {
-    const connected = this.#parts.peers.get(teller)
+  #takePeers(reporter: PublicKey, body: Uint8Array): void {
+    const connected = this.#parts.peers.get(reporter)
     if (connected === undefined) return
     try {
       const list = PeerList.decode(body, {
@@ -146,15 +146,15 @@ export class PeerExchange {
         this.#hear(connected, Buffer.from(publicKey).toString('hex'), addresses)
       }
     } catch (error) {
-      this.#parts.peers.report(teller, 'wrong-answer', `peers: ${(error as Error).message}`)
+      this.#parts.peers.report(reporter, 'wrong-answer', `peers: ${(error as Error).message}`)
     }
   }
 
-  #hear(teller: Peer, about: PublicKey, addresses: readonly string[]): void {
+  #hear(reporter: Peer, about: PublicKey, addresses: readonly string[]): void {
     const { peers, contacts, dialer, upgrades } = this.#parts
     // A peer with a working direct connection tells its addresses itself.
     if (peers.get(about)?.primary.relayed === false && peers.isResponsive(about)) return
-    const isNews = this.#isWanted(about) ? contacts.hear(teller, about, addresses) : null
+    const isNews = this.#isWanted(about) ? contacts.hear(reporter, about, addresses) : null
     if (isNews === null) return
     dialer.hearOf(about, isNews)
     if (isNews) upgrades.retry(about)

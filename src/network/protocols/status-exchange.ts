@@ -42,7 +42,7 @@ const TIP_RATE = { perSecond: 10, burst: 10 }
 const TIMEOUTS = { dialMs: 5000, firstByteMs: 5000, totalMs: 10_000 }
 
 function encodeStatus(status: PeerStatus): Uint8Array {
-  const { seq, lcl, role, agent, addresses, relay, unreached, handicaps, fullHistory } = status
+  const { seq, lcl, role, agent, addresses, relay, unreached, nonVotingReasons, fullHistory } = status
   return Status.encode({
     seq,
     lcl: fromHex(lcl),
@@ -51,7 +51,7 @@ function encodeStatus(status: PeerStatus): Uint8Array {
     addresses: addresses.slice(0, MAX_STATUS_ADDRESSES),
     relay,
     unreached: unreached.slice(0, MAX_UNREACHED).map(fromHex),
-    handicaps: encodeNonVotingReasons(handicaps),
+    handicaps: encodeNonVotingReasons(nonVotingReasons),
     fullHistory
   })
 }

@@ -3,7 +3,7 @@ import type { ReachabilityInfo } from '../types.js'
 import { activeNow } from '../wire/active-clock.js'
 
 /** If no peer has answered a dial-back for this long, the node uses relays to be safe. */
-const PATIENCE_MS = 15_000
+const DIAL_BACK_WAIT_MS = 15_000
 
 /** Whether other nodes can dial this node, and what follows from that. Unless the operator says so, reachability.ts finds out. */
 export class NatStatus {
@@ -22,7 +22,7 @@ export class NatStatus {
   /** Others reach this node through relays only, as far as we know. */
   get needsRelays(): boolean {
     if (this.state !== 'unknown') return this.state === 'private'
-    return activeNow() - this.#startedMs > PATIENCE_MS
+    return activeNow() - this.#startedMs > DIAL_BACK_WAIT_MS
   }
 
   get offersRelay(): boolean {

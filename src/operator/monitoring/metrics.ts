@@ -98,16 +98,16 @@ function countVotes(registry: Registry, activity: Activity): void {
     'proposal_delay_seconds',
     "How long after the first proposal for the same ledger the validator's proposals arrived, in total."
   )
-  const fates = ['included', 'late', 'absent']
+  const statuses = ['included', 'late', 'absent']
   const known = new Set<string>()
   activity.on('closed', (_ledger, _row, { signatures }) => {
     for (const { validator } of signatures) votes.inc({ validator })
   })
   activity.on('decided', (_durationMs, participation) => {
-    for (const [validator, fate] of participation) {
-      if (!known.has(validator)) for (const proposal of fates) ledgers.inc({ validator, proposal }, 0)
+    for (const [validator, status] of participation) {
+      if (!known.has(validator)) for (const proposal of statuses) ledgers.inc({ validator, proposal }, 0)
       known.add(validator)
-      ledgers.inc({ validator, proposal: fate })
+      ledgers.inc({ validator, proposal: status })
     }
   })
   activity.on('proposed', (validator, delayMs) => {
@@ -117,7 +117,7 @@ function countVotes(registry: Registry, activity: Activity): void {
   activity.on('removed', (validator) => {
     known.delete(validator)
     for (const metric of [votes, proposals, delays]) metric.remove({ validator })
-    for (const proposal of fates) ledgers.remove({ validator, proposal })
+    for (const proposal of statuses) ledgers.remove({ validator, proposal })
   })
 }
 

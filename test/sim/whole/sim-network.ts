@@ -232,7 +232,7 @@ export class SimNetwork {
       wireVersion: known?.node.wire ?? null,
       isResponsive: known !== undefined,
       lastWireVersion: this.#lastWires.get(publicKey) ?? null,
-      handicaps: known === undefined ? null : [],
+      nonVotingReasons: known === undefined ? null : [],
       connectedSince: null,
       bannedUntil: null,
       lastError: null,

@@ -4,7 +4,7 @@ import { WireUpgrade } from '../../../src/governance/wire-upgrade.js'
 import type { ConsensusConfig } from '../../../src/model/index.js'
 import { WIRE } from '../../../src/model/wire.js'
 import type { PeerInfo } from '../../../src/network/index.js'
-import { findVersionGap, offerTo } from '../../../src/network/peers/versions.js'
+import { checkVersionOverlap, offerTo } from '../../../src/network/peers/versions.js'
 import { GENESIS } from '../ledger/chain.js'
 
 function createUpgrade(versions: Record<string, number>, more: Partial<ConsensusConfig> = {}) {
@@ -56,13 +56,13 @@ it('takes release 0.3 at any version in force, and tells an older one the way', 
   const ours = offerTo('ann', { oldestWire: () => WIRE.oldest })
   for (const protocolVersion of [2, 4, 5, 6]) {
     const theirs = { protocolVersion, newestVersion: 6 }
-    expect([findVersionGap(ours, theirs), findVersionGap(theirs, ours)]).toEqual([null, null])
+    expect([checkVersionOverlap(ours, theirs), checkVersionOverlap(theirs, ours)]).toEqual([null, null])
   }
   for (const theirs of [{ protocolVersion: 2 }, { protocolVersion: 2, newestVersion: 5 }])
-    expect(findVersionGap(ours, theirs)).toMatch(/too old .* needs 6: .* go through release 0.3/)
+    expect(checkVersionOverlap(ours, theirs)).toMatch(/too old .* needs 6: .* go through release 0.3/)
   const risen = offerTo('ann', { oldestWire: () => 7 })
-  expect(findVersionGap(risen, { protocolVersion: 6, newestVersion: 6 })).toMatch(/needs 7: update hp-p2p$/)
-  expect(findVersionGap(ours, { protocolVersion: WIRE.newest + 1 })).toMatch(/this node needs an update/)
+  expect(checkVersionOverlap(risen, { protocolVersion: 6, newestVersion: 6 })).toMatch(/needs 7: update hp-p2p$/)
+  expect(checkVersionOverlap(ours, { protocolVersion: WIRE.newest + 1 })).toMatch(/this node needs an update/)
 })
 
 it('says what a network lacks while it stays at version 6, and that a liar can halt it', () => {

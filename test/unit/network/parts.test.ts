@@ -229,12 +229,12 @@ describe('the addresses of this machine', () => {
   it('are gone when they were there and are not at two looks', () => {
     let own = ['192.0.2.1', '::ffff:192.0.2.9', 'fe80::1%eth0']
     const addresses = new LocalAddresses(() => own)
-    expect(addresses.look()).toBe(true)
-    expect(addresses.look()).toBe(false)
+    expect(addresses.poll()).toBe(true)
+    expect(addresses.poll()).toBe(false)
     own = ['192.0.2.2', 'fe80::1%eth0']
-    expect(addresses.look()).toBe(true)
+    expect(addresses.poll()).toBe(true)
     expect(addresses.isGone('192.0.2.1')).toBe(false)
-    expect(addresses.look()).toBe(false)
+    expect(addresses.poll()).toBe(false)
     expect(['192.0.2.1', '192.0.2.9', '192.0.2.2', 'fe80::1', '198.51.100.1'].map(addresses.isGone)).toEqual([
       true,
       true,
@@ -243,13 +243,13 @@ describe('the addresses of this machine', () => {
       false
     ])
     own = ['192.0.2.1']
-    addresses.look()
+    addresses.poll()
     expect(addresses.isGone('192.0.2.1')).toBe(false)
   })
 
   it('are those of the last look while the system does not tell, as without a free descriptor', () => {
     const addresses = new LocalAddresses()
-    addresses.look()
+    addresses.poll()
     const read = vi.spyOn(os, 'networkInterfaces').mockImplementation(() => {
       throw new Error('uv_interface_addresses returned EMFILE')
     })
@@ -258,7 +258,7 @@ describe('the addresses of this machine', () => {
       read.mockRestore()
       syncBuiltinESMExports()
     })
-    expect(addresses.look()).toBe(false)
+    expect(addresses.poll()).toBe(false)
     expect(read).toHaveBeenCalledOnce()
   })
 })

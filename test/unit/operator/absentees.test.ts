@@ -13,8 +13,8 @@ it.each([
   ['banned', { ...GONE, bannedUntil: 1 }, /banned on this node/, /peers unban/],
   ['frozen', { isResponsive: false, seq: TIP - 1 }, /stopped answering/, /restart it/],
   ['lagging', { heardAgoMs: NEVER, seq: TIP - 1 }, /at ledger 99 of 100/, /catches up/],
-  ['lagging', { handicaps: ['no-program' as const] }, /lacks the deployed program/, /doctor/],
-  ['silent', { handicaps: ['history-incomplete' as const] }, /missing or damaged/, /ledger import/],
+  ['lagging', { nonVotingReasons: ['no-program' as const] }, /lacks the deployed program/, /doctor/],
+  ['silent', { nonVotingReasons: ['history-incomplete' as const] }, /missing or damaged/, /ledger import/],
   ['unreachable', { unreached: [key(1), key(2)] }, /reaches too few/, /firewalls between the validators/]
 ])('names a validator that is %s: %j', async (cause, facts, found, remedy) => {
   const rig = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
@@ -42,13 +42,13 @@ it('a long ledger makes nobody silent', async () => {
 })
 
 it('advises to forget votes only when ledgers stand and no return of a validator would help', async () => {
-  const { node, facts, peers, handicaps } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
+  const { node, facts, peers, nonVotingReasons } = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
   const remedy = (isStill: boolean) => findAbsentees(node, isStill).find(({ publicKey }) => publicKey === SELF)?.remedy
-  handicaps.current = ['journal-lost']
+  nonVotingReasons.current = ['journal-lost']
   expect(remedy(false)).toMatch(/^wait/)
   delete peers[key(3)]
   expect(remedy(true)).toMatch(/bring back the other validators/)
-  facts[key(2)] = { handicaps: ['ledgers-lost'] }
+  facts[key(2)] = { nonVotingReasons: ['ledgers-lost'] }
   expect(remedy(false)).not.toMatch(/forget-votes/)
   expect(remedy(true)).toMatch(/forget-votes/)
 })
@@ -67,7 +67,7 @@ it('names slow validators, which still count as voting, but not one that has jus
   ])
 })
 
-it('a node tells its peers when its handicaps change, though no ledger closes', () => {
+it('a node notifies its peers when its reasons for not voting change, though no ledger closes', () => {
   const parts = {
     driver: { abstentionCauses: [] },
     executor: { diverged: null as string | null },
@@ -75,14 +75,14 @@ it('a node tells its peers when its handicaps change, though no ledger closes', 
     backlog: { lagMs: 600 },
     network: { updateSelf: vi.fn() }
   }
-  const handicaps = new OwnNonVotingReasons()
-  handicaps.connect(parts)
-  handicaps.look()
+  const nonVotingReasons = new OwnNonVotingReasons()
+  nonVotingReasons.connect(parts)
+  nonVotingReasons.poll()
   expect(parts.network.updateSelf).not.toHaveBeenCalled()
   parts.executor.diverged = parts.programs.problem = 'words'
   parts.backlog.lagMs = 6000
-  handicaps.look()
-  handicaps.look()
-  expect(handicaps.current).toEqual(['no-state', 'no-program', 'backlog'])
+  nonVotingReasons.poll()
+  nonVotingReasons.poll()
+  expect(nonVotingReasons.current).toEqual(['no-state', 'no-program', 'backlog'])
   expect(parts.network.updateSelf).toHaveBeenCalledOnce()
 })

@@ -4,7 +4,7 @@ import { Approvals } from '../../../src/governance/approvals.js'
 import type { ConfigApproval, ConsensusConfig, PublicKey } from '../../../src/model/index.js'
 import type { NonVotingReason, PeerInfo } from '../../../src/network/index.js'
 import type { NodeView } from '../../../src/operator/node-view.js'
-import { findReasonToWait } from '../../../src/operator/quorum-guard.js'
+import { checkProposalSafety } from '../../../src/operator/quorum-guard.js'
 
 export const TIP = 100
 export const key = (index: number): PublicKey => index.toString(16).repeat(64)
@@ -47,7 +47,11 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
     const connected = publicKey in peers
     return {
       ...{ publicKey, connected, isResponsive: connected, inUnl: agreed.unl.includes(publicKey) },
-      ...{ seq: peers[publicKey] ?? null, handicaps: connected ? [] : null, connectedSince: Date.now() - 600_000 },
+      ...{
+        seq: peers[publicKey] ?? null,
+        nonVotingReasons: connected ? [] : null,
+        connectedSince: Date.now() - 600_000
+      },
       ...{ lastError: null, lastWireVersion: null, bannedUntil: null, relayed: false, latencyMs: 2 },
       unreached: agreed.unl.filter((other) => other !== SELF && !(other in peers)),
       ...facts[publicKey]
@@ -68,7 +72,7 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
     peers: { validators },
     ledgers: { tip: () => ({ seq: TIP }) },
     invitations: { revoke: async () => 0 },
-    handicaps: { current: [] as NonVotingReason[] },
+    nonVotingReasons: { current: [] as NonVotingReason[] },
     catchUp: { active: false },
     executor: { diverged: null },
     closes: { oldestSynced: (seq: number) => seq, silenceMs: 500, lastTookMs: 1000 },
@@ -80,7 +84,7 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
       config: { network: { restrict: false } },
       approvals: await Approvals.load(store, agreed)
     } as unknown as NodeView
-    node.approvals.guardWith((approval, carried) => findReasonToWait(node, approval, carried))
+    node.approvals.guardWith((approval, carried) => checkProposalSafety(node, approval, carried))
     return node
   }
   return { ...parts, node: await restart(), restart, agreed, peers, facts }

@@ -11,18 +11,18 @@ const NEVER = Number.POSITIVE_INFINITY
 describe('a change counts only validators that will vote', () => {
   it('a new validator must not be silent, unless it would be needed and speak', async () => {
     const four = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3, 4) })
-    four.facts[key(4)] = { handicaps: ['journal-lost'] }
+    four.facts[key(4)] = { nonVotingReasons: ['journal-lost'] }
     await expect(ask(four.node, add(4))).rejects.toThrow(/4444… abstains: its journal is gone.*; wait until/)
     const one = await createRig({ unl: unlOf(1), peers: synced(4) })
-    one.facts[key(4)] = { handicaps: ['journal-lost'] }
+    one.facts[key(4)] = { nonVotingReasons: ['journal-lost'] }
     expect(await ask(one.node, add(4))).toMatchObject({ outcome: 'pending', notes: [] })
   })
 
   it.each([
-    [{ handicaps: ['no-state' as const] }, /lacks the agreed state/],
-    [{ handicaps: ['no-program' as const] }, /lacks the deployed program/],
-    [{ handicaps: ['lock-unreadable' as const] }, /abstains: /],
-    [{ handicaps: ['other' as const] }, /only a newer release knows/],
+    [{ nonVotingReasons: ['no-state' as const] }, /lacks the agreed state/],
+    [{ nonVotingReasons: ['no-program' as const] }, /lacks the deployed program/],
+    [{ nonVotingReasons: ['lock-unreadable' as const] }, /abstains: /],
+    [{ nonVotingReasons: ['other' as const] }, /only a newer release knows/],
     [{ isResponsive: false }, /stopped answering/],
     [{ heardAgoMs: NEVER }, /sends no votes/],
     [{ heardAgoMs: NEVER, seq: TIP - 9 }, /at ledger 91 of 100/]
@@ -48,15 +48,15 @@ describe('a change counts only validators that will vote', () => {
   })
 
   it('validators that speak only because they are needed fall silent in a larger UNL, and so does this node', async () => {
-    const { node, facts, handicaps } = await createRig({ unl: unlOf(3), peers: synced(1, 2, 3) })
-    facts[key(1)] = { handicaps: ['journal-lost'] }
-    handicaps.current = ['ledgers-lost']
+    const { node, facts, nonVotingReasons } = await createRig({ unl: unlOf(3), peers: synced(1, 2, 3) })
+    facts[key(1)] = { nonVotingReasons: ['journal-lost'] }
+    nonVotingReasons.current = ['ledgers-lost']
     await expect(ask(node, add(3))).rejects.toThrow(/need 3 of \d validators to close a ledger, and only 2 would vote/)
   })
 
   it('a validator without its journal is not left alone', async () => {
     const { node, facts } = await createRig({ unl: unlOf(2), peers: synced(1) })
-    facts[key(1)] = { handicaps: ['journal-lost'] }
+    facts[key(1)] = { nonVotingReasons: ['journal-lost'] }
     await expect(ask(node, remove(0))).rejects.toThrow(/0 would vote/)
   })
 })

@@ -62,7 +62,7 @@ it('is told once to log and users, again when others are missing, and when it is
   const pass = (ms: number): void => {
     vi.advanceTimersByTime(ms)
     node.closes.silenceMs += ms
-    watch.look()
+    watch.poll()
   }
   pass(5000)
   expect(lines).toEqual([])

@@ -79,7 +79,7 @@ export async function wrap(
   const onProblem = (words: string): never => {
     throw new CliError(words)
   }
-  const own = await listProgram(ADAPTER_SOURCE, { findBar: () => null, onProblem })
+  const own = await listProgram(ADAPTER_SOURCE, { checkPublishable: () => null, onProblem })
   return [{ binary: 'node', args, settings }, mergeListings(withFirstData(listing, adapter.options.data ?? []), own)]
 }
 
