@@ -1,4 +1,11 @@
-/** The one rule that says when a validator must not propose or vote. protocols/consensus.md has the proofs. */
+/**
+ * Decides when a validator must abstain, that is, neither propose nor vote.
+ *
+ * A validator that starts with a lost journal, or with lost or damaged ledgers, may not know what it has signed. If it
+ * voted, it could equivocate by accident. It therefore follows the chain like an observer until the ledgers that it may
+ * have voted on are closed. protocols/consensus.md, "When a validator abstains", has the proofs.
+ */
+
 import type { PublicKey } from '../model/index.js'
 
 /** The clocks of validators differ by less than this. */
@@ -15,8 +22,11 @@ export type AbstentionReason =
 type Position = 'spare' | 'needed' | 'alone'
 
 /**
- * A needed validator mostly mayVote: no ledger would close without it, and its equivocation cannot fork a unanimous vote.
- * A lone validator abstains where it may have lost a ledger that added other validators.
+ * For each cause, the positions in which it makes a validator abstain, and the explanation for the operator.
+ *
+ * A needed validator votes despite most causes: no ledger would close without it, and its equivocation cannot fork a
+ * chain whose quorum is everybody. A lone validator abstains where it may have lost a ledger that added other
+ * validators.
  */
 const RULES: Record<AbstentionReason['cause'], { abstainsWhen: Position[]; words: string }> = {
   'journal-lost': { abstainsWhen: ['spare', 'alone'], words: 'its journal is gone, so it does not know how it voted' },
@@ -65,7 +75,7 @@ export function describeAbstention(reason: AbstentionReason, validators: number,
 /**
  * Tracks which reasons for abstention still hold.
  *
- * The loss of a journal ends with a ledger N that is no older than the last ledger the validator may have spoken on.
+ * The loss of a journal ends with a ledger N that is no older than the last ledger the validator may have voted on.
  * Either of two facts shows this of N:
  *
  * - The time of N is later than the loss, and not ahead of the clocks.
@@ -90,7 +100,7 @@ export class Abstention {
     if (this.#isLater(tip.timeMs)) this.#endedBy ??= tip.seq
   }
 
-  /** Why the validator must not speak on ledger `seq`; null when it may. */
+  /** Why the validator must not vote on ledger `seq`; null when it may. */
   reasonAt(seq: number, validators: number, quorum: number): AbstentionReason | null {
     for (const reason of this.#reasons) {
       if (this.#holds(reason, seq) && forcesAbstention(reason.cause, validators, quorum)) return reason

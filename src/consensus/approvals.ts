@@ -1,3 +1,10 @@
+/**
+ * How the agreed config changes. An approval is an operator's vote for one change, such as adding a validator. It
+ * travels in the validator's proposals, or in a signed approval list that other validators' proposals carry.
+ * `closeLedger` applies every approval that a quorum has given, in a fixed order, so that all nodes get the same
+ * config.
+ */
+
 import { CodecError } from '../codec/canonical.js'
 import { checkConsensusConfig } from '../codec/genesis.js'
 import { CONFIG_NUMBERS } from '../codec/limits.js'
@@ -28,11 +35,13 @@ function nameOf(approval: ConfigApproval): string {
 export function compareApprovals(a: ConfigApproval, b: ConfigApproval): number {
   if (a.kind !== b.kind) return KINDS[a.kind] - KINDS[b.kind]
   if (a.kind === 'set' && b.kind === 'set') return CONFIG_NUMBERS[a.name] - CONFIG_NUMBERS[b.name] || a.value - b.value
-  const [first, second] = [nameOf(a), nameOf(b)]
-  return first < second ? -1 : first > second ? 1 : 0
+  const first = nameOf(a)
+  const second = nameOf(b)
+  if (first === second) return 0
+  return first < second ? -1 : 1
 }
 
-/** True when `config` is already as the approval would have it. */
+/** True if `config` already contains the approved change. */
 export function isFulfilled(approval: ConfigApproval, config: ConsensusConfig): boolean {
   if (approval.kind === 'set') return numberOf(config, approval.name) === approval.value
   if (approval.kind === 'program') return (config.program ?? ORIGINAL_PROGRAM) === approval.hash
@@ -82,7 +91,7 @@ export function chooseCarried(lists: ApprovalList[], own: ConfigApproval[], conf
   )
 }
 
-/** Each approval, with the number of validators that have it. */
+/** Returns each distinct approval (`wish`), with the number of validators that have given it. */
 export function countApprovals(supporters: Supporter[]): { wish: ConfigApproval; count: number }[] {
   const carried = new Map<string, { wish: ConfigApproval; count: number }>()
   for (const { approvals } of supporters) {

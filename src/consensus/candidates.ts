@@ -1,3 +1,9 @@
+/**
+ * From round 1 on, each round has a coordinator (Tendermint's proposer), whose candidate names the ledger to vote on. A
+ * candidate of any other validator is a nomination: it shows the coordinator a ledger that has had a quorum of prevotes
+ * in an earlier round.
+ */
+
 import type { Candidate, PublicKey, VoteSet } from '../model/index.js'
 
 /** Candidates for rounds further ahead than this are not kept. */
@@ -33,7 +39,7 @@ export class CandidateBook {
     return shown.sort((a, b) => b.round - a.round)
   }
 
-  /** True unless the candidate has prevotes that do not prove its validity. */
+  /** False if the candidate carries prevotes that are not a quorum for its ledger from an earlier round. */
   isInOrder(candidate: Candidate): boolean {
     const { prevotes } = candidate
     return prevotes === null || this.#makesValid(prevotes, candidate)

@@ -1,11 +1,16 @@
-/** When an execution's result may be told to users before a ledger agrees on it. See protocols/consensus.md, "Early answers". */
+/**
+ * Normally users get the outputs of ledger N once ledger N + 1 has agreed on its result. They may get them earlier if
+ * so many validators have stated the same result that every possible ledger N + 1 must agree on it. This file computes
+ * that number. See protocols/consensus.md, "Early answers".
+ */
+
 import { numberOf, withNumber } from '../model/config-numbers.js'
 import type { ConsensusConfig } from '../model/index.js'
 import { WIRE, wireOf, YOUNG_LEDGERS } from '../model/wire.js'
 import { liveFaults, quorumOf, safeFaults, supportNeeded } from './quorum.js'
 
-/** The Byzantine validators with which an early answer stays true. */
-function liarsBorne(config: ConsensusConfig, n: number, q: number): number {
+/** The number of Byzantine validators that an early answer must tolerate. */
+function toleratedFaults(config: ConsensusConfig, n: number, q: number): number {
   const isStrict = numberOf(config, 'strictAnswers') === 1 || q === n
   return isStrict ? safeFaults(n, q) : liveFaults(n, q)
 }
@@ -20,7 +25,7 @@ function liarsBorne(config: ConsensusConfig, n: number, q: number): number {
 export function certaintyNeeded(config: ConsensusConfig): number {
   const n = config.unl.length
   const q = quorumOf(n, config.threshold)
-  return supportNeeded(q, n, q) + liarsBorne(config, n, q) + n - q
+  return supportNeeded(q, n, q) + toleratedFaults(config, n, q) + n - q
 }
 
 /**

@@ -1,3 +1,14 @@
+/**
+ * The state transition of the chain: builds the next ledger (block) from the last one and a set of proposals.
+ *
+ * Validators vote only on a ledger's hash, and each builds the ledger itself, so everything here must be deterministic.
+ * `closeLedger` derives from the proposals the ledger's time, the agreed result of the previous execution, any change
+ * of the config, the inputs and their order, and the list of users. A set of proposals that makes one ledger is called
+ * a candidate. `LedgerTip` is all that the function needs to know of the chain so far.
+ *
+ * protocols/consensus.md, "closeLedger", specifies the rules.
+ */
+
 import {
   configHashOf,
   EMPTY_OUTPUTS_ROOT,
@@ -42,21 +53,22 @@ export interface LedgerTip {
   /** Agreed state root after the execution of seq - 1. */
   stateRoot: Hash
   configHash: Hash
-  /** Inputs that the ledger runs. */
+  /** The number of inputs that the ledger executes. */
   inputCount: number
   /** The forwarded inputs that recent ledgers took and that have not expired, each with its last valid ledger. */
   forwarded: ReadonlyMap<Hash, number>
   nonces: Nonces
   hasSignedInputs: boolean
+  /** The deduplication log: the ids of the request batches that recent ledgers have included. */
   taken: DedupLog
-  /** Without this, nothing is run again. */
+  /** The inputs that may have to run again (see retries.ts). If it is absent, nothing is retried. */
   unsettled?: Unsettled
 }
 
 const NONE: ReadonlyMap<Hash, number> = new Map()
 
 /**
- * Builds the tip for `ledger`. Its log of taken batches has no records yet: `extendDedupLog` adds them.
+ * Builds the tip for `ledger`. Its deduplication log has no records yet: `extendDedupLog` adds them.
  *
  * @param before the previous `LIMITS.forwardLedgers` ledgers, in any order; older ledgers are not needed
  */
@@ -122,7 +134,7 @@ export function closeLedger(tip: LedgerTip, proposals: Proposal[], config: Conse
     approved ? keepStrictAnswers(config, approved, tip.seq + 1) : requested,
     result.status
   )
-  // Approvals may undo what the contract asks for.
+  // Approvals may undo a change that the contract has requested, and the config then stays as it is.
   const changed = next === null || configHashOf(next) === tip.configHash ? null : next
   const plan = planRetries(tip.unsettled, {
     status: result.status,
@@ -131,7 +143,8 @@ export function closeLedger(tip: LedgerTip, proposals: Proposal[], config: Conse
     timeMs,
     execTimeoutMs: config.execTimeoutMs
   })
-  // No request may fail a program's trial, or be lost with it. The inputs wait for the next ledger.
+  // The trial ledger of a new program has no inputs, so that no request can make the trial fail or be lost with it. The
+  // inputs wait for the next ledger.
   const { inputs, proposer } = isOnTrial(changed)
     ? { inputs: [] }
     : chooseNewInputs(tip, candidate, config, timeMs, plan)
@@ -186,7 +199,8 @@ function chooseUsers(candidate: Proposal[], inputs: LedgerInput[], listeners: nu
     let left = listenersPerValidator(listeners, candidate.length)
     for (const { key } of users) {
       if (withInputs.has(key)) continue
-      if (left-- <= 0) break
+      if (left <= 0) break
+      left--
       others.add(key)
     }
   }

@@ -40,7 +40,8 @@ import { Timers } from './timers.js'
  * into effects and reads no clock, no disk, no network and no randomness. A node counts its own proposal or vote only
  * when it comes back as an event, which the caller does after journaling it.
  *
- * This class goes from ledger to ledger; `Decision` decides one of them.
+ * A ledger is a block, its `seq` is its height, and the UNL is the set of validators. This class goes from ledger to
+ * ledger; `Decision` decides one of them.
  */
 export class Consensus {
   readonly #self: PublicKey
@@ -126,11 +127,11 @@ export class Consensus {
   get quorum(): number {
     return this.#quorum
   }
-  /** Why this validator must not speak on the ledger being decided; null when it may, and for an observer. */
+  /** Why this validator must not vote on the ledger being decided; null when it may, and for an observer. */
   get abstention(): AbstentionReason | null {
     return this.isValidator ? this.#abstention.reasonAt(this.seq, this.#unl.length, this.#quorum) : null
   }
-  /** What would make this node abstain in some UNL, even if it speaks or observes now. */
+  /** What would make this node abstain in some UNL, even if it votes or observes now. */
   get abstentionCauses(): AbstentionReason['cause'][] {
     return this.#abstention.causesAt(this.seq)
   }
@@ -386,9 +387,9 @@ export class Consensus {
       wire: this.wire,
       mayVote: this.#mayVote(),
       tip: () => this.#tip,
-      punctuality: this.#slowValidators,
+      slowValidators: this.#slowValidators,
       journaled,
-      tempo: this.#timeouts,
+      roundTimeouts: this.#timeouts,
       timers: this.#timers,
       emit: this.#emit
     })

@@ -1,3 +1,9 @@
+/**
+ * A vote names a ledger only by its hash, but a validator votes only for a ledger that it has built itself. Prevotes
+ * and candidates therefore carry a hint: the hashes of the ledger's proposals. This file follows the hints to build the
+ * ledger, and asks a hint's author for the proposals that are missing here.
+ */
+
 import type { Hash, PublicKey } from '../model/index.js'
 import type { ConsensusEffect } from './events.js'
 import type { Content, ProposalBook } from './proposal-book.js'

@@ -11,17 +11,18 @@ const OPEN_WAIT = 4
 
 export interface CoordinationOptions {
   quorum: number
-  tempo: RoundTimeouts
+  roundTimeouts: RoundTimeouts
   timers: Timers
-  punctuality: SlowValidatorDetector
+  slowValidators: SlowValidatorDetector
   candidates: CandidateBook
   contents: ContentFinder
   votes: VoteBook
 }
 
 /**
- * The waits with which a round from 1 on begins. A liar can show a quorum of votes to one validator alone. They make
- * sure that the validators nevertheless run the round together, and that its coordinator knows every lock.
+ * The waits at the start of each round from round 1 on. Votes are not relayed, so a Byzantine validator can show a
+ * quorum of votes to one validator alone. These waits ensure that the honest validators still run the round together,
+ * and that its coordinator hears of every lock. See protocols/consensus.md, "Why ledgers close".
  */
 export class Coordination {
   readonly #options: CoordinationOptions
@@ -30,7 +31,10 @@ export class Coordination {
     this.#options = options
   }
 
-  /** The newest valid value, own or nominated, which releases every older lock. Its content must be here. */
+  /**
+   * Returns the newest valid value, own or nominated, whose content this node has. As a candidate it releases every
+   * older lock.
+   */
   findNewest(round: number, own: Lock | null): Lock | null {
     const { candidates, contents } = this.#options
     for (const prevotes of candidates.quorumsShown(round)) {
@@ -44,24 +48,24 @@ export class Coordination {
   /** True while the coordinator may still hear of a newer valid value than `valid`. */
   awaitsNominations(round: number, valid: Lock | null): boolean {
     if (valid?.round === round - 1) return false
-    const { timers, tempo } = this.#options
-    return !this.#isOpen(round) || !timers.hasWaited('nominations', tempo.nominationsMs(round))
+    const { timers, roundTimeouts } = this.#options
+    return !this.#isOpen(round) || !timers.hasWaited('nominations', roundTimeouts.nominationsMs(round))
   }
 
-  /** True while the coordinator's candidate is worth a wait. */
+  /** True until the wait for the coordinator's candidate times out. The coordinator is then marked as slow. */
   awaitsCandidate(round: number): boolean {
-    const { candidates, punctuality, timers, tempo } = this.#options
+    const { candidates, slowValidators, timers, roundTimeouts } = this.#options
     const coordinator = candidates.coordinator(round)
-    const timeoutMs = tempo.timeoutMs('proposeMs', round, punctuality.isSlow(coordinator))
+    const timeoutMs = roundTimeouts.timeoutMs('proposeMs', round, slowValidators.isSlow(coordinator))
     if (!this.#isOpen(round) || !timers.hasWaited('propose', timeoutMs)) return true
-    punctuality.noteFault(coordinator)
+    slowValidators.noteFault(coordinator)
     return false
   }
 
   /** A round opens when a quorum has reached it, since all other validators then follow within a message delay. */
   #isOpen(round: number): boolean {
-    const { votes, quorum, timers, tempo } = this.#options
-    const waitMs = OPEN_WAIT * tempo.fullMs('proposeMs', round)
+    const { votes, quorum, timers, roundTimeouts } = this.#options
+    const waitMs = OPEN_WAIT * roundTimeouts.fullMs('proposeMs', round)
     return votes.roundReachedBy(quorum) >= round || timers.hasWaited('open', waitMs)
   }
 }

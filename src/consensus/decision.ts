@@ -1,3 +1,17 @@
+/**
+ * One instance of consensus: the rounds, votes and lock that decide a single ledger.
+ *
+ * It follows algorithm 1 of "The latest gossip on BFT consensus" (Tendermint), with these differences:
+ * - Round 0 has no leader. Each validator builds a ledger from the proposals that it holds, and prevotes for it.
+ * - From round 1 on, a coordinator names the ledger in a candidate. The others nominate their valid values to it first.
+ * - The prevotes of all validators in round 0 can close a ledger without precommits. Such a prevote is a pledge, which
+ *   binds like a lock until enough validators dissent (see unanimity.ts and dissent.ts).
+ *
+ * The valid value is the ledger of the newest quorum of prevotes that this validator knows. A null hash is a vote for
+ * nil. `Consensus` adds the messages as they arrive, and then applies the rules until none of them fires.
+ * protocols/consensus.md has the proofs.
+ */
+
 import type { Candidate, ConsensusConfig, Hash, Proposal, PublicKey, Vote, VoteKind } from '../model/index.js'
 import { CandidateBook } from './candidates.js'
 import type { LedgerTip } from './close-ledger.js'
@@ -25,10 +39,10 @@ export interface DecisionOptions {
   mayVote: boolean
   /** The last closed ledger. */
   tip: () => LedgerTip
-  punctuality: SlowValidatorDetector
+  slowValidators: SlowValidatorDetector
   /** This validator's messages for this seq from before a restart. */
   journaled: Journaled | null
-  tempo: RoundTimeouts
+  roundTimeouts: RoundTimeouts
   timers: Timers
   emit: (effect: ConsensusEffect) => void
 }
@@ -40,7 +54,7 @@ const SKIP_MAX = 2 ** 31
 /** The last prevotes are awaited for this share of `prevoteMs`. A precommit that comes too soon only costs messages. */
 const UNANIMITY_WAIT = 0.1
 
-/** How one ledger is decided: the rounds, votes and lock of one seq. Line numbers are those of algorithm 1. */
+/** Line numbers in the comments are those of algorithm 1. */
 export class Decision {
   readonly rollCall: RollCall
   readonly #options: DecisionOptions
@@ -66,7 +80,7 @@ export class Decision {
 
   constructor(options: DecisionOptions) {
     const { tip, config, unl, quorum, timers, emit } = options
-    const { timeouts } = options.tempo
+    const { timeouts } = options.roundTimeouts
     this.#options = options
     this.#seq = tip().seq + 1
     this.#quorum = quorum
@@ -114,7 +128,7 @@ export class Decision {
   addProposal(proposal: Proposal): void {
     const outcome = this.#proposals.add(proposal)
     if (typeof outcome !== 'object') return
-    this.#options.punctuality.noteFault(proposal.validator)
+    this.#options.slowValidators.noteFault(proposal.validator)
     this.#emit({ type: 'evidence', first: outcome.contradicts, second: proposal })
   }
 
@@ -269,7 +283,7 @@ export class Decision {
     const isTime = this.#timers.hasWaited('propose', this.#timeouts.proposeMs)
     const awaited = isTime ? [] : selection.awaited
     const content = awaited.length === 0 ? this.#build(selection.proposals) : null
-    if (awaited.some((validator) => !this.#options.punctuality.isOverdue(validator))) return
+    if (awaited.some((validator) => !this.#options.slowValidators.isOverdue(validator))) return
     // No other ledger than the leader can get a quorum any more, so it is worth fetching its proposals.
     if (leader !== null && most > this.#options.unl.length - this.#quorum) {
       if (this.#contents.find(leader)) this.#prevoteIfAllowed(leader, -1)
@@ -304,7 +318,7 @@ export class Decision {
     if (this.#valid?.round === this.#round) return
     const content = this.#contents.find(hash)
     if (content === undefined) {
-      this.#timers.set('prevote', this.#options.tempo.fullMs('prevoteMs', this.#round))
+      this.#timers.set('prevote', this.#options.roundTimeouts.fullMs('prevoteMs', this.#round))
       return
     }
     const prevotes = this.#votes.voteSet(this.#seq, this.#round, 'prevote', hash)
@@ -321,7 +335,7 @@ export class Decision {
 
   #awaitVotes(kind: VoteKind): void {
     const isForSlow = this.rollCall.lacksSlow(this.#round, kind, 'every')
-    this.#timers.set(kind, this.#options.tempo.timeoutMs(`${kind}Ms`, this.#round, isForSlow))
+    this.#timers.set(kind, this.#options.roundTimeouts.timeoutMs(`${kind}Ms`, this.#round, isForSlow))
   }
 
   // Helpers

@@ -1,6 +1,20 @@
 /**
- * The log of taken batches. Each ledger with batches adds a record of their ids, and each header links to the newest
- * record. A node can therefore take the records from anybody. protocols/requests.md has the argument.
+ * The deduplication log, which keeps a signed batch of requests from being executed twice.
+ *
+ * A batch is valid until its expiry, and anybody can replay it until then. Each ledger with batches therefore adds a
+ * record of their ids to this log, and no later ledger includes ("takes") a batch whose id is in it. The records form a
+ * hash chain, and each ledger header links to the newest record, in its field `taken`. A node that lacks old ledgers
+ * can thus fetch the records from any peer and verify them.
+ *
+ * Invariants:
+ * - A node holds a suffix of the log without gaps. It grows forwards as ledgers close, and backwards by fetched
+ *   records.
+ * - A record's `untilMs` is the latest expiry in it and in all earlier records. The link to the newest missing record
+ *   therefore says whether any missing batch could still be valid.
+ * - Logs and segments are immutable, so the tips of successive ledgers share them.
+ *
+ * For example, ledger 10 takes a batch that expires at 12:05. A replay at 12:03 is found in the log, and a replay at
+ * 12:06 has expired, so the record is no longer needed. protocols/requests.md has the argument.
  */
 
 import { dedupLinkOf } from '../codec/dedup-record.js'
@@ -36,7 +50,7 @@ export function dedupLogAt(link: DedupLink | undefined): DedupLog {
   return { link, segments: [] }
 }
 
-/** What the log holds of a batch. Sole batches with one claim thus count as one batch. */
+/** The id under which a batch is logged. Idempotent batches with the same deduplication key (`claim`) count as one. */
 export const loggedIdOf = ({ id, batch }: Pick<Input<'batch'>, 'id' | 'batch'>): Hash => batch.claim ?? id
 
 /** The record that ledger `seq` adds after `before`, or null if it has no batches. */
@@ -148,7 +162,10 @@ function segmentOf(records: readonly DedupRecord[]): Segment {
   return { records, seqs }
 }
 
-/** Merges segments of like size, so that there are few, and an id is copied only a few times. */
+/**
+ * Appends a segment, and merges neighbours of similar size. Segments thus stay few, and an id is copied only a few
+ * times.
+ */
 function withSegment(segments: readonly Segment[], added: Segment): readonly Segment[] {
   const last = segments.at(-1)
   if (last === undefined) return [added]
@@ -158,7 +175,7 @@ function withSegment(segments: readonly Segment[], added: Segment): readonly Seg
     : [...segments, added]
 }
 
-/** Drops the oldest segments once they have been expired for `keptMs`, and at once if they need too much memory. */
+/** Drops the oldest segments once they have been expired for `keptMs`, or immediately if they need too much memory. */
 function withoutExpired(segments: readonly Segment[], timeMs: number): readonly Segment[] {
   const untilMs = segments[0]?.records.at(-1)?.untilMs ?? timeMs
   if (untilMs >= timeMs) return segments

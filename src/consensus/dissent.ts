@@ -2,7 +2,12 @@ import type { Hash, PublicKey } from '../model/index.js'
 import { safeFaults } from './quorum.js'
 import type { VoteBook } from './vote-book.js'
 
-/** Collects the validators that prove that a pledged ledger has not closed unanimously, unless they all lie. */
+/**
+ * Decides when this validator's pledge is released. A pledge is a prevote in round 0 that binds like a lock, because
+ * the pledges of all validators close a ledger without precommits (see unanimity.ts). A dissenter has prevoted for
+ * another ledger, or has made two proposals. Once the dissenters outnumber the tolerated Byzantine validators, one of
+ * them is honest, so the pledged ledger cannot have closed unanimously.
+ */
 export class Dissent {
   readonly #dissenters = new Set<PublicKey>()
   readonly #liarsMax: number

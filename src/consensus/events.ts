@@ -1,3 +1,8 @@
+/**
+ * The interface of the consensus core. The core is a pure state machine: the driver in src/replication/driver feeds it
+ * events, such as messages and expired timers, and performs the effects that it returns, such as signing a vote.
+ */
+
 import type {
   Attestation,
   Candidate,
@@ -17,7 +22,7 @@ import type { AbstentionReason } from './abstention.js'
 import type { LedgerTip } from './close-ledger.js'
 
 export interface ConsensusOptions {
-  /** The wire version that a config puts in force. By default all nodes speak the newest. */
+  /** The wire version that a config puts in force. By default it is the newest. */
   wireOf?: ((config: ConsensusConfig) => number) | undefined
   /** This node's key. A node outside the UNL is an observer, which follows without voting. */
   self: PublicKey
@@ -27,14 +32,17 @@ export interface ConsensusOptions {
   tip: LedgerTip
   /** This validator's journaled messages for tip.seq + 1 or later. */
   journaled?: Journaled | null
-  /** What this validator does not know at its start. */
+  /** Why this validator may have to abstain after this start, such as a lost journal. */
   abstentionReasons?: readonly AbstentionReason[]
   /** The initial value of the 'clock' event. */
   latestMs?: number
   timeouts?: Timeouts
 }
 
-/** 'attest' ends the wait for the others' attestations. 'confirm' makes the ledger after an attestation due. */
+/**
+ * 'min-pace' and 'idle-pace' are the shortest and the longest interval between ledgers. 'attest' ends the wait for the
+ * others' attestations. 'confirm' makes the ledger after an attestation due.
+ */
 export type SchedulerTimerKind = 'min-pace' | 'idle-pace' | 'attest' | 'confirm'
 /** 'open' ends the wait for a quorum to reach a round, and 'nominations' the coordinator's wait after that. */
 export type RoundTimerKind = 'open' | 'nominations' | 'propose' | 'unanimity' | 'prevote' | 'precommit'
@@ -75,7 +83,7 @@ export type ConsensusEvent =
   | { type: 'clock'; latestMs: number }
   /** The validator has told this process that it voted on no ledger after `seq`. It matters only during an abstention. */
   | { type: 'voted-until'; validator: PublicKey; seq: number }
-  /** Older records of the log of taken batches, newest first. The core checks them. Send held proposals again after it. */
+  /** Older records of the deduplication log, newest first. The core checks them. Send held proposals again after it. */
   | { type: 'taken-records'; records: readonly DedupRecord[] }
   /** A ledger from a peer, whose certificate has been checked. */
   | { type: 'certified'; ledger: Ledger; certificate: Certificate }

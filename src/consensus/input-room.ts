@@ -1,4 +1,8 @@
-/** How much a ledger may take beside the inputs that it carries. protocols/retries.md has the argument. */
+/**
+ * Computes how many new inputs fit into a ledger that also carries inputs of earlier ledgers for a retry. The carried
+ * inputs count against the ledger's limits, but a reserve stays free, so that retries cannot keep new inputs out.
+ * protocols/retries.md, "Room for new inputs", has the argument.
+ */
 
 import { LIMITS } from '../codec/limits.js'
 import type { ConsensusConfig, LedgerInput } from '../model/index.js'
@@ -13,7 +17,7 @@ export interface InputRoom {
   users: number
 }
 
-/** New inputs find this much room, whatever the groups hold. The largest batch fits. */
+/** The room that is reserved for new inputs, whatever waits for a retry. It suffices for the largest batch. */
 const RESERVE = { inputs: 1024, users: 64, shareOfBytes: 1 / 8 }
 
 export function roomBeside(carried: LedgerInput[], config: ConsensusConfig): InputRoom {

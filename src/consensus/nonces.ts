@@ -1,6 +1,7 @@
 /**
- * The rules for signed inputs. An input is valid for at most `LIMITS.forwardLedgers` ledgers, and its user's last nonce
- * is remembered for as long. No signature is therefore taken twice, and no input after a later one of its user.
+ * Replay protection for individually signed inputs, which HotPocket's clients send. An input is valid for at most
+ * `LIMITS.forwardLedgers` ledgers, and its user's last nonce is remembered for as long. No ledger therefore includes a
+ * signature a second time, or an input after a later one of the same user.
  */
 
 import { LIMITS } from '../codec/limits.js'

@@ -10,7 +10,11 @@ export interface Content {
   proposals: Proposal[]
 }
 
-/** The proposals of one seq and the ledgers that can be built from them. */
+/**
+ * Stores the proposals for the ledger being decided, and caches the ledgers that have been built from them. It keeps
+ * each validator's first proposal. A second one proves equivocation, and is kept only while a vote or candidate names
+ * it, so that a Byzantine validator cannot fill the memory.
+ */
 export class ProposalBook {
   readonly #tip: () => LedgerTip
   readonly #config: ConsensusConfig
@@ -22,7 +26,7 @@ export class ProposalBook {
   readonly #contents = new Map<Hash, Content>()
   readonly #built = new Map<string, Hash>()
 
-  /** @param tip the last ledger, whose log of taken batches may still be extended */
+  /** @param tip the last ledger, whose deduplication log may still be extended */
   constructor(tip: () => LedgerTip, config: ConsensusConfig) {
     this.#tip = tip
     this.#config = config

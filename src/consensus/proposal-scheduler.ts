@@ -10,7 +10,12 @@ export interface Turn {
   result: ExecutionResult
 }
 
-/** Decides when this validator proposes, and when an attestation does instead. Both wait for the last execution. */
+/**
+ * Decides when this validator sends its proposal for the next ledger: after it has executed the last ledger, no sooner
+ * than `minRoundtimeMs`, and as soon as there is work or `roundtimeMs` has passed. If users only wait for the last
+ * execution's outputs, it sends an attestation first. That is a signed statement of the result, which lets nodes answer
+ * without closing another ledger (see certainty.ts).
+ */
 export class ProposalScheduler {
   #config: ConsensusConfig
   /** The last ledger's result, or null until it is executed. */
@@ -79,7 +84,7 @@ export class ProposalScheduler {
    */
   takeTurn(isWanted: boolean, outlook: Outlook): Turn | null {
     if (this.#hasProposed || this.#result === null) return null
-    // Users may have their answers on the strength of the attestation, so a second execution cannot replace its result.
+    // Users may have been answered because of the attestation, so a repeated execution must not replace its result.
     const result = this.#attested ?? this.#result
     // Users wait for the notice that their inputs are settled, even where there is no output.
     const isAwaited = this.#lastInputCount > 0

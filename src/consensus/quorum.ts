@@ -1,3 +1,5 @@
+/** The arithmetic of quorums. Throughout, n is the number of validators (the size of the UNL) and q is the quorum. */
+
 /**
  * Votes that close a ledger: max(floor(2n/3) + 1, ceil(threshold/100 * n)).
  *

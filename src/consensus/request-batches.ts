@@ -1,6 +1,7 @@
 /**
- * The rules for batches of signed requests. A ledger takes a batch only within its life, and the log of taken batches
- * remembers it for at least as long. No batch is therefore taken twice. protocols/requests.md has the argument.
+ * Decides which signed batches of requests a ledger may include, and in which order. A batch is valid only until its
+ * expiry, and the deduplication log remembers it for at least as long, so no batch is included twice.
+ * protocols/requests.md has the argument.
  */
 
 import { REQUEST_BATCH } from '../codec/request-batch.js'
@@ -26,7 +27,8 @@ export function findObstacle(
   timeMs: number,
   input: Input<'batch'>
 ): BatchObstacle | null {
-  const [id, batch] = [loggedIdOf(input), input.batch]
+  const id = loggedIdOf(input)
+  const { batch } = input
   if (batch.networkId !== networkId) return 'other-network'
   if (batch.expiryMs < timeMs) return 'expired'
   if (batch.expiryMs > timeMs + REQUEST_BATCH.lifeMs) return 'premature'
@@ -49,9 +51,9 @@ function withoutObstacles<T extends BatchInput>(tip: Tip, timeMs: number, batche
 }
 
 /**
- * Returns the ids of the candidate's batches that the ledger may take. Scarce room goes in turn to each proposal's own
- * and forwards, so a crowd of keys at one node gets only that node's share. Of the batches with one claim, only the
- * first is admitted.
+ * Returns the ids of the candidate's batches that the ledger may take. Each proposal has two lanes, for its own and for
+ * its forwarded batches. If room is scarce, the lanes are served round-robin, so many keys at one node get only that
+ * node's share. Of the batches with the same deduplication key, only the first is admitted.
  */
 export function admitBatches(tip: Tip, timeMs: number, candidate: readonly Proposal[]): ReadonlySet<Hash> {
   const admitted = new Set<Hash>()

@@ -1,6 +1,22 @@
 /**
- * Decides what runs again after an execution without effect, so that a bad request costs only itself.
- * protocols/retries.md has the rules and the argument.
+ * Decides which inputs run again after an execution that had no effect, so that a bad request fails alone.
+ *
+ * All inputs of a ledger run in one execution. If one request crashes the program or exceeds a limit, the whole
+ * execution is discarded. The following ledgers then carry its inputs and run them again in smaller sets, until the
+ * culprit is isolated. This is part of `closeLedger`, so it is deterministic and uses only what the proposals report.
+ *
+ * - A group is a list of inputs that wait for a retry. Its first `count` inputs run in its next turn.
+ * - A family is all groups that stem from the new inputs of one ledger. They share a deadline, `untilMs`.
+ * - A suspect is the user, and if possible the request, that was running when the execution failed. It counts only if
+ *   so many validators report it that one of them is honest.
+ * - A stop tells the program to refuse one request without running it.
+ * - A group's credit is the number of bytes that ledgers may still spend on carrying it.
+ *
+ * No user is in two groups, so each user's inputs keep their order. The deadline and the credit bound every family.
+ *
+ * For example, a request of Bob crashes a ledger with inputs of Alice and Bob. Alice's inputs then run as one group,
+ * and succeed. Bob's run as another and crash again, and then run with a stop on that request. protocols/retries.md has
+ * the rules and the argument.
  */
 
 import { RETRY_LIMITS } from '../codec/limits.js'
@@ -47,14 +63,14 @@ export function unsettledOf(ledger: Ledger): Unsettled {
   return { ran: workOf(ledger), group, waiting: group === undefined ? groups : groups.slice(1), turn, proposer }
 }
 
-/** What a candidate says of the last execution. */
+/** What the proposals of the new ledger report about the last execution. */
 export interface Findings {
   status: AgreedResult['status']
   /** One for each proposal. */
   reports: (RequestReport | undefined)[]
   /** This many proposals include an honest one. */
   needed: number
-  /** Of the ledger that is being built. */
+  /** The time of the ledger that is being built. */
   timeMs: number
   execTimeoutMs: number
 }
@@ -71,7 +87,7 @@ export function planRetries(last: Unsettled = NOTHING, findings: Findings): Retr
   const untilMs = timeMs + Math.max(PATIENCE_MS, 2 * execTimeoutMs)
   const group = last.group ?? { inputs: ran, count: ran.length, stops: [], untilMs, credit: creditOf(ran), proposer }
   const isKept = hasEffect(findings.status)
-  // Splits leave a place for each family that may still come.
+  // Reserve one slot of the queue for each family that may still come, so that splitting cannot fill the queue.
   const room = RETRY_LIMITS.groups - waiting.length - (CROWDED_FAMILIES - countFamilies([...waiting, group]))
   const repeated = isKept || ran.length === 0 ? null : repeat(group, findings, room)
   const groups = [...waiting, ...(repeated ?? restOf(group, isKept, findings))]
@@ -115,7 +131,7 @@ function charge(group: RetryGroup): RetryGroup {
   return { ...group, credit: Math.max(0, group.credit - weightOf(group.inputs)) }
 }
 
-/** Such a group runs whole, and is not repeated. */
+/** True if the group has used up its time or its credit. It then runs one last time, with all its inputs. */
 function isOver({ untilMs, credit }: RetryGroup, timeMs: number): boolean {
   return timeMs >= untilMs || credit === 0
 }
@@ -125,7 +141,7 @@ function partOf(group: RetryGroup, inputs: LedgerInput[]): RetryGroup {
   return { ...group, inputs, credit: Math.floor((group.credit * weightOf(inputs)) / weightOf(group.inputs)) }
 }
 
-/** What is left of a group whose first inputs have their outcome. */
+/** Returns the rest of a group once the outcome of its first `count` inputs is final. */
 function restOf(group: RetryGroup, isKept: boolean, findings: Findings): RetryGroup[] {
   const rest = group.inputs.slice(group.count)
   if (rest.length === 0) return []
@@ -134,7 +150,7 @@ function restOf(group: RetryGroup, isKept: boolean, findings: Findings): RetryGr
   return [{ ...group, inputs: rest, count: next, stops: [] }]
 }
 
-/** The groups in which a turn without effect runs again. Null if its inputs get the outcome that it had. */
+/** Returns the groups in which the inputs of a failed execution run again, or null if the failure is final for them. */
 function repeat(group: RetryGroup, findings: Findings, room: number): RetryGroup[] | null {
   const { inputs, count, stops } = group
   const isMarked = findings.reports.filter((report) => report !== undefined).length >= findings.needed
@@ -191,7 +207,10 @@ function countReports({ reports }: Findings, matches: (suspect: Suspect) => bool
   return reports.filter((report) => report?.suspect !== undefined && matches(report.suspect)).length
 }
 
-/** The user, and if possible the request, that an honest validator has seen at the end of the execution. */
+/**
+ * Returns the user, and if possible the request, that was running when the execution failed, according to an honest
+ * validator.
+ */
 function findSuspect(findings: Findings, ran: LedgerInput[]): { user: PublicKey; stop?: Stop } | null {
   const isAgreed = (matches: (suspect: Suspect) => boolean) => countReports(findings, matches) >= findings.needed
   const suspects = findings.reports.flatMap((report) => report?.suspect ?? [])
@@ -205,7 +224,10 @@ function findSuspect(findings: Findings, ran: LedgerInput[]): { user: PublicKey;
   return { user, stop: { index, cause: cause === undefined || cause === 'full' ? 'crash' : cause } }
 }
 
-/** The median lies between honest reports. A proposal without one sets no bound. */
+/**
+ * How many requests fit into one execution. It is the median of the reports, which lies between two honest values. A
+ * proposal without a report sets no bound.
+ */
 function fitsOf({ reports }: Findings): number {
   const sorted = reports.map((report) => report?.fits ?? RETRY_LIMITS.requests).sort((a, b) => a - b)
   return sorted[Math.floor((sorted.length - 1) / 2)] as number

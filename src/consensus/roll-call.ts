@@ -1,3 +1,15 @@
+/**
+ * Tracks whose proposals and votes are still missing for the ledger being decided.
+ *
+ * `Decision` asks it whether to keep waiting or to go on without the missing validators. It combines the messages that
+ * have arrived with the opinion of `SlowValidatorDetector`, and feeds that detector in turn. A validator counts as late
+ * only once the messages of a quorum have arrived, since nothing could go on before that anyway. For example, with four
+ * validators and three proposals in hand, the fourth is late, and with two proposals nobody is.
+ *
+ * The answers affect how long this node waits and which proposals it prefers in round 0. Safety does not depend on
+ * them.
+ */
+
 import type { Proposal, PublicKey, VoteKind } from '../model/index.js'
 import type { ProposalBook } from './proposal-book.js'
 import type { RoundTimeouts } from './round-timeouts.js'
@@ -11,13 +23,13 @@ export interface RollCallOptions {
   unl: readonly PublicKey[]
   quorum: number
   wire: number
-  punctuality: SlowValidatorDetector
-  tempo: RoundTimeouts
+  slowValidators: SlowValidatorDetector
+  roundTimeouts: RoundTimeouts
   proposals: ProposalBook
   votes: VoteBook
 }
 
-/** Knows who is missing for one ledger, and who of them is worth a wait. */
+/** A view of the proposals and votes of one seq. It has no state of its own. */
 export class RollCall {
   readonly #options: RollCallOptions
 
@@ -35,10 +47,10 @@ export class RollCall {
     return this.#isQuorumIn(missing) ? selectProposals(this.#options.proposals.held(), missing, this.#options) : null
   }
 
-  /** True if some of the votes that are missing are those of slow validators, or all. */
+  /** True if `some` or `every` validator whose vote is missing is known to be slow. */
   lacksSlow(round: number, kind: VoteKind, which: 'some' | 'every'): boolean {
-    const { unl, votes, punctuality } = this.#options
-    return votes.missing(round, kind, unl)[which]((validator) => punctuality.isSlow(validator))
+    const { unl, votes, slowValidators } = this.#options
+    return votes.missing(round, kind, unl)[which]((validator) => slowValidators.isSlow(validator))
   }
 
   /** The validators whose proposal is missing, or whose vote of this step in round 0, although a quorum's have come. */
@@ -48,14 +60,19 @@ export class RollCall {
     return [...new Set(missing.filter((validators) => this.#isQuorumIn(validators)).flat())]
   }
 
-  /** Charges those who have prevoted against this validator and its company. @returns the validators that have proposed */
+  /**
+   * Called when the ledger closes. If more than n - q validators prevoted like this one in round 0, those that prevoted
+   * otherwise are charged for the delay.
+   *
+   * @returns the validators that have proposed
+   */
   finish(): ReadonlySet<PublicKey> {
-    const { self, unl, quorum, votes, proposals, punctuality } = this.#options
+    const { self, unl, quorum, votes, proposals, slowValidators } = this.#options
     const prevotes = votes.votes(0, 'prevote')
     const own = prevotes.find(({ validator }) => validator === self)
     const dissent = prevotes.filter(({ hash }) => hash !== own?.hash)
     if (prevotes.length - dissent.length > unl.length - quorum) {
-      for (const { validator } of dissent) punctuality.noteDissent(validator)
+      for (const { validator } of dissent) slowValidators.noteDissent(validator)
     }
     return new Set(proposals.proposers())
   }

@@ -1,3 +1,9 @@
+/**
+ * Computes the timeouts of consensus. The first rounds are "hasty": they wait a few ticks, where a tick is about one
+ * measured message delay, so that a dead validator costs little. Later rounds use the full timeouts, which grow with
+ * each round as in Tendermint, and on which liveness rests.
+ */
+
 import { DEFAULT_TIMEOUTS, type Measures, type Timeouts } from './events.js'
 
 /** The shortest tick, as a share of `proposeMs`. With more than a few validators, it grows with their messages. */
@@ -8,7 +14,9 @@ const FEW_VALIDATORS = 7
 const EXECUTION_SHARE = 1 / 8
 /** Up to this round, timeouts are counted in ticks. Progress rests on the later rounds, which assume nothing. */
 const HASTY_ROUNDS = 4
-/** The wait of a hasty round for slow validators, and for others in each round so far. */
+/**
+ * The ticks that a hasty round waits for slow validators. For the others it waits `PUNCTUAL_TICKS` times (round + 1).
+ */
 const SLOW_TICKS = 3
 const PUNCTUAL_TICKS = 8
 const NOMINATION_TICKS = 2
@@ -54,7 +62,7 @@ export class RoundTimeouts {
     return Math.ceil(Math.max(this.#tickMinMs, delayMs + EXECUTION_SHARE * executionMs))
   }
 
-  /** How long a message may be missing before this node does without it, if it has little hope. */
+  /** How long this node waits for a message that is unlikely to come. */
   get graceMs(): number {
     return SLOW_TICKS * this.tickMs
   }

@@ -1,3 +1,19 @@
+/**
+ * Chooses the proposals from which this validator builds the ledger that it prevotes for in round 0.
+ *
+ * Round 0 has no leader, so it succeeds only if a quorum chooses the same proposals independently. A slow validator's
+ * proposal would reach some of them in time and not others. Each proposal therefore names the validators that its
+ * author finds slow, and everybody leaves out a validator that more than n - q proposals name. Byzantine validators
+ * alone cannot reach that number, and at most n - q validators are left out, so a quorum remains.
+ *
+ * For example, if the proposals of A and B both name D, then A, B, C and D all prevote for the ledger of A, B and C,
+ * whether or not they hold D's proposal.
+ *
+ * A hearing is a periodic exception, for networks without approval lists: a ledger that waits for slow validators too,
+ * because their approvals could complete the quorum for a change of the config. A differing choice costs a round, never
+ * safety. See protocols/consensus.md, "Slow validators".
+ */
+
 import type { Proposal, PublicKey } from '../model/index.js'
 import { WIRE } from '../model/wire.js'
 import { countApprovals } from './approvals.js'
@@ -18,28 +34,25 @@ export interface SelectionOptions {
   unl: readonly PublicKey[]
   quorum: number
   wire: number
-  punctuality: Pick<SlowValidatorDetector, 'awaitsProposalOf' | 'isPresent' | 'deservesTick'>
-  tempo: Pick<RoundTimeouts, 'isExecutionBound'>
+  slowValidators: Pick<SlowValidatorDetector, 'awaitsProposalOf' | 'isPresent' | 'deservesTick'>
+  roundTimeouts: Pick<RoundTimeouts, 'isExecutionBound'>
 }
 
 /**
- * Chooses the proposals of round 0. That round has no leader, so it succeeds only if the validators choose alike.
- * A slow validator's proposal reaches some of them in time and not others, and therefore all of them leave it out.
- *
  * @param held at most one proposal of each validator
  * @param missing the validators that have not proposed
  */
 export function selectProposals(held: Proposal[], missing: PublicKey[], options: SelectionOptions): Selection {
-  const { unl, quorum, punctuality, tempo } = options
+  const { unl, quorum, slowValidators, roundTimeouts } = options
   const leftOut = findLeftOut(held, unl, quorum)
   const chosen = held.filter(({ validator }) => !leftOut.has(validator))
   if (isHearing(chosen, options)) {
-    return { proposals: held, awaited: missing.filter((validator) => punctuality.isPresent(validator)) }
+    return { proposals: held, awaited: missing.filter((validator) => slowValidators.isPresent(validator)) }
   }
   // Where executions take most of the time, a validator that lags in them catches up only if it gains a tick each ledger.
   const isAwaited = (validator: PublicKey): boolean =>
-    (tempo.isExecutionBound && punctuality.deservesTick(validator)) ||
-    (!leftOut.has(validator) && punctuality.awaitsProposalOf(validator))
+    (roundTimeouts.isExecutionBound && slowValidators.deservesTick(validator)) ||
+    (!leftOut.has(validator) && slowValidators.awaitsProposalOf(validator))
   return { proposals: chosen.length >= quorum ? chosen : held, awaited: missing.filter(isAwaited) }
 }
 

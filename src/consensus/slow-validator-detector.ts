@@ -1,3 +1,17 @@
+/**
+ * A local failure detector: finds the validators that keep the others waiting, so that ledgers can close without them.
+ *
+ * Waiting is counted in ticks, each about one message delay. A validator gains one unit of debt for each tick that this
+ * node waits for it after a quorum has been heard, and each ledger takes one off. At `DEBT_MAX` it becomes slow and is
+ * put on probation: it must be on time for a number of ledgers, its term, before it is waited for again. The term
+ * doubles with each relapse, so a validator that alternates gains little.
+ *
+ * For example, a validator that is three ticks late in every ledger becomes slow in the fourth. One that is a single
+ * tick late never does. A validator is slow exactly while its `probation` is above 0.
+ *
+ * See protocols/consensus.md, "Slow validators".
+ */
+
 import type { PublicKey } from '../model/index.js'
 
 /** A validator becomes slow when this node has waited this many ticks for it, less one tick for each ledger. */
@@ -20,6 +34,7 @@ const PRESENT_LEDGERS = 8
 /** Operators hear of a validator that is up and was late for this many ledgers of one probation. */
 const REPORTED_AFTER = 4
 
+/** What this node has observed of one other validator. */
 class Standing {
   debt = 0
   /** The ticks that it has cost in the current ledger, and in the one before. */
@@ -83,7 +98,7 @@ export class SlowValidatorDetector {
     return standing === undefined || standing.votedSeq >= this.#seq - PRESENT_LEDGERS
   }
 
-  /** True once a missing message of this validator is more than a matter of chance. */
+  /** True once this node has waited `GRACE_TICKS` for the validator in the current ledger. */
   isOverdue(validator: PublicKey): boolean {
     return (this.#standings.get(validator)?.ticks ?? 0) >= GRACE_TICKS
   }
@@ -198,11 +213,15 @@ export class SlowValidatorDetector {
       standing.probation = Math.min(standing.probation + 2, standing.term)
       standing.lateSeq = this.#seq
       if (standing.votedSeq >= this.#seq - 1) standing.lateLedgers++
-    } else if (--standing.probation === 0) standing.lateLedgers = 0
+    } else {
+      standing.probation--
+      if (standing.probation === 0) standing.lateLedgers = 0
+    }
   }
 
   #forgive(standing: Standing): void {
     standing.debt = Math.max(0, standing.debt - 1)
-    if (++standing.punctualLedgers % FORGIVEN_AFTER === 0) standing.term = Math.max(standing.term, TERM_MIN) / 2
+    standing.punctualLedgers++
+    if (standing.punctualLedgers % FORGIVEN_AFTER === 0) standing.term = Math.max(standing.term, TERM_MIN) / 2
   }
 }

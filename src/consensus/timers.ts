@@ -3,7 +3,11 @@ import type { ConsensusEffect, RoundTimerKind, TimerKind } from './events.js'
 /** These timers last for a whole seq. The other timers belong to one round. */
 const LASTING = new Set<TimerKind>(['resend', 'min-pace', 'idle-pace', 'tick'])
 
-/** Sets each timer at most once in its seq or round. */
+/**
+ * The timers of the ledger being decided. The core reads no clock: it emits a 'timer' effect, and the driver reports
+ * the expiry as an event. The rules are evaluated again after every event, so this class sees to it that each timer is
+ * requested only once in its seq or round.
+ */
 export class Timers {
   readonly #seq: number
   readonly #emit: (effect: ConsensusEffect) => void

@@ -24,7 +24,7 @@ export function applyTrial(
   status: AgreedResult['status']
 ): ConsensusConfig | null {
   if (isOnTrial(inForce)) {
-    const { program: _approvaled, fallback: _ended, ...rest } = next ?? inForce
+    const { program: _approved, fallback: _ended, ...rest } = next ?? inForce
     const hasFailed = status === 'failed' || status === 'void'
     const program = hasFailed ? inForce.fallback : inForce.program
     return program === undefined || program === ORIGINAL_PROGRAM ? rest : { ...rest, program }

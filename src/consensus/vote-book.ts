@@ -31,7 +31,11 @@ export interface Tally {
   gone: number
 }
 
-/** Votes of one seq. Only votes of members of the UNL may be added; a second vote of one validator is not counted. */
+/**
+ * Stores and counts the votes for the ledger being decided, and tracks the highest round that each validator has
+ * reached. The caller adds only votes of members of the UNL. A validator's first vote of a kind in a round counts, and
+ * any other is ignored.
+ */
 export class VoteBook {
   readonly #rounds = new Map<number, Record<VoteKind, StepVotes>>()
   readonly #latest = new Map<PublicKey, number>()

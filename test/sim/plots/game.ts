@@ -6,7 +6,7 @@ import { Story } from './story.js'
 /**
  * - `stop`: one ledger stays open although the network is timely.
  * - `outage`: the same, after a prelude in which nobody hears the victim.
- * - `veto`: the liar stays a validator although all others approval its removal.
+ * - `veto`: the liar stays a validator although all others approve its removal.
  */
 export const AIMS = ['stop', 'outage', 'veto'] as const
 export type Aim = (typeof AIMS)[number]
@@ -33,7 +33,7 @@ export interface Outcome {
 const STANDSTILL_MS = 120_000
 /** A phase of an outage ends when no round has begun for this long. */
 const PATIENCE_MS = 25_000
-/** The ledgers before the others approval the removal, and those that the liar must then survive. */
+/** The ledgers before the others approve the removal, and those that the liar must then survive. */
 const [WARM_UP, VETO_LEDGERS] = [8, 80]
 
 /** Plays a plot against validators with the real driver, intake, pool, fetcher and journal. */

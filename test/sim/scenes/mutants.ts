@@ -179,16 +179,10 @@ export const PROGRESS_MUTANTS: UnitMutant[] = [
     'who lags in its executions is never waited for',
     'test/sim/straggler.test.ts',
     SELECTION,
-    'tempo.isExecutionBound &&',
+    'roundTimeouts.isExecutionBound &&',
     'false &&'
   ),
-  mutant(
-    'a slow validator is never taken back',
-    SLOW,
-    PUNCTUALITY,
-    '--standing.probation === 0',
-    'standing.probation === 0'
-  ),
+  mutant('a slow validator is never taken back', SLOW, PUNCTUALITY, 'standing.probation--', ''),
   mutant(
     'a relapse costs no longer a probation',
     SLOW,
