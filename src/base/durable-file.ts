@@ -1,3 +1,8 @@
+/**
+ * Writes that survive a power cut. A file is durable only once its content and its entry in the directory have both
+ * been synced, and these functions do both.
+ */
+
 import { randomUUID } from 'node:crypto'
 import fs from 'node:fs'
 import { lstat, open, readdir, realpath, stat } from 'node:fs/promises'

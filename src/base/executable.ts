@@ -1,3 +1,5 @@
+/** Finds out why a file cannot be executed, so that an error can name the right remedy: `chmod`, or another mount. */
+
 import { accessSync, constants, statSync } from 'node:fs'
 import { errorCodeOf } from './thrown.js'
 

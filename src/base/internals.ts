@@ -1,6 +1,6 @@
 /**
- * Returns `owner` typed with the private members of `library` that a repair relies on.
- * Throws if one is missing, because the repair would otherwise do nothing in another version, unnoticed.
+ * Gives typed access to private members of a third-party `library`, for code that patches it at run time. Throws if a
+ * member is missing, because the patch would otherwise silently do nothing in another version of the library.
  */
 export function internalsOf<T extends object>(library: string, owner: object, names: readonly (keyof T & string)[]): T {
   const gone = names.filter((name) => (owner as Record<string, unknown>)[name] === undefined)

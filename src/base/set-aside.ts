@@ -6,7 +6,7 @@ import { syncDir } from './durable-file.js'
 import { listIfThere, makeDirs, removeAll, withOpen } from './files.js'
 
 export const SET_ASIDE_FOLDER = 'set-aside'
-/** The bounds hold for each kind, so that many small repairs never displace dropped ledgers. */
+/** These bounds apply to each kind, so that many small repairs never displace dropped ledgers. */
 export const ENTRIES_MAX = 32
 export const BYTES_MAX = 256 * 1024 * 1024
 
@@ -27,8 +27,9 @@ export type SetAsideKind =
 type Pieces = Iterable<Uint8Array> | AsyncIterable<Uint8Array>
 
 /**
- * Keeps what a repair cannot read, in the folder hist/set-aside. The data may be sound and merely unknown to this
- * release, or the last copy. A repair calls this first, and must not go on if the call fails.
+ * A quarantine for damaged data, in the folder hist/set-aside. A repair moves or copies here whatever it is about to
+ * delete or overwrite, because the data may be sound and merely unknown to this release, or the last copy. The repair
+ * must not go on if that fails.
  */
 export class SetAside {
   readonly #folder: string

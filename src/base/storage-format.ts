@@ -21,7 +21,7 @@ export function parseFormat(mark: string): number | null {
   return found === null ? null : Number(found[0])
 }
 
-/** Returns the words with which a format is refused, or null if this release reads it. */
+/** Returns the error message for a format that is too new, or null if this release reads it. */
 export function checkFormat(hist: string, format: number | null): string | null {
   if (format === null || format <= STORAGE_FORMAT) return null
   const remedy = 'install the newer hp-p2p again, or restore a backup from before the update into a new directory'

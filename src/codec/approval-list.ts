@@ -1,3 +1,8 @@
+/**
+ * Encodes an approval list: the config changes that one validator approves, signed apart from its proposal so that
+ * other validators' proposals can carry them. See protocols/consensus.md, "Approval lists".
+ */
+
 import type { ApprovalList, Hash } from '../model/index.js'
 import { decodeApprovals, encodeApprovals } from './approvals.js'
 import { decodeCanonical, hashOf, hashToBytes } from './canonical.js'

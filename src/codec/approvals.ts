@@ -1,3 +1,8 @@
+/**
+ * Encodes and validates approvals. An approval is a validator's vote for one change of the agreed config, such as
+ * adding a validator or setting a limit. Approvals travel in proposals and in approval lists.
+ */
+
 import { targetOfApproval } from '../model/approval-target.js'
 import type { ConfigApproval, ConfigNumber } from '../model/index.js'
 import {
@@ -13,7 +18,7 @@ import {
 import { CONFIG_NUMBERS, CONFIG_RANGES } from './limits.js'
 import type * as pb from './pb/consensus.js'
 
-/** Approvals of one validator at a time. */
+/** The most approvals that one validator may have at a time. */
 export const APPROVALS_MAX = 64
 
 const ADD = 1

@@ -1,3 +1,8 @@
+/**
+ * Encodes an attestation: a validator's signed statement of its result of executing the last ledger, which lets nodes
+ * answer users before the next ledger closes. Proposals share the encoding of the result.
+ */
+
 import type { Attestation, ExecutionResult, Hash } from '../model/index.js'
 import { CodecError, decodeCanonical, hashOf, hashToBytes } from './canonical.js'
 import { decodeConsensusConfig, encodeConsensusConfig } from './genesis.js'

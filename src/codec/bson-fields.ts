@@ -1,6 +1,6 @@
 /**
  * Reads the top level of a BSON document (bsonspec.org, version 1.1). All validators must judge a document alike for
- * ever. A library's verdict would depend on its version and, for nested documents, on the size of the stack.
+ * ever. What a library accepts would depend on its version and, for nested documents, on the size of the stack.
  */
 import { CodecError } from './canonical.js'
 
@@ -35,7 +35,8 @@ export function readBsonFields(document: Buffer, names: readonly string[]): Valu
 
 /** The size of the value at `start`, or null for a type that no input has. */
 export function bsonValueBytes(type: number, document: Buffer, start: number): number | null {
-  const [fixed, uncounted] = [FIXED_BYTES[type], UNCOUNTED_BYTES[type]]
+  const fixed = FIXED_BYTES[type]
+  const uncounted = UNCOUNTED_BYTES[type]
   if (fixed !== undefined) return fixed
   if (uncounted === undefined) return null
   return start + 4 > document.length ? 4 : Math.max(5, document.readUInt32LE(start) + uncounted)

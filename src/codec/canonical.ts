@@ -1,3 +1,9 @@
+/**
+ * What all decoders share: strict protobuf decoding, and checks of lengths, ranges and order. Hashes and signatures are
+ * taken over encoded bytes, so each value must have exactly one accepted encoding. The bytes come from untrusted peers,
+ * and every refusal is a `CodecError`.
+ */
+
 import { toHex } from '../crypto/hex.js'
 import { CodecError } from './error.js'
 import type { MessageType } from './protobuf/message-type.js'

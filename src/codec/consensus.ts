@@ -1,3 +1,9 @@
+/**
+ * Encodes and decodes the messages that validators gossip: proposals, votes, candidates, attestations, approval lists
+ * and evidence of equivocation. Each wraps a signed payload, which is decoded separately. Only form and size are
+ * checked here; the receiver verifies the signatures. protocols/consensus.proto defines the messages.
+ */
+
 import type { Hash, PublicKey, VoteKind, VoteSet } from '../model/index.js'
 import { CodecError, checkLength, decodeCanonical, hashOf, hashToBytes, SIGNATURE_BYTES } from './canonical.js'
 import { LIMITS } from './limits.js'

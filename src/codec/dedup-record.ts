@@ -1,4 +1,7 @@
-/** The records of the log of taken batches, as protocols/requests.md describes. */
+/**
+ * Encodes and hashes the records of the deduplication log, which lists the batches of requests that each ledger has
+ * included, so that none runs twice. On the wire they are called taken records. See protocols/requests.md.
+ */
 import { toHex } from '../crypto/hex.js'
 import { taggedHash } from '../crypto/index.js'
 import type { DedupLink, DedupRecord } from '../model/index.js'

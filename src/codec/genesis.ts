@@ -1,3 +1,9 @@
+/**
+ * Encodes and validates the agreed config and the genesis. The genesis defines a network by its first config and its
+ * first state, and its hash is the network id. Optional fields are left out while unused, so that old configs keep
+ * their hashes.
+ */
+
 import { checkKey } from '../crypto/index.js'
 import { numberOf } from '../model/config-numbers.js'
 import type { ConfigNumber, ConsensusConfig, Genesis, PublicKey } from '../model/index.js'

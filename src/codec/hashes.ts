@@ -1,3 +1,9 @@
+/**
+ * The hashes that link the chain: of the genesis, a config, a ledger, and a ledger's users, inputs and outputs. Each
+ * has its own domain, so that one kind of value never passes for another. All nodes must compute them alike, so a
+ * change here is a change of the protocol. See protocols/ledger.md, "Hashes".
+ */
+
 import { blake3Hex, taggedHash } from '../crypto/index.js'
 import type {
   ConsensusConfig,

@@ -1,3 +1,8 @@
+/**
+ * Encodes and decodes a ledger's header, from which the ledger's hash is computed. See protocols/ledger.md,
+ * "LedgerHeader".
+ */
+
 import type { AgreedResult, LedgerHeader } from '../model/index.js'
 import {
   bytesToHex,

@@ -1,4 +1,7 @@
-/** What nodes know of a ledger and users do not. protocols/ledger.md has the argument. */
+/**
+ * Derives a ledger's secret: a seed for a program's random numbers that all nodes share and no user can compute. It is
+ * a hash over the ledger's proposals, which their validators salt. protocols/ledger.md, "The secret", has the argument.
+ */
 import { type Signer, taggedHash } from '../crypto/index.js'
 import type { Hash, LedgerHeader } from '../model/index.js'
 import { PROPOSAL_LIMITS } from './proposal.js'

@@ -1,3 +1,8 @@
+/**
+ * Encodes the messages of the node party line (NPL), over which the instances of a contract on different validators
+ * talk to each other during one execution.
+ */
+
 import type { Hash } from '../model/index.js'
 import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from './canonical.js'
 import * as pbConsensus from './pb/consensus.js'
@@ -13,7 +18,7 @@ export interface NplPayload {
   seq: number
   lcl: Hash
   ordinal: number
-  /** null: nothing follows. */
+  /** Null marks the end: the sender has no further message in this execution. */
   data: Uint8Array | null
 }
 

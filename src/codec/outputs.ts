@@ -1,3 +1,8 @@
+/**
+ * Encodes the outputs of one execution, which are the bytes that the contract wrote to each user. The list has one
+ * canonical order, because the next ledger agrees on its hash.
+ */
+
 import type { ConsensusConfig, UserOutput } from '../model/index.js'
 import { ANSWERS_KEY, isReservedKey, RESERVED_KEYS } from '../model/reserved-keys.js'
 import {
@@ -28,7 +33,8 @@ export function sortOutputs(outputs: readonly UserOutput[]): UserOutput[] {
 }
 
 function checkOutputs(outputs: readonly UserOutput[]): void {
-  let [users, bytes] = [0, 0]
+  let users = 0
+  let bytes = 0
   for (const { user, content } of outputs) {
     if (!isReservedKey(user)) users++
     // The node writes the answers' record, so it does not count as the contract's output.

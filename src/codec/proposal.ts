@@ -1,3 +1,10 @@
+/**
+ * Encodes a validator's proposal and its parts. The signed payload is small, and names the large parts by hash: the
+ * list of users, the list of inputs, and the forwards. A forward is a signed bundle of inputs that an observer has
+ * passed on to a validator. A part can thus be fetched separately, or left out if the receiver has it. See
+ * protocols/consensus.md, "Proposals and their parts".
+ */
+
 import { taggedHash } from '../crypto/index.js'
 import type { ConfigApproval, ExecutionResult, Hash, ProposalUser, PublicKey } from '../model/index.js'
 import { APPROVAL_LIST_BYTES } from './approval-list.js'

@@ -1,3 +1,9 @@
+/**
+ * Encodes a ledger record, the form in which a closed ledger is stored, exported and sent to a peer that catches up. It
+ * consists of the header, the body with users and inputs, the certificate, and the new config if the ledger changes it.
+ * Decoding checks the form; src/ledger/check.ts checks hashes and signatures.
+ */
+
 import type {
   Certificate,
   ConsensusConfig,

@@ -24,7 +24,7 @@ export interface RequestBatch {
   nonce: Uint8Array
   /** The contract gets the only message without a frame. */
   isRaw: boolean
-  /** Ledgers take at most one sole batch of a user with one expiry. */
+  /** The chain includes at most one idempotent batch for each user and expiry. */
   isIdempotent?: boolean
   messages: Uint8Array[]
 }

@@ -1,4 +1,7 @@
-/** The groups of a ledger, and a node's report of an execution. protocols/retries.md is the specification. */
+/**
+ * Encodes the groups of inputs that a ledger carries for a retry, and a validator's report of which request made an
+ * execution fail. protocols/retries.md is the specification.
+ */
 import type { LedgerInput, PublicKey } from '../model/index.js'
 import { type RequestReport, type Retry, STOP_CAUSES, type Stop } from '../model/retry.js'
 import { bytesToHex, CodecError, checkCount, checkInteger, hexToBytes, KEY_BYTES, UINT32_MAX } from './canonical.js'

@@ -1,4 +1,7 @@
-/** A batch of requests as an input of proposals and ledgers. */
+/**
+ * Turns a user's signed batch of requests into an input of proposals and ledgers. It derives the batch's id and, for an
+ * idempotent batch, the deduplication key, which the formats call its claim.
+ */
 import { toHex } from '../crypto/hex.js'
 import { taggedHash } from '../crypto/index.js'
 import type { Hash, Input, PublicKey } from '../model/index.js'

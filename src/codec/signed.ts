@@ -1,3 +1,8 @@
+/**
+ * The envelope of every signed message between nodes. It keeps the payload as the exact bytes that were signed, so that
+ * a message can be verified and relayed without encoding it again.
+ */
+
 import { type Signer, verifySignature } from '../crypto/index.js'
 import type { PublicKey } from '../model/index.js'
 import { bytesToHex, CodecError, checkLength, hexToBytes, KEY_BYTES, SIGNATURE_BYTES } from './canonical.js'

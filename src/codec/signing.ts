@@ -1,3 +1,5 @@
+/** Defines the bytes that nodes sign: a domain that names the kind of message, and then the payload. */
+
 import type { Hash, VoteKind } from '../model/index.js'
 import { CodecError, checkInteger, HASH_BYTES, hexToBytes, UINT32_MAX } from './canonical.js'
 import * as pb from './pb/consensus.js'

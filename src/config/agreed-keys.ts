@@ -1,3 +1,8 @@
+/**
+ * Maps the network's agreed config to the keys of hp.cfg, which have other names, for commands that show it or write it
+ * to a new node's file.
+ */
+
 import { argumentsOf, settingsOf } from '../contract/hotpocket/patch.js'
 import type { ConfigNumber, ConsensusConfig } from '../model/index.js'
 import type { ConfigKey } from './keys.js'

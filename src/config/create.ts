@@ -1,3 +1,8 @@
+/**
+ * Creates a node's directory (the contract directory) with its hp.cfg and a fresh key pair, and rewrites that file for
+ * commands such as `rekey`. A configuration is validated before it is written.
+ */
+
 import { mkdir } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { makeDurable, replaceFile } from '../base/durable-file.js'

@@ -1,3 +1,8 @@
+/**
+ * A node starts with the original program that its hp.cfg names. The validators can later deploy another, which then
+ * takes over bin/ while the original is kept under hist/programs. These functions tell which is the case.
+ */
+
 import { access } from 'node:fs/promises'
 import { errorCodeOf } from '../base/thrown.js'
 import { contractPaths } from './paths.js'

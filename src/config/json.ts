@@ -1,3 +1,5 @@
+/** Locates and explains a syntax error in hp.cfg, which operators edit by hand. */
+
 /** The position and cause of a JSON error. Line and column count from 1. */
 export interface JsonProblem {
   kind: 'syntax' | 'duplicate-key'

@@ -1,3 +1,9 @@
+/**
+ * The table of all keys of hp.cfg, a node's configuration file, with their types, ranges, defaults and documentation.
+ * The parser, the JSON schema and the reference manual are all derived from it. A key with the scope 'network' goes
+ * into the genesis, and must be equal on all nodes of a new network. Any other key concerns only this node.
+ */
+
 import { CONFIG_RANGES, type ConfigRange, LIMITS } from '../codec/limits.js'
 import { WIRE } from '../model/wire.js'
 import { DEFAULT_LIMITS as DEFAULT_PEER_LIMITS, DEFAULT_REACH } from '../network/limits.js'
@@ -44,6 +50,7 @@ function agreed(range: ConfigRange): { min: number; max: number; fallback: numbe
   return { min: range.min, max: range.max, fallback: range.default }
 }
 
+/** The keys that the first Hot Pocket, the prototype, already had. */
 const prototypeKeys = {
   hotpocket: versionKey({ doc: 'Version of the file format. Leave it as it is.' }),
   pubkey: hexKey({ bytes: 32, doc: 'The node’s public key, in hex.' }),

@@ -1,3 +1,9 @@
+/**
+ * Loads hp.cfg into the `NodeConfig` from which a node starts. read.ts parses the file and checks each key on its own.
+ * This file adds the checks that involve several keys or other files, and groups the flat keys by the part of the node
+ * that uses them.
+ */
+
 import { constants } from 'node:fs'
 import { access, readFile, stat } from 'node:fs/promises'
 import { homedir } from 'node:os'

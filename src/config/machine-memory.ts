@@ -1,3 +1,8 @@
+/**
+ * Finds out how much memory this process may use, from which the contract's default limit is derived. In a container
+ * that is the cgroup's limit, which `os.totalmem` does not report.
+ */
+
 import { readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import { dirname, join } from 'node:path'

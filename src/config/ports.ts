@@ -1,3 +1,8 @@
+/**
+ * Tries the configured ports before a node starts, so that a taken port is reported with its key of hp.cfg and a
+ * remedy.
+ */
+
 import { createServer } from 'node:net'
 import { errorCodeOf } from '../base/thrown.js'
 import type { Report } from './errors.js'

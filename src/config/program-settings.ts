@@ -10,7 +10,10 @@ export const SETTINGS_MAX = 128
 
 type Value = string | number | string[]
 
-/** The needs, each with what a node gives of it. A node without a sandbox hides nothing. */
+/**
+ * The needs, each with a function that returns what this node grants. A node without a sandbox grants the whole network
+ * and all paths.
+ */
 const NEEDS = {
   sandboxnetwork: ({ sandbox }) => (sandbox.mode === 'off' ? 'host' : sandbox.network),
   sandboxpaths: ({ sandbox }) => (sandbox.mode === 'off' ? ['/'] : sandbox.paths),
@@ -100,7 +103,8 @@ export function parseSettings(settings: readonly string[]): Record<string, unkno
 export function findUnmetNeeds(settings: readonly string[] | undefined, grants: Grants): string[] {
   return (settings ?? []).filter(isNeed).filter((need) => {
     const key = keyOfSetting(need)
-    const [wanted, given] = [need.slice(key.length + 1), grants[key]]
+    const wanted = need.slice(key.length + 1)
+    const given = grants[key]
     if (Array.isArray(given)) return !given.some((path) => `${wanted}/`.startsWith(path.replace(/\/*$/, '/')))
     return typeof given === 'number' ? given < Number(wanted) : given !== wanted
   })

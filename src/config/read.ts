@@ -1,3 +1,8 @@
+/**
+ * Reads hp.cfg, parses it, and checks each key against its definition in keys.ts. Every error names the key or the
+ * position, and a remedy. load.ts goes on from the result.
+ */
+
 import { open, readlink, stat } from 'node:fs/promises'
 import { statOrNull, withOpen } from '../base/files.js'
 import { shellWord } from '../base/shell-word.js'

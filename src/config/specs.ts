@@ -1,3 +1,9 @@
+/**
+ * The types that a key of hp.cfg can have: integer, port, list of addresses and so on. Each function here builds a
+ * `KeySpec`, which holds the key's parser together with its JSON schema, so that the two stay in step. keys.ts uses
+ * them to define the keys.
+ */
+
 import { isIP } from 'node:net'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { messageOf } from '../base/thrown.js'

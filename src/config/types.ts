@@ -1,3 +1,7 @@
+/**
+ * A node's configuration as the rest of the code sees it, after load.ts has checked hp.cfg and filled in the defaults.
+ */
+
 import type { ContractLimits } from '../contract/limits.js'
 import type { SandboxOptions } from '../contract/sandbox/types.js'
 import type { KeyPair } from '../crypto/index.js'

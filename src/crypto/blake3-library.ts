@@ -1,4 +1,4 @@
-/** BLAKE3 in machine code, or in JavaScript on a machine for which no build of it is installed. */
+/** Loads the native BLAKE3 library, or falls back to JavaScript on a machine for which no native build is installed. */
 import { createRequire } from 'node:module'
 import { blake3 as portableBlake3 } from '@noble/hashes/blake3.js'
 

@@ -1,3 +1,8 @@
+/**
+ * The BLAKE3 hashes of the node. Most hashed values are small, so these functions reuse one hasher and one buffer. That
+ * is safe because each of them runs to its end synchronously.
+ */
+
 import type { Hash } from '../model/index.js'
 import { BLAKE3 } from './blake3-library.js'
 

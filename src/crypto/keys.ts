@@ -1,3 +1,8 @@
+/**
+ * Ed25519 key pairs, signing and verification, by libsodium where it is available and by node:crypto otherwise. Both
+ * must accept exactly the same signatures, or nodes would disagree on which votes count.
+ */
+
 import { createHmac, createPrivateKey, createPublicKey, type KeyObject, randomBytes, sign, verify } from 'node:crypto'
 import { BoundedMap } from '../base/collections/index.js'
 import type { PublicKey } from '../model/index.js'
@@ -84,7 +89,7 @@ function parsePublicKey(key: PublicKey): KeyObject {
 
 /**
  * True when `signature` is the key's over exactly `data`; false for a malformed key or signature, never an error.
- * Signatures on which libraries disagree are refused, so that all nodes reach the same verdict.
+ * Signatures on which libraries disagree are refused, so that all nodes reach the same result.
  */
 export function verifySignature(
   key: PublicKey,

@@ -1,3 +1,8 @@
+/**
+ * Recognises the ed25519 public keys that must be refused: points of small order, for which anybody can forge a
+ * signature, and non-canonical encodings, on which libraries disagree.
+ */
+
 import type { PublicKey } from '../model/index.js'
 
 /**

@@ -1,3 +1,9 @@
+/**
+ * The checks that a closed ledger must pass before a node trusts it, whether it comes from a peer, a file or the node's
+ * own disk: its hashes, its link to the ledger before, and its certificate. Each returns a description of the first
+ * problem, or null. See protocols/ledger.md, "LedgerRecord".
+ */
+
 import {
   configHashOf,
   EMPTY_OUTPUTS_ROOT,

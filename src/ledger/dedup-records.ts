@@ -5,11 +5,11 @@ import { isDamage } from './errors.js'
 import { KEYS } from './keys.js'
 import type { LedgerDb, WriteOp } from './leveldb/db.js'
 
-/** Records that are read at once, or written in one batch. */
-const AT_ONCE = 256
+/** Records that are read concurrently, or written in one batch. */
+const BATCH_RECORDS = 256
 
 /**
- * The stored records of the log of taken batches. A ledger's record is written with the ledger. It outlives a pruned
+ * The stored records of the deduplication log. A ledger's record is written with the ledger. It outlives a pruned
  * ledger, and counts only if the chain of links from a header leads to it.
  */
 export class DedupRecords {
@@ -24,7 +24,8 @@ export class DedupRecords {
   /** Reads the log as it was after the ledger of `header`. It begins after the last missing or damaged record. */
   async readLog({ seq, timeMs, taken }: LedgerHeader): Promise<DedupLog> {
     const records: DedupRecord[] = []
-    let [link, ids] = [taken, 0]
+    let link = taken
+    let ids = 0
     const isWanted = (): boolean => {
       const keptMs = ids < DEDUP_LIMITS.crowdedIds ? DEDUP_LIMITS.keptMs : 0
       return link !== undefined && link.untilMs >= timeMs - keptMs
@@ -42,11 +43,11 @@ export class DedupRecords {
 
   /** Durably stores records that came from a peer. A restart needs them to rebuild a ledger that the node is locked on. */
   async put(records: readonly DedupRecord[]): Promise<void> {
-    for (let at = 0; at < records.length; at += AT_ONCE) {
+    for (let at = 0; at < records.length; at += BATCH_RECORDS) {
       const ops = records
-        .slice(at, at + AT_ONCE)
+        .slice(at, at + BATCH_RECORDS)
         .map((record): WriteOp => ({ type: 'put', key: KEYS.taken(record.seq), value: encodeDedupRecord(record) }))
-      await this.#exclusive(() => this.#db.write(ops, { sync: at + AT_ONCE >= records.length }))
+      await this.#exclusive(() => this.#db.write(ops, { sync: at + BATCH_RECORDS >= records.length }))
     }
   }
 
@@ -77,7 +78,7 @@ export class DedupRecords {
 
   async #list(range: { from: number; to: number; reverse?: boolean }): Promise<number[]> {
     const seqs: number[] = []
-    for await (const seq of this.#db.seqs(KEYS.allTaken, { ...range, limit: AT_ONCE })) seqs.push(seq)
+    for await (const seq of this.#db.seqs(KEYS.allTaken, { ...range, limit: BATCH_RECORDS })) seqs.push(seq)
     return seqs
   }
 }

@@ -1,3 +1,8 @@
+/**
+ * The stored form of an execution record: how often this node has tried to execute a ledger, with what result, and
+ * which users it has answered. executions.ts reads and writes these records.
+ */
+
 import { decodeConsensusConfig, encodeConsensusConfig, HASH_BYTES, KEY_BYTES } from '../codec/index.js'
 import { CHECKSUM_BYTES, checksumOf } from '../crypto/index.js'
 import type { ExecutionResult, Hash, PublicKey } from '../model/index.js'
@@ -10,7 +15,7 @@ export interface ExecutionRecord {
   ledgerHash: Hash
   /** Executions that began and never ended, because the node died meanwhile. */
   attempts: number
-  /** Null until an execution has ended here, and for a ledger that was passed over. */
+  /** Null until an execution has ended here, and for a ledger that was skipped by a fast-forward. */
   result: RecordedResult | null
   /** The users who were sent an output or a notice; null until the ledger is answered. */
   told: PublicKey[] | null

@@ -1,3 +1,16 @@
+/**
+ * Remembers across restarts what this node has done with each ledger. The records serve three purposes:
+ *
+ * - Attempts are counted before the contract runs, so that an input which kills the node cannot do so for ever.
+ * - The result and the outputs are stored, so that a restarted validator proposes the result that it has already
+ *   signed.
+ * - The answered users are noted, so that nobody gets an answer twice.
+ *
+ * A sync for each of these steps would slow every ledger. Most writes therefore ride on the batch that appends the next
+ * ledger, and an unsynced result is copied into the consensus journal before it is signed. docs/development/storage.md,
+ * "Execution records", has the argument.
+ */
+
 import { decodeOutputList, EMPTY_OUTPUTS_ROOT, encodeOutputList, hasWork, outputsRootOf } from '../codec/index.js'
 import type { AgreedResult, Hash, PublicKey, UserOutput } from '../model/index.js'
 import type { LedgerLink } from './check.js'
@@ -36,7 +49,7 @@ type Exclusive = <T>(write: () => Promise<T>) => Promise<T>
  * Outputs are written with the result. The batch that appends the next ledger deletes them unless that ledger
  * agrees on them. Therefore all stored outputs below the tip are agreed.
  *
- * That batch also carries what would otherwise cost two writes of their own: who was told the last answer, and the first
+ * That batch also carries what would otherwise cost two writes of their own: who was sent the last answer, and the first
  * attempt of the new ledger.
  */
 export class Executions {

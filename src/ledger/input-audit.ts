@@ -19,7 +19,11 @@ const OBSTACLES: Record<BatchObstacle, string> = {
   taken: 'is in an earlier ledger too'
 }
 
-/** Checks the signed inputs of consecutive ledgers without trusting their certificates. */
+/**
+ * Checks the inputs of consecutive ledgers again, for `ledger verify`: the users' signatures, nonces and expiries, that
+ * no batch is included twice, and that only unsettled inputs are retried. A certificate shows only that a quorum voted
+ * for a ledger. This audit shows whether that quorum has followed the rules.
+ */
 export class InputAudit {
   #nonces = NO_NONCES
   #taken: DedupLog
@@ -54,7 +58,8 @@ export class InputAudit {
   #findBatchProblem({ header, inputs }: Ledger, config: ConsensusConfig): string | null {
     const tip = { networkId: header.networkId, taken: this.#taken }
     const logged = new Set<Hash>()
-    let [requests, userRequests] = [0, 0]
+    let requests = 0
+    let userRequests = 0
     for (const [index, input] of inputs.entries()) {
       const before = inputs[index - 1]?.user === input.user ? inputs[index - 1] : undefined
       const isInOrder =

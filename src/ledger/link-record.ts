@@ -1,3 +1,9 @@
+/**
+ * A link record is a ledger without its body: only the header, the certificate and any new config. It suffices to
+ * follow the chain and its changes of validators, so it is what a node keeps of a pruned milestone (a ledger that
+ * changed the config), and what a joining node verifies.
+ */
+
 import { CodecError, decodeRecordParts, encodeLedgerRecord, LIMITS, parseLedgerRecord } from '../codec/index.js'
 import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../model/index.js'
 import type { LedgerLink } from './check.js'

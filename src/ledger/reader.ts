@@ -1,3 +1,12 @@
+/**
+ * The queries of the ledger store: ledgers by number or hash, their certificates, configs and outputs.
+ *
+ * A node may prune old ledgers. It holds whole ledgers from `first()` to the tip. Below that it keeps only link records
+ * (header, certificate, config) of the base, which is the ledger before `first()`, and of the milestones, which are the
+ * ledgers that changed the config. Pruning runs concurrently with reads, so a read that fails checks whether its ledger
+ * has just been pruned before it reports damage.
+ */
+
 import { outputsRootOf } from '../codec/index.js'
 import type {
   Certificate,

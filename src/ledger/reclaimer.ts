@@ -45,7 +45,7 @@ export class Reclaimer {
   #leftBytes = 0
   /** The first ledger when the hash ranges were last compacted, or at the start. */
   #hashesFirst: number
-  /** The first ledger at the last look. A start looks too, because it may follow a prune whose space was not freed. */
+  /** The first ledger at the last check. A start checks too, because it may follow a prune whose space was not freed. */
   #seenFirst = 1
   #restsUntilMs = 0
   #timer: NodeJS.Timeout | undefined
@@ -59,7 +59,7 @@ export class Reclaimer {
     this.#hashesFirst = kept().first
   }
 
-  /** Looks for dead values soon, if ledgers were dropped since the last look. */
+  /** Schedules a search for dead values, if ledgers were dropped since the last check. */
   wake(): void {
     if (this.#isStopped || this.#timer !== undefined || this.#kept().first <= this.#seenFirst) return
     const begin = (): void => {

@@ -1,3 +1,9 @@
+/**
+ * The layer between the ledger store's queries and LevelDB. A ledger is spread over several keys (see keys.ts). This
+ * file puts it together again, and verifies each part against its hash, so that damage on the disk is never served as
+ * data.
+ */
+
 import { BoundedMap } from '../base/collections/index.js'
 import {
   bytesToHex,

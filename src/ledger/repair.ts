@@ -1,3 +1,9 @@
+/**
+ * Finds the newest sound ledger when the store is opened. If damaged files have broken the end of the chain, the store
+ * is cut back to that ledger, and the node fetches the rest from its peers again. Whatever is cut off is first copied
+ * to hist/set-aside.
+ */
+
 import type { Key } from 'interface-datastore'
 import { CodecError, decodeLedgerBody, usersHashOf } from '../codec/index.js'
 import type { ConsensusConfig, Genesis, Hash, Ledger } from '../model/index.js'
@@ -187,7 +193,8 @@ async function setAsideAbove(db: LedgerDb, tip: LedgerLink): Promise<void> {
 export async function cutAbove(db: LedgerDb, tip: LedgerLink): Promise<void> {
   let ops: WriteOp[] = []
   for await (const op of opsToCut(db, tip)) {
-    if (ops.push(op) < REPAIR_BATCH) continue
+    ops.push(op)
+    if (ops.length < REPAIR_BATCH) continue
     await db.write(ops, { sync: false })
     ops = []
   }

@@ -1,3 +1,12 @@
+/**
+ * Starts a chain at a recent ledger, the base, without the ledgers before it (checkpoint sync). A joining node does
+ * this, and so does a node that has fallen behind the history of all its peers.
+ *
+ * The data comes from an untrusted peer. It is verified from the genesis through the milestones, which are the ledgers
+ * that changed the config, so that the base's certificate is checked against the right validators. See
+ * protocols/ledger.md, "Starting without history".
+ */
+
 import { CodecError, decodeLedgerRecord } from '../codec/index.js'
 import { findLedgerProblem, type LedgerLink } from './check.js'
 import { LedgerStoreError } from './errors.js'
@@ -92,7 +101,8 @@ export async function writeStart(
       if (seq <= tipSeq) continue
       // The base is written at the end.
       if (seq < base.header.seq) ops.push(...linkOps(entry, bytes))
-      if (++written % BATCH !== 0) continue
+      written++
+      if (written % BATCH !== 0) continue
       await db.write(ops, { sync: false })
       ops = []
     }

@@ -1,3 +1,5 @@
+/** Loads the genesis and the bounds of the stored chain when the ledger store is opened. */
+
 import { messageOf } from '../base/thrown.js'
 import { decodeGenesis, encodeGenesis, genesisLedger } from '../codec/index.js'
 import type { Genesis, Ledger } from '../model/index.js'

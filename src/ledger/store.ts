@@ -53,7 +53,8 @@ const META_BYTES = 64 * 1024
 
 /**
  * Keeps a node's closed ledgers in LevelDB, with certificates, configs, outputs and small values. Writes are
- * serialised. A user list is stored once for all ledgers that share it.
+ * serialised. A user list is stored once for all ledgers that share it. This class has the writes and the pruning,
+ * and `LedgerReader` has the queries.
  */
 export class LedgerStore extends LedgerReader {
   readonly executions = new Executions(this.db, this.table, this, (write) => this.#exclusive(write))

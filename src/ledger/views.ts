@@ -1,3 +1,8 @@
+/**
+ * Turns stored ledgers into the JSON that `hp-p2p ledger ls` and `ledger show` print. In that JSON, `attempt` is the
+ * round of consensus in which a ledger closed.
+ */
+
 import { decodeRequestBatch, EMPTY_OUTPUTS_ROOT, inputMessageOf, splitOutput } from '../codec/index.js'
 import type { Hash, Ledger, LedgerInput, PublicKey } from '../model/index.js'
 import { usersOutputsOf } from '../model/reserved-keys.js'

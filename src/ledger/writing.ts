@@ -1,3 +1,11 @@
+/**
+ * Builds the LevelDB batches with which the ledger store appends, replaces and prunes ledgers. Nothing is written here:
+ * the store commits each batch atomically. keys.ts has the layout.
+ *
+ * Consecutive ledgers usually have the same users, so a user list is stored once under its hash. The key /users-until
+ * records the last ledger that uses the list, which tells pruning when the list may go.
+ */
+
 import assert from 'node:assert/strict'
 import {
   configHashOf,

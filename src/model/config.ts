@@ -1,3 +1,8 @@
+/**
+ * The agreed config: the validators and the settings that all nodes of a network share. The genesis holds the first
+ * config, and only a ledger can change it. A node's own settings are in src/config instead.
+ */
+
 import type { Hash, PublicKey } from './ids.js'
 
 /** An optional field is absent until it is used, so a config without any keeps its hash in all versions. */
@@ -16,13 +21,18 @@ export interface ConsensusConfig {
   userOutputBytes: number
   /** Output bytes of all users in one execution. */
   ledgerOutputBytes: number
-  /** Party line bytes that one node may send in one execution. */
+  /**
+   * Bytes that one node may send in one execution over the party line, on which the contracts of different nodes talk.
+   */
   nplBytes: number
   /** Wall time of one execution, ms. */
   execTimeoutMs: number
   /** How many users without input a ledger may list. The contract can write to them too. */
   listeners: number
-  /** 1 if answers wait until they hold with as many liars as the chain does. Read it with `numberOf`. */
+  /**
+   * 1 if an answer that is sent before its ledger must tolerate as many Byzantine validators as the chain does. Read it
+   * with `numberOf`.
+   */
   strictAnswers?: number
   /** How the contract is run. Absent for `fdlist`. */
   interface?: 'hotpocket'
@@ -34,7 +44,7 @@ export interface ConsensusConfig {
   program?: Hash
   /** Present while `program` is on trial: the program that returns if it fails, or zeros for the original. */
   fallback?: Hash
-  /** The version of the wire that all validators speak. It only rises. */
+  /** The version of the wire protocol that all validators support. It only rises. */
   wireVersion?: number
   /** The number of the last recovery: a ledger that replaced the UNL without a quorum. */
   recoveredAt?: number

@@ -1,3 +1,8 @@
+/**
+ * The result of running the contract on one ledger. Each node executes a ledger after it has closed, and each validator
+ * puts its result into its next proposal. The following ledger then records the result that enough proposals share.
+ */
+
 import type { ConsensusConfig } from './config.js'
 import type { Hash, PublicKey } from './ids.js'
 import type { RequestReport } from './stop.js'

@@ -1,3 +1,9 @@
+/**
+ * A ledger is a block of the chain, and `seq` is its height. It holds the ordered inputs that the contract executes
+ * next, and the agreed result of executing the ledger before it. protocols/ledger.md specifies the encoding and the
+ * hashes.
+ */
+
 import type { ConsensusConfig } from './config.js'
 import type { AgreedResult } from './execution.js'
 import type { Hash, PublicKey } from './ids.js'
@@ -20,20 +26,23 @@ export interface LedgerHeader {
   proposals: Hash[]
   /** One of the proposals has a salt. Their hashes then make the ledger's secret, and must reach no user. */
   isSalted?: true
-  /** Absent until a ledger has taken a batch of requests. */
+  /**
+   * The link to the newest record of the deduplication log. It is absent until a ledger has included a batch of
+   * requests.
+   */
   taken?: DedupLink
   /** Present while inputs of earlier ledgers wait to run again. */
   retry?: RetryLink
 }
 
-/** Names a record of the log of taken batches, and through it all earlier records. */
+/** Names a record of the deduplication log, and through it all earlier records. */
 export interface DedupLink {
   hash: Hash
-  /** That of the record. */
+  /** The `untilMs` of the record. */
   untilMs: number
 }
 
-/** The batches of requests that one ledger has taken. */
+/** One record of the deduplication log: the ids of the batches of requests that one ledger has included. */
 export interface DedupRecord {
   seq: number
   /** The latest expiry of all batches in this record and the earlier ones. */
@@ -66,7 +75,7 @@ export interface RetryGroup {
   inputs: LedgerInput[]
   /** How many of the first inputs run in the group's next turn. */
   count: number
-  /** Only a group of one user has any. */
+  /** The requests that the program must refuse without running them. Only a group of a single user has any. */
   stops: Stop[]
   /** From this ledger time on, the group gets one last turn. */
   untilMs: number

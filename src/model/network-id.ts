@@ -1,4 +1,8 @@
-/** The full id of a network, which names its validators too. protocols/receipts.md has the format. Browsers load this file. */
+/**
+ * Formats and parses network ids. The bare id is the hash of the genesis. The full id also names the validators at some
+ * ledger by the prefixes of their keys, so that a client need not trust validators who were removed before that.
+ * protocols/receipts.md has the format. Browsers load this file.
+ */
 import type { Hash, PublicKey } from './index.js'
 
 /** Nobody can find a key that begins with 96 given bits. */
@@ -11,7 +15,10 @@ export const NETWORK_ID_RULE =
 export interface NamedValidators {
   /** They were the validators after this ledger. */
   since: number
-  /** So many of them include an honest one. An id that was cut short therefore demands no less. */
+  /**
+   * This many of the validators include an honest one. The number is part of the id, so that a truncated id demands no
+   * fewer.
+   */
   needed: number
   /** The first digits of each key. */
   prefixes: string[]

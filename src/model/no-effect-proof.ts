@@ -1,4 +1,8 @@
-/** The validators' signed word that a batch had no effect. protocols/outcomes.md has the argument. Browsers load this file. */
+/**
+ * A proof, signed by validators, that a batch of requests has had no effect and never will. With it, a client can
+ * safely send its requests again. This file has the types and the signed bytes. protocols/outcomes.md has the argument.
+ * Browsers load this file.
+ */
 import type { Hash, LedgerProof } from './index.js'
 
 const DOMAIN = 'hp-p2p/no-effect/1\0'

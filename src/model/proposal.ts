@@ -1,8 +1,17 @@
+/**
+ * A proposal is one validator's contribution to the next ledger: its users' inputs, its clock, its result of the last
+ * execution, and the config changes that it approves. There is no leader. A ledger is merged from the proposals of at
+ * least a quorum of validators.
+ */
+
 import type { ConfigApproval } from './config.js'
 import type { ExecutionResult } from './execution.js'
 import type { Hash, PublicKey } from './ids.js'
 import type { LedgerInput } from './ledger.js'
 
+/**
+ * A user's signature over a node's login challenge. It proves to all nodes that the user was connected to that node.
+ */
 export interface UserProof {
   /** When the challenge ran out, ms since the epoch. */
   expiryMs: number
@@ -25,6 +34,7 @@ export interface Proposal {
   hash: Hash
   validator: PublicKey
   seq: number
+  /** The hash of the last closed ledger, on which the proposal builds. */
   lcl: Hash
   timeMs: number
   result: ExecutionResult

@@ -1,4 +1,9 @@
-// Receipts are plain JSON. protocols/receipts.md specifies them.
+/**
+ * The format of a receipt: a proof that a network gave a certain answer to a signed request, which anybody can verify
+ * offline. It leads from the genesis through each change of the validators to the certificate of a ledger, and from
+ * there by a Merkle path to the answer. Receipts are plain JSON. protocols/receipts.md specifies them.
+ */
+
 import type { Hash, PublicKey } from './ids.js'
 
 export type AnswerKind = 'text' | 'json' | 'bytes' | 'error'
@@ -16,7 +21,7 @@ export type ReceiptBytes = { text: string } | { base64: string }
 export interface ReceiptLink {
   /** The bytes that the ledger's hash is made of: its header, or the summary of that. */
   header: string
-  /** The attempt in which the ledger closed. It is `unanimous` if the signatures are the prevotes of all validators. */
+  /** The round in which the ledger closed. It is `unanimous` if the signatures are the prevotes of all validators. */
   attempt: number | 'unanimous'
   /** One for each validator, in the order of the UNL; empty for one that did not sign. A recovery has none. */
   signatures: string[]

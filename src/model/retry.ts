@@ -1,4 +1,8 @@
-/** How ledgers run inputs again after an execution without effect. protocols/retries.md has the rules. */
+/**
+ * Tells which inputs a ledger executes, and which it only carries for a later retry. After a failed execution, the
+ * following ledgers carry its inputs in groups and run them again (see src/consensus/retries.ts). protocols/retries.md
+ * has the rules.
+ */
 import type { AgreedResult } from './execution.js'
 import type { Ledger, LedgerHeader, LedgerInput, Retry, RetryGroup } from './ledger.js'
 
@@ -39,6 +43,7 @@ export function hasEffect(status: AgreedResult['status']): boolean {
  * @param isRepeated the flag `repeats` of the next header
  */
 export function sortByOutcome(ledger: Body, isRepeated: boolean): { settled: LedgerInput[]; open: LedgerInput[] } {
-  const [work, waiting] = [workOf(ledger), waitingIn(ledger)]
+  const work = workOf(ledger)
+  const waiting = waitingIn(ledger)
   return isRepeated ? { settled: [], open: [...waiting, ...work] } : { settled: work, open: waiting }
 }

@@ -1,7 +1,7 @@
 import type { PublicKey } from './ids.js'
 
 /**
- * Why an execution was ended: a request used up its budget, the program crashed, it broke another limit, or the
+ * Why an execution was aborted: a request used up its budget, the program crashed, it broke another limit, or the
  * requests together used up the ledger's time.
  */
 export const STOP_CAUSES = ['time', 'crash', 'limit', 'full'] as const

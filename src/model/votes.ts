@@ -1,3 +1,8 @@
+/**
+ * The votes of consensus, which are Tendermint's prevotes and precommits, and the sets of signatures that are made of
+ * them. q stands for the quorum. The messages' signatures are verified before they get these types.
+ */
+
 import type { Hash, PublicKey } from './ids.js'
 
 export interface VoteSignature {

@@ -1,10 +1,15 @@
+/**
+ * The versions of the protocol between nodes. Nodes of different releases run side by side, so the network agrees on
+ * one wire version in its config, and a feature is used only once that version has reached the feature's number here.
+ */
+
 import type { ConsensusConfig } from './index.js'
 
 /** The range of wire versions whose rules this release follows, and the version that brought each feature. */
 export const WIRE = {
   oldest: 2,
   newest: 7,
-  /** A peer must speak this version, that of release 0.3, even while an older one is in force. */
+  /** A peer must support this version, that of release 0.3, even while an older one is in force. */
   oldestPeer: 6,
   attestations: 3,
   signedInputs: 4,

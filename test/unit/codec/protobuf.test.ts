@@ -58,9 +58,9 @@ describe.each(readdirSync('protocols').filter((name) => name.endsWith('.proto'))
         expect(outcome(type, bytes)).toBe('canonical')
         for (const [at, removed, added] of edits) {
           const edited = Uint8Array.from([...bytes].toSpliced(at % (bytes.length + 1), removed, ...added))
-          const verdict = outcome(type, edited)
-          if (verdict === 'malformed') continue
-          expect(hex(type.encode(type.decode(edited))) === hex(edited), hex(edited)).toBe(verdict === 'canonical')
+          const form = outcome(type, edited)
+          if (form === 'malformed') continue
+          expect(hex(type.encode(type.decode(edited))) === hex(edited), hex(edited)).toBe(form === 'canonical')
         }
       }
     }

@@ -46,7 +46,7 @@ it('ends with a ledger on which a quorum of the others had not voted yet, asked 
   expect(close(abstention, 9)).toBe(9)
 })
 
-it('a validator speaks on the ledger after that; its own word counts for nothing', () => {
+it('a validator votes on the ledger after that; its own word counts for nothing', () => {
   /** @param asked indices of those who say that they have not voted on the next ledger yet */
   const closeAfter = (...asked: number[]): (boolean | number | null)[] => {
     const validator = new Validator(4, { abstention: { cause: 'journal-lost', untilMs: AHEAD_MS } })

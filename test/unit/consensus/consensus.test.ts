@@ -275,7 +275,7 @@ describe('traps', () => {
     expect(makers(4)).toEqual(makeUnl(4).filter((_, index) => index !== 1))
   })
 
-  test('a validator without its journal speaks where no ledger could be closed without it, and nowhere else', () => {
+  test('a validator without its journal votes where no ledger could be closed without it, and nowhere else', () => {
     const [four, three] = [makeConfig(4), makeConfig(3)]
     const change = (config: ConsensusConfig, next: ConsensusConfig): Validator => {
       const validator = new Validator(0, { config, abstention: { cause: 'journal-lost', untilMs: 60_000 } })

@@ -106,7 +106,7 @@ describe('a ledger', () => {
   })
 })
 
-describe('the log of taken batches', () => {
+describe('the deduplication log', () => {
   const long = batch('long', { expiryMs: 2000 + LIFE })
   let tip = advance(TIP, 2000, long)
   for (let count = 1; count < 100; count++) tip = advance(tip, 2000 + count, batch(`${count}`))
@@ -187,8 +187,8 @@ describe('a validator', () => {
     expect(validator.votes()).toEqual([])
   })
 
-  it('needs wire version 7 for a proposal with a sole batch', () => {
-    const inputs = [batch('sole', { claim: hashOf('claim') })]
+  it('needs wire version 7 for a proposal with an idempotent batch', () => {
+    const inputs = [batch('idempotent', { claim: hashOf('claim') })]
     expect(wireNeededBy({ ...proposals[0]!, slow: [], inputs })).toBe(7)
   })
 

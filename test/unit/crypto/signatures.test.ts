@@ -75,14 +75,14 @@ function* craft(): Generator<Crafted> {
 describe('signatures', () => {
   it('are judged alike by libsodium and every version of Node.js, also those made by somebody who cheats', () => {
     expect(loadSodium()).not.toBeNull()
-    const verdicts = { taken: 0, refused: 0, refusedThoughItHolds: 0 }
+    const counts = { taken: 0, refused: 0, refusedThoughItHolds: 0 }
     for (const { key, message, r, signature, holds } of craft()) {
       const isExpected = holds && !SMALL.includes(key) && !SMALL.includes(r)
       expect(verifySignature(key, message, signature), `${key} ${r} ${hexOf(message)}`).toBe(isExpected)
       expect(verifySignature(key, message, signature, null)).toBe(isExpected)
-      verdicts[isExpected ? 'taken' : holds ? 'refusedThoughItHolds' : 'refused'] += 1
+      counts[isExpected ? 'taken' : holds ? 'refusedThoughItHolds' : 'refused'] += 1
     }
-    expect(verdicts).toEqual({ taken: 41, refused: 459, refusedThoughItHolds: 264 })
+    expect(counts).toEqual({ taken: 41, refused: 459, refusedThoughItHolds: 264 })
   })
 
   it('are refused when the owner of a sound key has chosen a first half that only some versions take', () => {
