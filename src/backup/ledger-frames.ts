@@ -12,8 +12,8 @@ import {
 } from '../codec/index.js'
 import {
   type AcceptedRecoveries,
+  checkClosedLedger,
   decodeLinkRecord,
-  findLedgerProblem,
   type LedgerEntry,
   type LedgerLink,
   type LedgerStore,
@@ -217,7 +217,7 @@ export class LedgerFrames {
       const { unl } = this.config
       const { ledger, certificate } = this.#decode(name, () => decodeLedgerRecord(payload, unl))
       this.#check(ledger.header.seq, () =>
-        findLedgerProblem(ledger, certificate, this.#previous, this.config, this.#accepted)
+        checkClosedLedger(ledger, certificate, this.#previous, this.config, this.#accepted)
       )
       const outputsBefore = await this.#outputsBefore(ledger)
       if (ledger.config !== null) this.#advance(ledger, certificate)

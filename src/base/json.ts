@@ -17,8 +17,14 @@ const MESSAGE_BOUNDS: JsonBounds = { structure: 8192, depth: 64 }
 /** The text may be valid JSON, but was not parsed. */
 export class JsonBoundsError extends RangeError {}
 
-const [QUOTE, COMMA, COLON, BACKSLASH] = [0x22, 0x2c, 0x3a, 0x5c]
-const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d]
+const QUOTE = 0x22
+const COMMA = 0x2c
+const COLON = 0x3a
+const BACKSLASH = 0x5c
+const OPEN_ARRAY = 0x5b
+const CLOSE_ARRAY = 0x5d
+const OPEN_OBJECT = 0x7b
+const CLOSE_OBJECT = 0x7d
 const SCALAR = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
 const ESCAPE = /\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/y
 
@@ -40,11 +46,15 @@ export function tryParseJson(text: string, bounds = MESSAGE_BOUNDS): unknown {
 /** Measures a text without checking its syntax. */
 export function fitsJsonBounds(text: string, { structure, depth }: JsonBounds): boolean {
   for (let at = 0, outside = 0, level = 0; at < text.length; at++) {
-    if (++outside > structure) return false
+    outside++
+    if (outside > structure) return false
     const code = text.charCodeAt(at)
     if (code === QUOTE) at = findClosingQuote(text, at)
     else if (code === CLOSE_ARRAY || code === CLOSE_OBJECT) level--
-    else if ((code === OPEN_ARRAY || code === OPEN_OBJECT) && ++level > depth) return false
+    else if (code === OPEN_ARRAY || code === OPEN_OBJECT) {
+      level++
+      if (level > depth) return false
+    }
   }
   return true
 }

@@ -1,3 +1,8 @@
+/**
+ * The size limits of the formats, and the ranges and defaults of the agreed config's numbers. All nodes must apply the
+ * same limits, or one would refuse a message that the others accept.
+ */
+
 import type { ConfigNumber } from '../model/index.js'
 
 const KIB = 1024

@@ -1,4 +1,7 @@
-/** Bounds the cost of parsing a stranger's document. These checks judge signed inputs, so they are rules of consensus. */
+/**
+ * Bounds the cost of parsing an untrusted JSON or BSON document, by measuring it first. These checks also decide
+ * whether a signed input is valid, so they are rules of consensus and must be equal on all nodes.
+ */
 import { fitsJsonBounds, type JsonBounds } from '../base/json.js'
 import { bsonValueBytes } from './bson-fields.js'
 

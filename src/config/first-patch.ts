@@ -1,4 +1,7 @@
-/** On a network with the interface `hotpocket`, `binary`, `binargs` and `patch` of hp.cfg make the first patch.cfg. */
+/**
+ * A contract that was written for HotPocket reads and changes the network's settings through a file, patch.cfg. This
+ * builds the first content of that file for the genesis, from the keys `binary`, `binargs` and `patch` of hp.cfg.
+ */
 
 import { applyPatch, DEFAULT_SETTINGS, PatchError } from '../contract/hotpocket/patch.js'
 import type { ConsensusConfig } from '../model/index.js'

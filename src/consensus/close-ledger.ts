@@ -171,7 +171,8 @@ export function closeLedger(tip: LedgerTip, proposals: Proposal[], config: Conse
 }
 
 function compare(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
+  if (a === b) return 0
+  return a < b ? -1 : 1
 }
 
 /** Returns the lower median. It lies between two honest values as long as fewer than half of the values are false. */

@@ -5,7 +5,10 @@ import { resultKeyOf } from './close-ledger.js'
 /** Whether the result of the last execution is certain before the next ledger, or can still become so. */
 export type Outlook = 'certain' | 'open' | 'hopeless'
 
-/** Counts the results of the last execution that validators have stated, in attestations or proposals. */
+/**
+ * Counts the results of the last execution that validators have stated, in attestations or proposals. Once enough of
+ * them are equal, the result is certain, and users can be answered before the next ledger closes (see certainty.ts).
+ */
 export class ResultTally {
   readonly #needed: number
   readonly #counted = new Set<PublicKey>()

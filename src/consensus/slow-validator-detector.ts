@@ -207,7 +207,7 @@ export class SlowValidatorDetector {
     standing.punctualLedgers = 0
   }
 
-  /** A late ledger outweighs a punctual one, because a slow contract makes its validator late for only every other. */
+  /** A late ledger outweighs a punctual one, because a slow contract makes its validator late only half of the time. */
   #review(standing: Standing): void {
     if (standing.ticks >= GRACE_TICKS || standing.lateSeq === this.#seq) {
       standing.probation = Math.min(standing.probation + 2, standing.term)

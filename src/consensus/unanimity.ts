@@ -6,9 +6,10 @@ import { quorumOf, safeFaults } from './quorum.js'
  * True if the prevotes of all validators in round 0 close this ledger, without precommits. Each such prevote is then
  * a pledge to vote for no other ledger. protocols/consensus.md has the proofs.
  *
- * Pledges to different ledgers must release each other: half a quorum and one equivocator have to outnumber the liars. That
- * holds at the usual threshold. A validator never pledges where all are needed, because it keeps voting there even if
- * damage has hidden what it said.
+ * This fast path is used only where validators that have pledged to different ledgers can release each other (see
+ * dissent.ts): half a quorum and one equivocator must outnumber the tolerated Byzantine validators. That holds at the
+ * usual threshold. It is never used where the quorum is everybody, because a validator keeps voting there even if
+ * damage has hidden its pledge.
  *
  * @param wire the wire version in force; older releases keep no pledges, or only among 3f + 1 validators
  */

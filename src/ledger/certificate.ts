@@ -10,7 +10,7 @@ import type { Certificate, Hash, PublicKey } from '../model/index.js'
  *
  * Only `checkClosing` also checks that such prevotes were pledges, so callers must use that for a ledger.
  */
-export function findCertificateProblem(
+export function checkCertificateSignatures(
   certificate: Certificate,
   unl: readonly PublicKey[],
   q: number,

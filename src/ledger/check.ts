@@ -17,8 +17,8 @@ import { quorumOf } from '../consensus/quorum.js'
 import { mayCloseUnanimously } from '../consensus/unanimity.js'
 import type { Certificate, ConsensusConfig, Hash, Ledger, LedgerHeader } from '../model/index.js'
 import { wireOf } from '../model/wire.js'
-import { findCertificateProblem } from './certificate.js'
-import { type AcceptedRecoveries, findRecoveryProblem, NO_RECOVERIES } from './recovery.js'
+import { checkCertificateSignatures } from './certificate.js'
+import { type AcceptedRecoveries, checkRecoveryLedger, NO_RECOVERIES } from './recovery.js'
 
 /** Header and hash of a ledger. */
 export interface LedgerLink {
@@ -38,14 +38,14 @@ export function checkBody(ledger: Ledger): string | null {
 }
 
 /** Checks that a ledger carries a config exactly if its header changes the config. Returns the problem, or null. */
-export function findConfigProblem(ledger: Ledger, previous: LedgerLink): string | null {
+export function checkLedgerConfig(ledger: Ledger, previous: LedgerLink): string | null {
   const changes = ledger.header.result.configHash !== previous.header.result.configHash
   if (changes && ledger.config === null) return 'it changes the config, and the new one is not in it'
   return !changes && ledger.config !== null ? 'it has a config, and does not change it' : null
 }
 
 /** Checks that `header` follows `previous`. Returns the problem, or null. */
-export function findLinkProblem(header: LedgerHeader, previous: LedgerLink): string | null {
+export function checkLedgerLink(header: LedgerHeader, previous: LedgerLink): string | null {
   if (header.networkId !== previous.header.networkId) return `networkId ${header.networkId} is of another network`
   if (header.seq !== previous.header.seq + 1) return `seq ${header.seq} does not follow ${previous.header.seq}`
   if (header.prevHash !== previous.hash)
@@ -55,7 +55,7 @@ export function findLinkProblem(header: LedgerHeader, previous: LedgerLink): str
 }
 
 /** Checks that a ledger drops outputs only where the previous ledger's `config` allows it. Returns the problem, or null. */
-function findResultProblem({ result }: LedgerHeader, config: ConsensusConfig): string | null {
+function checkAgreedResult({ result }: LedgerHeader, config: ConsensusConfig): string | null {
   if (result.status !== 'state-only') return null
   if (!separatesOutputs(config)) return 'it agrees on a state without its outputs, which its config does not allow'
   return result.outputsRoot === EMPTY_OUTPUTS_ROOT ? null : 'it drops the outputs, and names some'
@@ -75,11 +75,11 @@ export function checkClosing(
   if (certificate.seq !== header.seq) return `certificate is for seq ${certificate.seq}`
   if (certificate.hash !== hash) return `certificate is for ledger ${certificate.hash}`
   const next = link.config ?? config
-  if (next.recoveredAt !== config.recoveredAt) return findRecoveryProblem(link, next, certificate, recoveries)
+  if (next.recoveredAt !== config.recoveredAt) return checkRecoveryLedger(link, next, certificate, recoveries)
   if (certificate.isUnanimous && !mayCloseUnanimously(header, config, wireOf(config)))
     return 'certificate consists of prevotes, which cannot close this ledger'
   const q = quorumOf(config.unl.length, config.threshold)
-  return findCertificateProblem(certificate, config.unl, q, header.networkId)
+  return checkCertificateSignatures(certificate, config.unl, q, header.networkId)
 }
 
 /**
@@ -87,7 +87,7 @@ export function checkClosing(
  *
  * @param config the config that `previous` agreed on
  */
-export function findLedgerProblem(
+export function checkClosedLedger(
   ledger: Ledger,
   certificate: Certificate,
   previous: LedgerLink,
@@ -96,9 +96,9 @@ export function findLedgerProblem(
 ): string | null {
   return (
     checkBody(ledger) ??
-    findLinkProblem(ledger.header, previous) ??
-    findConfigProblem(ledger, previous) ??
-    findResultProblem(ledger.header, config) ??
+    checkLedgerLink(ledger.header, previous) ??
+    checkLedgerConfig(ledger, previous) ??
+    checkAgreedResult(ledger.header, config) ??
     checkClosing(ledger, certificate, config, recoveries)
   )
 }

@@ -1,4 +1,7 @@
-/** The ledger store's part in marking the storage format. storage-format.ts says why there are two marks. */
+/**
+ * Reads and writes the version of the storage format, so that a release refuses data that a newer one has written. The
+ * version is kept both in the database and in a file beside it. src/base/storage-format.ts says why.
+ */
 import { dirname } from 'node:path'
 import { checkFormat, parseFormat, readFormatFile, STORAGE_FORMAT, writeFormatFile } from '../base/storage-format.js'
 import { messageOf } from '../base/thrown.js'

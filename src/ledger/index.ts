@@ -1,6 +1,6 @@
 /** Stores, verifies and shows the chain of closed ledgers. */
-export { findCertificateProblem } from './certificate.js'
-export { checkBody, checkClosing, findLedgerProblem, findLinkProblem, type LedgerLink } from './check.js'
+export { checkCertificateSignatures } from './certificate.js'
+export { checkBody, checkClosedLedger, checkClosing, checkLedgerLink, type LedgerLink } from './check.js'
 export { isDamage, LedgerStoreError, type LedgerStoreErrorCode, orNull } from './errors.js'
 export { ATTEMPTS_MAX, type Executions } from './executions.js'
 export { decodeLinkRecord, encodeLinkRecord, type LedgerEntry, LINK_RECORD_BYTES } from './link-record.js'

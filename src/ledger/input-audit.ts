@@ -35,7 +35,7 @@ export class InputAudit {
   }
 
   /** Why no honest validator would have closed the ledger under `config`, or null. */
-  async findProblem(ledger: Ledger, config: ConsensusConfig): Promise<string | null> {
+  async check(ledger: Ledger, config: ConsensusConfig): Promise<string | null> {
     const { header, inputs } = ledger
     const { seq } = header
     const window = { seq: seq - 1, nonces: this.#nonces }
@@ -48,14 +48,14 @@ export class InputAudit {
         return `input ${input.id} has expired, or its nonce is not above its user's last`
       }
     }
-    const problem = this.#findBatchProblem(ledger, config) ?? checkRetry(ledger, this.#previous, config)
+    const problem = this.#checkBatches(ledger, config) ?? checkRetry(ledger, this.#previous, config)
     this.#previous = ledger
     this.#nonces = advanceNonces(this.#nonces, seq, inputs)
     this.#taken = advanceDedupLog(this.#taken, ledger)
     return problem
   }
 
-  #findBatchProblem({ header, inputs }: Ledger, config: ConsensusConfig): string | null {
+  #checkBatches({ header, inputs }: Ledger, config: ConsensusConfig): string | null {
     const tip = { networkId: header.networkId, taken: this.#taken }
     const logged = new Set<Hash>()
     let requests = 0

@@ -40,7 +40,7 @@ const ENTRIES_CACHED = 8
 export class LedgerTable {
   readonly #db: LedgerDb
   readonly #configs = new BoundedMap<Hash, ConsensusConfig>(CONFIGS_CACHED)
-  /** Entries by the digest of their bytes. The bytes are read anew each time, so the cache hides no damage. */
+  /** Entries by the digest of their bytes. The bytes are read again each time, so the cache hides no damage. */
   readonly #entries = new BoundedMap<Hash, LedgerEntry>(ENTRIES_CACHED)
   #users: { hash: Hash; keys: PublicKey[]; bytes: Uint8Array } | null = null
 

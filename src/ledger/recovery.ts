@@ -93,7 +93,7 @@ export function buildRecovery(
  *
  * All later configs repeat `recoveredAt`. A liar therefore cannot hide a recovery by leaving its milestone out.
  */
-export function findRecoveryProblem(
+export function checkRecoveryLedger(
   { header, hash }: Link,
   next: ConsensusConfig,
   certificate: Certificate,

@@ -7,7 +7,7 @@
 import type { Key } from 'interface-datastore'
 import { CodecError, decodeLedgerBody, usersHashOf } from '../codec/index.js'
 import type { ConsensusConfig, Genesis, Hash, Ledger } from '../model/index.js'
-import { checkClosing, findLedgerProblem, findLinkProblem, type LedgerLink } from './check.js'
+import { checkClosedLedger, checkClosing, checkLedgerLink, type LedgerLink } from './check.js'
 import { isDamage, orNull } from './errors.js'
 import { decodeSeq, encodeSeq, KEYS } from './keys.js'
 import type { LedgerDb, WriteOp } from './leveldb/db.js'
@@ -152,8 +152,8 @@ async function checkTip(options: StartOptions, seq: number, withBody: boolean): 
   const config = await configOf(options, configHash)
   if (config === null) return `the config ${configHash} is missing`
   const certificate = entry.certificate(config.unl)
-  if (withBody) return findLedgerProblem(await table.body(entry), certificate, previous, config, ALL_RECOVERIES)
-  return findLinkProblem(entry.header, previous) ?? checkClosing(entry, certificate, config, ALL_RECOVERIES)
+  if (withBody) return checkClosedLedger(await table.body(entry), certificate, previous, config, ALL_RECOVERIES)
+  return checkLedgerLink(entry.header, previous) ?? checkClosing(entry, certificate, config, ALL_RECOVERIES)
 }
 
 /** Returns the config in force for ledger `seq`, according to the list of milestones. */

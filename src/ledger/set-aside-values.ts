@@ -1,3 +1,5 @@
+/** Copies values of the ledger store to hist/set-aside before a repair deletes or overwrites them. */
+
 import type { SetAsideKind } from '../base/set-aside.js'
 import { messageOf } from '../base/thrown.js'
 import { LedgerStoreError, orNull } from './errors.js'

@@ -8,7 +8,7 @@
  */
 
 import { CodecError, decodeLedgerRecord } from '../codec/index.js'
-import { findLedgerProblem, type LedgerLink } from './check.js'
+import { checkClosedLedger, type LedgerLink } from './check.js'
 import { LedgerStoreError } from './errors.js'
 import { encodeSeq, KEYS } from './keys.js'
 import type { LedgerDb, WriteOp } from './leveldb/db.js'
@@ -70,7 +70,7 @@ function checkBase(trust: TrustChain, base: LedgerEntry, next: Start['next'], re
   if (next === undefined) return
   check(`ledger ${seq + 1}, which must show that ledger ${seq} was closed`, () => {
     const { ledger, certificate } = decodeLedgerRecord(next, trust.config.unl)
-    return findLedgerProblem(ledger, certificate, base, trust.config, recoveries)
+    return checkClosedLedger(ledger, certificate, base, trust.config, recoveries)
   })
 }
 

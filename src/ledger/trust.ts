@@ -1,6 +1,6 @@
 import { configHashOf, genesisLedger } from '../codec/index.js'
 import type { ConsensusConfig, Genesis, Hash } from '../model/index.js'
-import { checkClosing, findLinkProblem, type LedgerLink } from './check.js'
+import { checkClosing, checkLedgerLink, type LedgerLink } from './check.js'
 import type { LedgerEntry } from './link-record.js'
 import { type AcceptedRecoveries, NO_RECOVERIES, type Recovery } from './recovery.js'
 
@@ -62,11 +62,11 @@ export class TrustChain {
 
   /** Like `advance`, for the base of a chain without history. The base may or may not be a new milestone. */
   acceptBase(base: LedgerEntry): string | null {
-    return base.config !== null && this.seq < base.header.seq ? this.advance(base) : this.findProblem(base)
+    return base.config !== null && this.seq < base.header.seq ? this.advance(base) : this.checkEntry(base)
   }
 
   /** Checks that `entry` was closed under the config in force, with no milestone between. Returns the problem, or null. */
-  findProblem(entry: LedgerEntry): string | null {
+  checkEntry(entry: LedgerEntry): string | null {
     const { header, hash } = entry
     if (header.seq === this.seq && this.seq > 0) {
       return hash === this.#last.hash ? null : `it is not the ledger ${this.#last.hash} that changed the config`
@@ -82,7 +82,7 @@ export class TrustChain {
     const last = this.#last
     const before = last.header
     if (header.seq === before.seq + 1) {
-      const problem = findLinkProblem(header, last)
+      const problem = checkLedgerLink(header, last)
       if (problem !== null) return problem
     }
     if (header.networkId !== before.networkId) return `networkId ${header.networkId} is of another network`

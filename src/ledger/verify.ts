@@ -1,8 +1,14 @@
+/**
+ * Verifies the stored chain from the genesis on, for `ledger verify` and for a node's own search for damage. A
+ * milestone is a ledger that changes the config. Pruned ledgers are bridged by their milestones (see trust.ts), and
+ * every ledger in the requested range is checked whole.
+ */
+
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { messageOf } from '../base/thrown.js'
 import { CodecError, EMPTY_OUTPUTS_ROOT } from '../codec/index.js'
 import type { Certificate, ConsensusConfig, Genesis, Ledger, LedgerHeader } from '../model/index.js'
-import { findLedgerProblem, type LedgerLink } from './check.js'
+import { checkClosedLedger, type LedgerLink } from './check.js'
 import { isDamage } from './errors.js'
 import { InputAudit } from './input-audit.js'
 import { decodeLinkRecord, type LedgerEntry } from './link-record.js'
@@ -128,7 +134,7 @@ class Verification {
     this.#seq = firstSeq - 1
     if (this.#seq === 0) return (await this.#store.link(0)) as LedgerLink
     const base = await this.#readLink(this.#seq)
-    this.#refuse(this.#trust.findProblem(base))
+    this.#refuse(this.#trust.checkEntry(base))
     return base
   }
 
@@ -163,8 +169,8 @@ class Verification {
   ): Promise<{ ledger: Ledger; certificate: Certificate }> {
     const { ledger, certificate } = (await this.#store.get(seq)) ?? {}
     if (ledger === undefined || !certificate) throw new Fault(seq, 'it is missing')
-    this.#refuse(findLedgerProblem(ledger, certificate, previous, config, this.#store.recoveries))
-    if (this.#options.trustsInputs !== true) this.#refuse(await this.#inputs.findProblem(ledger, config))
+    this.#refuse(checkClosedLedger(ledger, certificate, previous, config, this.#store.recoveries))
+    if (this.#options.trustsInputs !== true) this.#refuse(await this.#inputs.check(ledger, config))
     return { ledger, certificate }
   }
 

@@ -20,7 +20,7 @@ import {
 import { recordOf } from '../consensus/dedup-log.js'
 import { blake3Hex } from '../crypto/index.js'
 import type { Certificate, ConsensusConfig, Hash, Ledger } from '../model/index.js'
-import { checkBody, findConfigProblem, findLinkProblem, type LedgerLink } from './check.js'
+import { checkBody, checkLedgerConfig, checkLedgerLink, type LedgerLink } from './check.js'
 import { orNull } from './errors.js'
 import { decodeSeq, encodeSeq, KEYS } from './keys.js'
 import type { LedgerDb, WriteOp } from './leveldb/db.js'
@@ -31,7 +31,7 @@ import type { LedgerTable } from './records.js'
 export function assertNext(ledger: Ledger, certificate: Certificate, previous: LedgerLink): void {
   const { header } = ledger
   assert.equal(header.seq, previous.header.seq + 1, `append: ledger ${header.seq} after tip ${previous.header.seq}`)
-  const problem = checkBody(ledger) ?? findLinkProblem(header, previous) ?? findConfigProblem(ledger, previous)
+  const problem = checkBody(ledger) ?? checkLedgerLink(header, previous) ?? checkLedgerConfig(ledger, previous)
   assert.equal(problem, null, `append: ledger ${header.seq}: ${problem}`)
   assert.equal(certificate.seq, header.seq, `append: ledger ${header.seq}: certificate of another seq`)
   assert.equal(certificate.hash, ledger.hash, `append: ledger ${header.seq}: certificate of another ledger`)

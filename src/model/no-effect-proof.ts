@@ -47,7 +47,8 @@ export function decodeClaim(bytes: Uint8Array): Claim | null {
   if (bytes.length !== CLAIM_BYTES) return null
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   const id = Array.from(bytes.subarray(0, 32), (byte) => byte.toString(16).padStart(2, '0')).join('')
-  const [expiryMs, recoveredAt] = [Number(view.getBigUint64(32)), Number(view.getBigUint64(40))]
+  const expiryMs = Number(view.getBigUint64(32))
+  const recoveredAt = Number(view.getBigUint64(40))
   return Number.isSafeInteger(expiryMs) && Number.isSafeInteger(recoveredAt) ? { id, expiryMs, recoveredAt } : null
 }
 

@@ -1,7 +1,7 @@
 import { decodeCanonical } from '../../src/codec/canonical.js'
 import { certificateFromPb, certificateToPb, LIMITS } from '../../src/codec/index.js'
 import * as pb from '../../src/codec/pb/ledger.js'
-import { findCertificateProblem } from '../../src/ledger/index.js'
+import { checkCertificateSignatures } from '../../src/ledger/index.js'
 import type { Certificate, Hash, PublicKey } from '../../src/model/index.js'
 
 /** A node encodes a certificate only within a ledger's record. @throws CodecError */
@@ -19,12 +19,12 @@ export function decodeCertificate(bytes: Uint8Array, unl: readonly PublicKey[]):
   return certificateFromPb(message, unl)
 }
 
-/** True when `findCertificateProblem` finds nothing. */
+/** True when `checkCertificateSignatures` finds nothing. */
 export function verifyCertificate(
   certificate: Certificate,
   unl: readonly PublicKey[],
   q: number,
   networkId: Hash
 ): boolean {
-  return findCertificateProblem(certificate, unl, q, networkId) === null
+  return checkCertificateSignatures(certificate, unl, q, networkId) === null
 }

@@ -5,6 +5,7 @@ const BURST = 20
 const POLL_MS = 20
 const ACCEPTS_PER_POLL = 20
 
+/** A new connection that has not been accepted yet. */
 export interface Visitor {
   /** True if the client has given up. */
   isGone(): boolean

@@ -8,7 +8,7 @@ function addressIn(entry: string): string | null {
   return isIP(address) === 0 ? null : address
 }
 
-/** The proxies whose word on a client's address the operator trusts. */
+/** The reverse proxies that the operator trusts to report a client's address, by which rate limits are applied. */
 export class TrustedProxies {
   readonly #networks = new BlockList()
 

@@ -1,11 +1,14 @@
-/** A subscriber's place among the events. Browsers load this file. See protocols/events.md. */
+/**
+ * A cursor is a subscriber's position in the stream of the contract's events, with which it resumes after a reconnect.
+ * Its text is `seq`, `seq-timeMs` or `seq-timeMs-count`. Browsers load this file. See protocols/events.md.
+ */
 
 export interface Cursor {
-  /** The last ledger of which the subscriber has had anything. */
+  /** The last ledger that the subscriber has received, wholly or in part. */
   seq: number
   /** That ledger's time, which tells it from a ledger of the same number in another history. Null if it is unknown. */
   timeMs: number | null
-  /** How many of its events lie behind the subscriber. Null if all do. */
+  /** How many of that ledger's events the subscriber has received. Null means all of them. */
   count: number | null
 }
 

@@ -1,3 +1,8 @@
+/**
+ * The protobuf decoder behind every message type. It interprets a `Schema`, and bounds repeated fields while it reads,
+ * because the bytes come from untrusted peers.
+ */
+
 import { isUtf8 } from 'node:buffer'
 import { type Field, isDefault, type Message, NO_BYTES, type Schema, WIRE_TYPE } from './schema.js'
 

@@ -1,3 +1,8 @@
+/**
+ * The protobuf encoder behind every message type. Its output defines the canonical form, over which hashes and
+ * signatures are taken: fields in ascending order, shortest varints, no default values and no packed lists.
+ */
+
 import { type Field, isDefault, type Message, type Schema } from './schema.js'
 
 /** Encodes a message in its canonical form. Absent fields are left out. */

@@ -1,4 +1,8 @@
-/** The hashes between a signed request and the outputs root. Nodes and browsers share this file, and bring their own BLAKE3. */
+/**
+ * The hashes of the Merkle tree by which a receipt proves an answer. Each leaf binds one signed request to its answer,
+ * and the root is the outputs root on which the next ledger agrees. Nodes and browsers share this file, and each passes
+ * in its own BLAKE3. See protocols/receipts.md.
+ */
 import type { AnswerKind, RequestAnswer } from '../../model/index.js'
 
 /** BLAKE3-256 of the domain, a zero byte and the parts. */

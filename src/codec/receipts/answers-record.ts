@@ -1,4 +1,8 @@
-/** The entry of an output list that pairs signed requests with their answers, as protocols/receipts.md describes. */
+/**
+ * The answers record is the entry of an execution's output list that pairs signed requests with their answers. It holds
+ * the leaves of a Merkle tree, from which a node computes the outputs root and the path for each receipt. See
+ * protocols/receipts.md.
+ */
 import { taggedHash, toHex } from '../../crypto/index.js'
 import type { Hash } from '../../model/index.js'
 import { AnswerHashes, type AnswersContext } from './answer-hashes.js'
@@ -114,7 +118,8 @@ export class AnswersRecord {
     for (let count = this.size; count > 1; count = Math.ceil(count / 2)) {
       const parents: Uint8Array[] = []
       for (let index = 0; index < count; index += 2) {
-        const [left, right] = [this.#node(levels.length, index) as Uint8Array, this.#node(levels.length, index + 1)]
+        const left = this.#node(levels.length, index) as Uint8Array
+        const right = this.#node(levels.length, index + 1)
         parents.push(right === undefined ? left : answerHashes.pair(left, right))
       }
       levels.push(parents)

@@ -1,4 +1,7 @@
-/** Makes receipts of what a node has sent. Browsers load this file. */
+/**
+ * Assembles receipts on the client, from a batch of signed requests and the answers and proof that a node has sent for
+ * it. A receipt proves offline that the network gave an answer. Browsers load this file.
+ */
 import type { BatchProof, PublicKey, Receipt, ReceiptBytes, RequestAnswer } from '../../model/index.js'
 import { CodecError } from '../error.js'
 import { decodeRequestBatch } from '../request-batch.js'

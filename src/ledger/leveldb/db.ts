@@ -1,3 +1,9 @@
+/**
+ * The ledger store's access to LevelDB. It opens the database, repairs it if its files are damaged, and turns LevelDB's
+ * errors into `LedgerStoreError`s that name a remedy. It knows nothing of ledgers: keys.ts has the layout, and
+ * records.ts verifies the values.
+ */
+
 import { readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
@@ -257,7 +263,7 @@ function storeError(error: unknown, path: string): LedgerStoreError {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error
   const reason = messageOf(cause)
   const code = cause instanceof Error && 'code' in cause ? String(cause.code) : ''
-  // The words of the path must not decide, because what counts as damage is dropped or passed over.
+  // The words of the path must not decide, because what counts as damage is dropped or skipped.
   const words = reason.replaceAll(path, '')
   // LevelDB uses this code for any failure to lock, for example on a file system without locks.
   if (code === 'LEVEL_LOCKED' && !(reason.startsWith('IO error: lock ') && !HELD.test(words))) {

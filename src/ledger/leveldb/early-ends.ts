@@ -1,3 +1,9 @@
+/**
+ * Breaks a crash loop that a damaged LevelDB table causes. Such damage kills the process before any code can handle it,
+ * so each start is counted in a file, and a clean close resets the count. A process has "ended early" if it exited
+ * without that close, within an hour of its start.
+ */
+
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { statOrNull } from '../../base/files.js'

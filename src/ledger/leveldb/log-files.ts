@@ -1,3 +1,8 @@
+/**
+ * Checks LevelDB's write-ahead logs before the database is opened, and preserves those that are not whole. It also
+ * tells a torn last write, which is normal after a power cut, from damage that points to a faulty disk.
+ */
+
 import { link, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { syncDir } from '../../base/durable-file.js'

@@ -1,3 +1,9 @@
+/**
+ * Prepares damaged LevelDB tables (SSTables) for LevelDB's own repair. This file parses the table format, verifies each
+ * block's checksum, and overwrites a damaged block with a valid empty one. Only the values in that block are lost, and
+ * the ledger store then treats them like any other missing data.
+ */
+
 import { copyFile, open, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { uncompress } from 'snappyjs'
@@ -116,7 +122,8 @@ function blocksIn(index: Buffer): Block[] {
   const reader = new BlockReader(index.subarray(0, index.length - 4 * (restarts + 1)))
   while (!reader.isAtEnd) {
     reader.number()
-    const [keyBytes, valueBytes] = [reader.number(), reader.number()]
+    const keyBytes = reader.number()
+    const valueBytes = reader.number()
     const isFilter = reader.take(keyBytes).toString('latin1').startsWith(FILTER_NAME)
     blocks.push(readBlock(new BlockReader(reader.take(valueBytes)), isFilter))
   }

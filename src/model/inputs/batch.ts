@@ -11,7 +11,7 @@ export interface BatchSignature {
   nonce: string
   /** The number of its messages. */
   requests: number
-  /** Only a sole batch has this. Ledgers take at most one batch with each claim. */
+  /** The deduplication key, which only an idempotent batch has. The chain includes at most one batch with each key. */
   claim?: Hash
 }
 

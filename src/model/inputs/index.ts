@@ -22,7 +22,7 @@ const RULES: { [Kind in InputKind]: InputRules<Input<Kind>> } = {
   batch: BATCH_RULES
 }
 
-/** Give these rules no other input than this one. */
+/** Returns the rules of this input's kind. The types do not prevent it, but they must not be used for another kind. */
 export const rulesOf = (input: Input): InputRules<Input> => RULES[input.kind]
 
 export const requestsIn = (input: Input): number => rulesOf(input).requestsIn(input)

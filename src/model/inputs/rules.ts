@@ -7,7 +7,7 @@ export interface InputBase {
   content: Uint8Array
 }
 
-/** What differs between the kinds of inputs, wherever they are. The core has the rules that depend on earlier ledgers. */
+/** The properties in which the kinds of inputs differ. Rules that depend on earlier ledgers are in src/consensus. */
 export interface InputRules<Input> {
   /** Stands for the kind in the hash of a ledger's inputs, so that no peer can strip a signature. */
   readonly mark: number

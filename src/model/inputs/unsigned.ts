@@ -1,6 +1,6 @@
 import type { InputBase, InputRules } from './rules.js'
 
-/** One message, for which only the node vouches that its user has logged in to. */
+/** One message without a signature of its own. Only the node at which its user has logged in vouches for it. */
 export interface UnsignedInput extends InputBase {
   kind: 'unsigned'
 }

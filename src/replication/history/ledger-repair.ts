@@ -2,8 +2,8 @@ import type { Logger } from 'pino'
 import { CodecError, configHashOf, EMPTY_OUTPUTS_ROOT, LIMITS, parseLedgerRecord } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
 import {
+  checkClosedLedger,
   decodeLinkRecord,
-  findLedgerProblem,
   type LedgerLink,
   type LedgerProblem,
   type LedgerStore,
@@ -129,7 +129,7 @@ export class LedgerRepair {
       const config = await this.#findConfig(previous.header.result.configHash, [trust.config, previous.config])
       if (config === null) return null
       const proven = { ledger, certificate: certificate(config.unl), config }
-      const problem = findLedgerProblem(ledger, proven.certificate, previous, config, ledgers.recoveries)
+      const problem = checkClosedLedger(ledger, proven.certificate, previous, config, ledgers.recoveries)
       if (problem !== null) throw new CodecError('malformed', `ledger ${seq}: ${problem}`)
       return proven
     }

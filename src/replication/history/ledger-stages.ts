@@ -3,7 +3,7 @@
  * the last one. So a ledger is verified against its stored predecessor, and a slow disk slows the sender down.
  */
 import { CodecError, type ParsedRecord, parseLedgerRecord } from '../../codec/index.js'
-import { type AcceptedRecoveries, findLedgerProblem, type LedgerLink } from '../../ledger/index.js'
+import { type AcceptedRecoveries, checkClosedLedger, type LedgerLink } from '../../ledger/index.js'
 import type { Certificate, ConsensusConfig, Ledger } from '../../model/index.js'
 import type { Turn } from '../fetch/race.js'
 
@@ -49,7 +49,7 @@ export function verifyLedgers(chain: ChainEnd, turn: Turn) {
         continue
       }
       const certificate = blamingSource(() => record.certificate([...config.unl].sort()))
-      const problem = findLedgerProblem(ledger, certificate, link, config, chain.recoveries)
+      const problem = checkClosedLedger(ledger, certificate, link, config, chain.recoveries)
       if (problem !== null) throw new BadLedger(problem)
       yield { ledger, certificate }
     }

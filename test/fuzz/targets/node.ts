@@ -29,7 +29,7 @@ import type { ConsensusEvent } from '../../../src/consensus/events.js'
 import { blake3 } from '../../../src/crypto/index.js'
 import { invitationOf } from '../../../src/governance/join/join-services.js'
 import { readInvitation } from '../../../src/governance/join/prepare.js'
-import { findLedgerProblem } from '../../../src/ledger/index.js'
+import { checkClosedLedger } from '../../../src/ledger/index.js'
 import type { Network, RequestHandler } from '../../../src/network/index.js'
 import { RequestError } from '../../../src/network/index.js'
 import { GossipIntake } from '../../../src/replication/driver/gossip-intake.js'
@@ -427,7 +427,7 @@ export const nodeTargets = [
         seeds: [one, two].map(({ ledger, certificate }) => encodeRecordOf(ledger, certificate)),
         run: (input) => {
           const { ledger, certificate } = parseLedgerRecord(input)
-          const problem = findLedgerProblem(ledger, certificate(CHAIN_GENESIS.config.unl), ZERO, CHAIN_GENESIS.config)
+          const problem = checkClosedLedger(ledger, certificate(CHAIN_GENESIS.config.unl), ZERO, CHAIN_GENESIS.config)
           claim(problem !== null || ledger.hash === one.ledger.hash, 'a ledger that nobody signed is taken')
           return problem?.replace(/[0-9a-f]{64}|\d+/g, '')
         }

@@ -61,7 +61,7 @@ export class Audit {
     const { node } = of
     if (node === null) return
     const { ledgers, state } = node
-    const { findLedgerProblem } = this.#clean
+    const { checkClosedLedger } = this.#clean
     const unpin = await ledgers.pin()
     const tip = ledgers.tip().seq
     for (let seq = Math.max(1, ledgers.first()); seq <= tip; seq++) {
@@ -83,7 +83,7 @@ export class Audit {
       const agreed = this.#stage.checks.chain.get(seq + 1)?.header.result.outputsRoot
       if (outputs !== null && agreed !== undefined && outputsRootOf(outputs) !== agreed)
         this.#stage.checks.fail('outputs', `${of.name} keeps outputs of ledger ${seq} that were not agreed`)
-      const problem = certificate === null ? 'no certificate' : findLedgerProblem(ledger, certificate, before, config)
+      const problem = certificate === null ? 'no certificate' : checkClosedLedger(ledger, certificate, before, config)
       if (problem !== null) this.#stage.checks.fail('certificate', `ledger ${seq} of ${of.name}: ${problem}`)
     }
     unpin()

@@ -5,7 +5,7 @@ import { basename, join, relative } from 'node:path'
 import { compileFunction } from 'node:vm'
 import { build, type Plugin } from 'esbuild'
 import type { budgetOf, RequestClock } from '../../../src/contract/run/marks.js'
-import type { findLedgerProblem } from '../../../src/ledger/check.js'
+import type { checkClosedLedger } from '../../../src/ledger/check.js'
 import { WIRE } from '../../../src/model/wire.js'
 import type { openNode } from '../../../src/node/node.js'
 import type { approve } from '../../../src/operator/membership.js'
@@ -22,7 +22,7 @@ import { GLOBALS, SYSTEM_MODULES } from './surroundings.js'
 
 interface Exports {
   openNode: typeof openNode
-  findLedgerProblem: typeof findLedgerProblem
+  checkClosedLedger: typeof checkClosedLedger
   Executor: typeof Executor
   ProposalPool: typeof ProposalPool
   approve: typeof approve
@@ -40,7 +40,7 @@ export interface Program extends Exports {
 const SOURCE = join(ROOT, 'src')
 const ENTRY = `
   export { openNode } from './node/node.js'
-  export { findLedgerProblem } from './ledger/check.js'
+  export { checkClosedLedger } from './ledger/check.js'
   export { approve } from './operator/membership.js'
   export { budgetOf, RequestClock } from './contract/run/marks.js'
   export { Executor } from './replication/execution/executor.js'

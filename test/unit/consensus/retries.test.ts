@@ -341,7 +341,7 @@ describe('in random histories with a liar', () => {
         const header = decodeLedgerHeader(encodeLedgerHeader(ledger.header))
         const read = { header, hash: ledger.hash, config: null, ...decodeLedgerBody(encodeLedgerBody(ledger)) }
         expect(read.retry).toEqual(ledger.retry)
-        expect(checkBody(read) ?? (await audit.findProblem(read, network.config))).toBeNull()
+        expect(checkBody(read) ?? (await audit.check(read, network.config))).toBeNull()
       }
     }
   )
@@ -356,7 +356,7 @@ describe('stored ledgers', () => {
   async function audit(...ledgers: Ledger[]): Promise<string | null> {
     const checker = new InputAudit()
     const problems: (string | null)[] = []
-    for (const ledger of ledgers) problems.push(await checker.findProblem(ledger, network.config))
+    for (const ledger of ledgers) problems.push(await checker.check(ledger, network.config))
     return problems.find((problem) => problem !== null) ?? null
   }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { quorumOf } from '../../../src/consensus/quorum.js'
-import { checkClosing, findCertificateProblem, findLedgerProblem } from '../../../src/ledger/index.js'
+import { checkCertificateSignatures, checkClosedLedger, checkClosing } from '../../../src/ledger/index.js'
 import type { Certificate } from '../../../src/model/index.js'
 import { decodeCertificate, encodeCertificate, verifyCertificate } from '../../helpers/certificates.js'
 import { certify, GENESIS, makeLedger, SIGNERS, USERS, ZERO } from './chain.js'
@@ -18,7 +18,7 @@ describe('a certificate', () => {
       SIGNERS.slice(0, 4),
       SIGNERS.slice(0, 3).reverse()
     ]) {
-      expect(findCertificateProblem(certify(ledger, signers, 2), unl, q, networkId)).toBe(null)
+      expect(checkCertificateSignatures(certify(ledger, signers, 2), unl, q, networkId)).toBe(null)
       expect(verifyCertificate(certify(ledger, signers, 2), unl, q, networkId)).toBe(true)
     }
   })
@@ -42,7 +42,7 @@ describe('a certificate', () => {
       [{ ...good, signatures: [{ ...first, signature: new Uint8Array(0) }, second, third] }, 'wrong']
     ]
     for (const [certificate, what] of bad) {
-      expect(findCertificateProblem(certificate, unl, q, networkId)).toContain(what)
+      expect(checkCertificateSignatures(certificate, unl, q, networkId)).toContain(what)
       expect(verifyCertificate(certificate, unl, q, networkId)).toBe(false)
     }
     expect(verifyCertificate(good, unl, q, '00'.repeat(32))).toBe(false)
@@ -72,13 +72,13 @@ describe('a certificate', () => {
   })
 })
 
-describe('findLedgerProblem', () => {
+describe('checkClosedLedger', () => {
   it('accepts the next ledger and no other', () => {
     const certificate = certify(ledger)
-    expect(findLedgerProblem(ledger, certificate, ZERO, GENESIS.config)).toBe(null)
-    expect(findLedgerProblem(ledger, certificate, ledger, GENESIS.config)).toContain('does not follow')
-    expect(findLedgerProblem({ ...ledger, users: [] }, certificate, ZERO, GENESIS.config)).toContain('users')
+    expect(checkClosedLedger(ledger, certificate, ZERO, GENESIS.config)).toBe(null)
+    expect(checkClosedLedger(ledger, certificate, ledger, GENESIS.config)).toContain('does not follow')
+    expect(checkClosedLedger({ ...ledger, users: [] }, certificate, ZERO, GENESIS.config)).toContain('users')
     const strict = { ...GENESIS.config, threshold: 100 }
-    expect(findLedgerProblem(ledger, certificate, ZERO, strict)).toContain('quorum')
+    expect(checkClosedLedger(ledger, certificate, ZERO, strict)).toContain('quorum')
   })
 })

@@ -5,8 +5,8 @@ import { decodeGenesis, EMPTY_OUTPUTS_ROOT, encodeGenesis, ledgerHashOf } from '
 import type { Signer } from '../../../src/crypto/index.js'
 import {
   buildRecovery,
+  checkClosedLedger,
   encodeLinkRecord,
-  findLedgerProblem,
   LedgerStore,
   verifyChain
 } from '../../../src/ledger/index.js'
@@ -67,19 +67,19 @@ describe('a recovery', () => {
   })
 
   it('follows its ledger only where its hash is named', () => {
-    expect(findLedgerProblem(recovery, certificate, last, GENESIS.config, NAMED)).toBeNull()
-    expect(findLedgerProblem(recovery, certificate, last, GENESIS.config)).toContain(`--accept ${recovery.hash}`)
+    expect(checkClosedLedger(recovery, certificate, last, GENESIS.config, NAMED)).toBeNull()
+    expect(checkClosedLedger(recovery, certificate, last, GENESIS.config)).toContain(`--accept ${recovery.hash}`)
     const forged = buildRecovery(last, GENESIS.config, RESULT, keysOf(SIGNERS.slice(6)))
-    expect(findLedgerProblem(forged.ledger, forged.certificate, last, GENESIS.config, NAMED)).toMatch(/is a recovery/)
+    expect(checkClosedLedger(forged.ledger, forged.certificate, last, GENESIS.config, NAMED)).toMatch(/is a recovery/)
   })
 
   it('cannot be moved onto another ledger, or be given other validators', () => {
     const other = makeLedger((old[3] as Closed).ledger)
-    expect(findLedgerProblem(recovery, certificate, other, GENESIS.config, NAMED)).toMatch(/prevHash/)
+    expect(checkClosedLedger(recovery, certificate, other, GENESIS.config, NAMED)).toMatch(/prevHash/)
     const moved = altered({ prevHash: other.hash })
-    expect(findLedgerProblem(moved.ledger, moved.certificate, other, GENESIS.config, NAMED)).toMatch(/is a recovery/)
+    expect(checkClosedLedger(moved.ledger, moved.certificate, other, GENESIS.config, NAMED)).toMatch(/is a recovery/)
     const swapped = { ...recovery, config: { ...config, unl: keysOf(SIGNERS.slice(6)) } }
-    expect(findLedgerProblem(swapped, certificate, last, GENESIS.config, NAMED)).toMatch(/config is not/)
+    expect(checkClosedLedger(swapped, certificate, last, GENESIS.config, NAMED)).toMatch(/config is not/)
   })
 
   it('carries no users and no votes, even under a hash that is named', () => {
@@ -87,13 +87,13 @@ describe('a recovery', () => {
     const header = { ...full.header, support: 0, proposals: [] }
     const ledger = { ...full, header, hash: ledgerHashOf(header) }
     const unsigned = { ...certificate, hash: ledger.hash }
-    expect(findLedgerProblem(ledger, unsigned, last, GENESIS.config, new Set([ledger.hash]))).toMatch(/the form/)
-    expect(findLedgerProblem(recovery, certify(recovery), last, GENESIS.config, NAMED)).toMatch(/the form/)
+    expect(checkClosedLedger(ledger, unsigned, last, GENESIS.config, new Set([ledger.hash]))).toMatch(/the form/)
+    expect(checkClosedLedger(recovery, certify(recovery), last, GENESIS.config, NAMED)).toMatch(/the form/)
   })
 
   it('cannot be undone by an ordinary ledger, or stand in a genesis', () => {
     const undoing = makeLedger(recovery, { config: GENESIS.config })
-    expect(findLedgerProblem(undoing, certify(undoing, SURVIVORS), recovery, config, NAMED)).toMatch(/leaves out/)
+    expect(checkClosedLedger(undoing, certify(undoing, SURVIVORS), recovery, config, NAMED)).toMatch(/leaves out/)
     expect(() => decodeGenesis(encodeGenesis({ ...GENESIS, config }))).toThrow('names a recovery')
   })
 })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { EMPTY_OUTPUTS_ROOT, genesisLedger } from '../../../src/codec/index.js'
-import { findLedgerProblem } from '../../../src/ledger/check.js'
+import { checkClosedLedger } from '../../../src/ledger/check.js'
 import type { ConsensusConfig } from '../../../src/model/index.js'
 import { WIRE } from '../../../src/model/wire.js'
 import { certify, GENESIS, makeLedger } from './chain.js'
@@ -11,7 +11,7 @@ function findProblem(change: Partial<ConsensusConfig>, outputsRoot = EMPTY_OUTPU
   const config = { ...GENESIS.config, ...change }
   const zero = genesisLedger({ ...GENESIS, config })
   const ledger = makeLedger(zero, { result: { status: 'state-only', outputsRoot } })
-  return findLedgerProblem(ledger, certify(ledger), zero, config)
+  return checkClosedLedger(ledger, certify(ledger), zero, config)
 }
 
 test('a ledger may agree on a state alone only under hotpocket, from its wire version on', () => {
