@@ -171,12 +171,12 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const signed = createSignedRequests({ ...baseFor('requests'), driver, backlog, wire })
   const { requests, results } = signed
   const answers = new Answers({ users, proofs, events, requests: results, chain }, ledgers.executions, delivered)
-  const passedOver = new FastForward({ ...baseFor('execution'), answers })
+  const fastForward = new FastForward({ ...baseFor('execution'), answers })
   const stateRepair = new StateRepair(baseFor('state'))
   const differences = new Differences(baseFor('differences'))
   const checkpoints = new Checkpoints(baseFor('state'))
   lifecycle.onStop('checkpoints', () => checkpoints.idle())
-  const execution = { backlog, stateRepair, passedOver, differences, checkpoints, programs, trials }
+  const execution = { backlog, stateRepair, fastForward, differences, checkpoints, programs, trials }
   const executor = new Executor({ ...baseFor('execution'), ...execution, answers, driver, pending: users.pending })
   const { agreedState } = executor
   const reads = new ContractReads({ ...baseFor('reads'), genesis, delivered, agreedState, source, backlog, programs })
@@ -185,7 +185,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const scrub = createScrub({ ...base, ...execution, driver, knownFrom })
   const stateScrub = new StateScrub({ ...baseFor('state'), stateRepair, executor })
 
-  lifecycle.onStop('execution', () => Promise.all([executor.stop(), passedOver.stop()]))
+  lifecycle.onStop('execution', () => Promise.all([executor.stop(), fastForward.stop()]))
   lifecycle.onStop('reads', () => reads.stop())
   lifecycle.onStop('consensus', () => driver.stop())
   lifecycle.onStop('forwarding', () => forwarding.stop())
@@ -264,6 +264,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     genesis,
     startedAtMs,
     recoveries: disk.recoveries,
+    passedOver: fastForward,
     approvals,
     wire,
     nonVotingReasons,

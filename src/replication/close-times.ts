@@ -1,8 +1,13 @@
+/**
+ * Tracks when this node closed its recent ledgers. The status report uses this to show the ledger rate, and forwarding
+ * uses it to judge whether a peer's reported ledger is recent enough for the peer to count as in sync.
+ */
+
 const KEPT_MS = 60_000
 /** The status of a healthy peer may be this old. */
 const STATUS_AGE_MS = 5000
 
-/** The closing times of the last minute's ledgers. They are by performance.now(), because the wall clock can jump. */
+/** Keeps the close times of the last minute. They come from performance.now(), because the wall clock can jump. */
 export class CloseTimes {
   readonly #closes: number[] = []
   #lastMs: number | null = null

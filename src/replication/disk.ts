@@ -1,3 +1,12 @@
+/**
+ * The first step of a node's start: lock the contract directory, open the ledger store, the state and the consensus
+ * journal, and create the genesis on a first start. It also works out whether lost or damaged data requires this
+ * validator to abstain from voting. The order of the steps matters, because a crash may interrupt any of them.
+ *
+ * The contract runner is created here too, since it must kill a contract left over from an earlier process before the
+ * state is opened.
+ */
+
 import type { Logger } from 'pino'
 import { acquireNodeLock, type NodeLock } from '../admin/index.js'
 import { SetAside } from '../base/set-aside.js'
@@ -37,7 +46,10 @@ export interface Disk {
   journalRecords: JournalRecord[]
   /** The last ledger at the start. */
   tip: LedgerTip
-  /** The first ledger for which the node knows all forwarded inputs that were taken before it. */
+  /**
+   * The first ledger that this node can check for repeated forwarded inputs. Earlier ones depend on ledgers that are
+   * missing or damaged here.
+   */
   knownFrom: number
   abstentionReasons: AbstentionReason[]
 }
@@ -58,7 +70,7 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   // Every node must tell the contract the same id, whatever its hp.cfg says now.
   const { contractId } = ledgers.getGenesis() ?? config
   const runner = createRunner({ ...config, contractId }, log)
-  // A contract that a killed node has left behind must not write into the state any more.
+  // Starting the runner kills any contract that a killed node left running, so that it cannot write into the state.
   await runner.start()
   const state = await StateStore.open({
     stateDir: paths.state,
@@ -67,15 +79,17 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   })
   lifecycle.onStop('state store', () => state.close())
   const isFirstStart = ledgers.getGenesis() === null
-  const genesis = await findGenesis(config, ledgers, state, log)
+  const genesis = await loadOrCreateGenesis(config, ledgers, state, log)
   const networkId = networkIdOf(genesis)
-  // A damaged journal stops the start, and the operator then moves it away.
+  // This comes before the journal is parsed, because a damaged journal aborts the start and the operator then moves it
+  // away.
   await restoreResultFromFile(ledgers, paths.journal)
   const file = await openJournalFile(paths.journal)
   const { journal, records } = await Journal.open(file, networkId, config.keys.publicKey, aside)
   lifecycle.onStop('journal', () => journal.close())
   const abstentionReasons = abstentionAfterLoss(await noteJournal(ledgers, journal, isFirstStart))
-  // The genesis is stored last. A node that is killed earlier starts as new, and does not take its journal for lost.
+  // The genesis is stored last. A node that is killed earlier starts as a new node, and does not conclude that it lost
+  // its journal.
   if (isFirstStart) await ledgers.putGenesis(genesis)
   const agreed = await ledgers.configAt(ledgers.tip().seq + 1)
   if (agreed === null) throw new NodeError('the config in force is not in the ledger store')
@@ -91,7 +105,10 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   return { ...opened, journal, journalRecords: records, tip, knownFrom, abstentionReasons }
 }
 
-/** What sets a runner apart from the one that executes the node's ledgers. `dir` is another contract directory. */
+/**
+ * The options in which a runner differs from the one that executes the node's ledgers. `dir` is another contract
+ * directory.
+ */
 export type RunnerPlace = Partial<Pick<RunnerOptions, 'dir' | 'logDir' | 'readOnly' | 'intercept'>>
 
 /** Makes a runner for the node's contract. Runners that live at the same time need different `logDir`s. */
@@ -126,7 +143,7 @@ function logKeyAccess({ contract }: NodeConfig, log: Logger): void {
     )
 }
 
-/** The agreed limits, and those that each node sets for itself. */
+/** Combines the limits that the network has agreed on with those that this node sets for itself. */
 export function contractLimits(config: NodeConfig, agreed: ConsensusConfig): ContractLimits {
   const { execTimeoutMs, userOutputBytes, ledgerOutputBytes, nplBytes } = agreed
   const own = { ...DEFAULT_LIMITS, ...config.contract.limits }
@@ -134,7 +151,12 @@ export function contractLimits(config: NodeConfig, agreed: ConsensusConfig): Con
 }
 
 /** Returns the stored genesis. Without one, it builds a genesis from hp.cfg and the state directory. */
-async function findGenesis(config: NodeConfig, ledgers: LedgerStore, state: StateStore, log: Logger): Promise<Genesis> {
+async function loadOrCreateGenesis(
+  config: NodeConfig,
+  ledgers: LedgerStore,
+  state: StateStore,
+  log: Logger
+): Promise<Genesis> {
   const { contractId, consensus } = config
   const stored = ledgers.getGenesis()
   if (stored === null) {

@@ -1,3 +1,8 @@
+/**
+ * Helpers for the genesis, which is the contract id, first config and first state that identify a network. They create
+ * it, summarize it for the handshake with peers, and compare the stored one with hp.cfg.
+ */
+
 import { configHashOf } from '../codec/index.js'
 import { taggedHash } from '../crypto/index.js'
 import type { ConsensusConfig, Genesis, Hash } from '../model/index.js'

@@ -1,3 +1,9 @@
+/**
+ * Coordinates a node's shutdown. Each part registers a close function when it starts, and they run in reverse order.
+ * Any part can report a fatal error (`fail`) or ask for a restart (`restart`). Both only resolve `stopped`, and the
+ * node's owner then calls `stop`.
+ */
+
 import { setMaxListeners } from 'node:events'
 import type { Logger } from 'pino'
 import { isDiskFull, toError } from '../base/thrown.js'
@@ -5,7 +11,6 @@ import { LedgerStoreError } from '../ledger/index.js'
 import { DirectoryWatch } from './directory-watch.js'
 import { diskFullError, NodeError } from './errors.js'
 
-/** The life of one node: any part can end it, and the parts are closed in the reverse order of their start. */
 export class Lifecycle {
   /** Resolves with null after `stop`. Resolves with an error when the node must end; the owner then calls `stop`. */
   readonly stopped: Promise<Error | null>
@@ -35,7 +40,7 @@ export class Lifecycle {
   get signal(): AbortSignal {
     return this.#stopping.signal
   }
-  /** True when a fault ends the node, and not a request to stop or to restart. */
+  /** True when the node stops because of a fault, and not on a request to stop or restart. */
   get hasFailed(): boolean {
     return this.#hasFailed
   }

@@ -1,3 +1,8 @@
+/**
+ * A storage migration that runs at startup. Storage format 1 kept the last execution's result and outputs in the file
+ * `hist/last-run`. Later formats keep them in the ledger store, as that ledger's execution record.
+ */
+
 import { readFile, rm } from 'node:fs/promises'
 import type { SetAside } from '../base/set-aside.js'
 import { errorCodeOf } from '../base/thrown.js'
@@ -9,7 +14,7 @@ import { type LedgerStore, orNull } from '../ledger/index.js'
 const HEAD = /^([0-9a-f]{64}) ([0-9a-f]{64}) ([0-9a-f]{64}) (\d{10})\n$/
 const HEAD_BYTES = 3 * 65 + 11
 
-/** Format 1 keeps the last execution in the file `hist/last-run`. This moves it into its execution record. */
+/** Moves the file's content into the ledger store and deletes the file. Does nothing if there is no such file. */
 export async function migrateLastRun(path: string, ledgers: LedgerStore, aside: SetAside): Promise<void> {
   let bytes = Buffer.alloc(0)
   try {

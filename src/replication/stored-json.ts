@@ -1,3 +1,8 @@
+/**
+ * Stores small JSON values under a name in the ledger store's metadata, and validates them against a schema when they
+ * are read back.
+ */
+
 import * as v from 'valibot'
 import type { LedgerStore } from '../ledger/index.js'
 

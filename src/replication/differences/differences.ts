@@ -1,3 +1,12 @@
+/**
+ * Diagnoses a nondeterministic contract. When this node's execution result is not the agreed one, it asks other
+ * validators for their results, compares them with its own, and logs which file or output differs. It also keeps its
+ * own recent results, so that peers can make the same comparison.
+ *
+ * The comparison only feeds the log and the status report, and never affects consensus or the state. See "Comparing
+ * results" in protocols/sync.md.
+ */
+
 import type { Logger } from 'pino'
 import type { DifferenceStatus } from '../../admin/types.js'
 import { BoundedMap } from '../../base/collections/index.js'
@@ -45,7 +54,7 @@ export interface DifferencesOptions {
   signal: AbortSignal
 }
 
-/** Finds out what differs when this node's result is not agreed, and shows other validators its own recent results. */
+/** Both sides of the comparison: `settling` records and reports this node's results, and `serve` answers peers. */
 export class Differences {
   readonly #options: DifferencesOptions
   readonly #kept = new BoundedMap<number, { result: LocalResult; isSaved: boolean; atMs: number }>(KEPT.count, {
@@ -95,13 +104,14 @@ export class Differences {
       after: state.scannedTree ?? before,
       dir: state.snapshotDir
     })
-    const giveUp = (error: unknown) => log.debug({ err: error }, `the result of ledger ${seq} could not be compared`)
-    if (!isAgreed) await result.save(state.stateDir).catch(giveUp)
+    const logFailure = (error: unknown) =>
+      log.debug({ err: error }, `the result of ledger ${seq} could not be compared`)
+    if (!isAgreed) await result.save(state.stateDir).catch(logFailure)
     this.#keep(seq, result, !isAgreed)
     if (isAgreed || this.#isReporting || !this.#reports.take()) return
     this.#isReporting = true
     void this.#report(seq, result, agreed, isConfirmed(run.result, agreed))
-      .catch(giveUp)
+      .catch(logFailure)
       .finally(() => {
         this.#isReporting = false
       })
@@ -138,7 +148,7 @@ export class Differences {
     return result
   }
 
-  /** @param isDropped the state of `own` is agreed, and no outputs are */
+  /** @param isDropped the validators agreed on the state of `own`, but on no outputs */
   async #report(seq: number, own: LocalResult, agreed: AgreedResult, isDropped: boolean): Promise<void> {
     const { log, signal } = this.#options
     const isVoid = agreed.status === 'void'

@@ -1,4 +1,7 @@
-/** Both sides of the `result` request; protocols/sync.md specifies it. */
+/**
+ * The server and the client of the `result` request, with which a node reads a peer's execution result piece by piece:
+ * first a summary, then the block hashes of one item, then one block. protocols/sync.md specifies it.
+ */
 
 import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from '../../codec/index.js'
 import * as pb from '../../codec/pb/result.js'

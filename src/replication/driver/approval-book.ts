@@ -1,3 +1,12 @@
+/**
+ * An approval is a validator's vote for a change of the config, such as adding a validator. It normally travels in that
+ * validator's own proposal, so it would not count if the proposal always came late, or if a Byzantine validator kept it
+ * out of the ledgers.
+ *
+ * Validators therefore also gossip their approvals as separately signed, short-lived lists, which any validator's
+ * proposal may carry. This file signs this node's list and holds the lists of the others.
+ */
+
 import {
   CodecError,
   decodeApprovalList,
@@ -11,7 +20,9 @@ import { type ApprovalTip, chooseCarried, isCurrent } from '../../consensus/appr
 import type { Signer } from '../../crypto/index.js'
 import type { ApprovalList, ConfigApproval, ConsensusConfig, Hash, PublicKey } from '../../model/index.js'
 
-/** A list counts for this many ledgers or this long, whichever is more. Ledgers may be milliseconds or hours apart. */
+/**
+ * A list is valid for this many ledgers or this long, whichever ends later. Ledgers may be milliseconds or hours apart.
+ */
 const LIFE = { ledgers: 4, ms: 10_000 }
 const RENEWAL_MS = 1000
 
@@ -20,10 +31,7 @@ interface Entry {
   signed: Signed
 }
 
-/**
- * Holds the approvals that validators have signed apart from their proposals. Any proposal may carry them, so an approval counts
- * even if its validator's proposals come late, or a liar keeps them out of the ledgers.
- */
+/** Holds the newest approval lists of each validator, and chooses those that this node's next proposal carries. */
 export class ApprovalBook {
   readonly #networkId: Hash
   readonly #signer: Signer
@@ -36,7 +44,10 @@ export class ApprovalBook {
     this.#signer = signer
   }
 
-  /** Signs this validator's approvals for the ledgers after `tip`. Returns null without approvals, or if it has just done so. */
+  /**
+   * Signs this validator's approvals for the ledgers after `tip`. Returns null if there are none, or if it signed a
+   * list less than a second ago.
+   */
   renew({ seq, timeMs, configHash }: ApprovalTip, approvals: ConfigApproval[]): Signed | null {
     if (approvals.length === 0 || performance.now() - this.#signedMs < RENEWAL_MS) return null
     this.#signedMs = performance.now()

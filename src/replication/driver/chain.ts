@@ -1,3 +1,9 @@
+/**
+ * Every closed ledger enters the node through `Chain.append`, whether this node voted on it or fetched it. The ledger
+ * is synced to disk first, then any config that it carries takes effect, and then the listeners run one after another.
+ * `src/node/node.ts` sets their order.
+ */
+
 import type { Logger } from 'pino'
 import { formatCount } from '../../base/format.js'
 import type { LedgerStore } from '../../ledger/index.js'
@@ -21,13 +27,13 @@ export interface LedgerListener {
   ledgerClosed(ledger: Ledger, beganMs: number, certificate: Certificate): void | Promise<void>
 }
 
-/** The growing end of the chain: stores each closed ledger, then hands it to the followers in their order. */
+/** Appends closed ledgers to the store, notifies the listeners, and knows the config in force. */
 export class Chain {
   readonly dates: ConfigDates
   readonly #ledgers: LedgerStore
   readonly #self: PublicKey
   readonly #log: Logger
-  readonly #followers: LedgerListener[] = []
+  readonly #listeners: LedgerListener[] = []
   #agreed: ConsensusConfig
 
   constructor(ledgers: LedgerStore, agreed: ConsensusConfig, dates: ConfigDates, self: PublicKey, log: Logger) {
@@ -47,8 +53,8 @@ export class Chain {
     return this.#agreed.unl.includes(key)
   }
 
-  addListeners(...followers: LedgerListener[]): void {
-    this.#followers.push(...followers)
+  addListeners(...listeners: LedgerListener[]): void {
+    this.#listeners.push(...listeners)
   }
 
   async append(ledger: Ledger, certificate: Certificate, beganMs: number): Promise<void> {
@@ -58,7 +64,7 @@ export class Chain {
       this.dates.note(ledger.header, ledger.config)
       this.#adoptConfig(ledger.config, seq)
     }
-    for (const follower of this.#followers) await follower.ledgerClosed(ledger, beganMs, certificate)
+    for (const listener of this.#listeners) await listener.ledgerClosed(ledger, beganMs, certificate)
     this.#log.debug({ seq, inputs: ledger.inputs.length, users: ledger.users.length }, `ledger ${seq} closed`)
   }
 

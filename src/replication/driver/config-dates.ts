@@ -1,3 +1,11 @@
+/**
+ * Records when certain config changes happened: the last change of the validator set or threshold, each validator's
+ * removal, and the wire upgrade that introduced idempotent batches.
+ *
+ * The dates are rebuilt at startup from the milestones, which are the ledgers that changed the config. No node prunes
+ * those, so all nodes arrive at the same dates.
+ */
+
 import { REQUEST_BATCH } from '../../codec/request-batch.js'
 import { quorumOf, safeFaults } from '../../consensus/quorum.js'
 import { decodeLinkRecord, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
@@ -5,11 +13,13 @@ import type { ConsensusConfig, Hash, LedgerHeader, PublicKey } from '../../model
 import { formatNetworkId, prefixOf } from '../../model/network-id.js'
 import { WIRE, wireOf } from '../../model/wire.js'
 
-/** All of a config that decides who can close a ledger. */
+/**
+ * Returns a string of the config fields that decide who can close a ledger, so that two configs can be compared by
+ * them.
+ */
 export const quorumRuleOf = ({ unl, threshold, recoveredAt }: ConsensusConfig): string =>
   [threshold, recoveredAt, ...unl].join()
 
-/** Knows since when parts of the config are in force. Every node has all milestones, so all nodes agree on it. */
 export class ConfigDates {
   #config: ConsensusConfig
   #validatorsSince = 0
@@ -30,7 +40,8 @@ export class ConfigDates {
         if (config !== null) dates.note(header, config)
       }
     } catch (error) {
-      // Only a running node can repair a damaged milestone. A later date than the true one makes an id no weaker.
+      // Only a running node can repair a damaged milestone, so the start goes on with the latest possible date. That
+      // makes the full network id no weaker than the true date would.
       if (!(error instanceof LedgerStoreError)) throw error
       dates.#config = agreed
       dates.#validatorsSince = ledgers.tip().seq
@@ -38,7 +49,7 @@ export class ConfigDates {
     return dates
   }
 
-  /** Takes the next ledger that changes the config. */
+  /** Records a ledger that changes the config. Call this in ledger order. */
   note({ seq, timeMs, taken }: Pick<LedgerHeader, 'seq' | 'timeMs' | 'taken'>, config: ConsensusConfig): void {
     if (quorumRuleOf(config) !== quorumRuleOf(this.#config)) this.#validatorsSince = seq
     for (const key of this.#config.unl) if (!config.unl.includes(key)) this.#removedAt.set(key, seq)
@@ -49,8 +60,8 @@ export class ConfigDates {
   }
 
   /**
-   * An unsigned HTTP request that expires after this time becomes a sole batch. One that expires earlier may have run
-   * as the batch that older releases make of it, so its repetition must be that batch too.
+   * An unsigned HTTP request that expires after this time becomes an idempotent batch. One that expires earlier may
+   * already have run as the plain batch that older releases make of it, so a retry must produce that same batch.
    */
   get idempotentAfterMs(): number {
     return wireOf(this.#config) < WIRE.idempotentBatches ? Number.POSITIVE_INFINITY : this.#idempotentAfterMs
@@ -66,7 +77,7 @@ export class ConfigDates {
     return this.#removedAt.get(key) ?? 0
   }
 
-  /** The id that names the network and its present validators. */
+  /** Returns the full network id, which names the current validators as well as the network (protocols/receipts.md). */
   fullIdOf(networkId: Hash): string {
     const { unl, threshold } = this.#config
     const needed = safeFaults(unl.length, quorumOf(unl.length, threshold)) + 1

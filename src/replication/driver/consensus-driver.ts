@@ -1,3 +1,13 @@
+/**
+ * The I/O shell around the consensus core. The core (`src/consensus`) is a pure state machine that takes events and
+ * returns effects. The driver queues events from gossip, timers, the executor and the catch-up, steps the core through
+ * them, and has `Effects` sign, journal and send messages and store closed ledgers.
+ *
+ * Only one loop runs at a time. It feeds all queued events to the core, and performs the resulting effects before it
+ * feeds more. The core's tip can therefore be ahead of the ledger store while a ledger is being written. An error in
+ * the loop stops the node.
+ */
+
 import { type AbstentionReason, CLOCK_MARGIN_MS } from '../../consensus/abstention.js'
 import type { LedgerTip } from '../../consensus/close-ledger.js'
 import { Consensus } from '../../consensus/consensus.js'
@@ -22,15 +32,15 @@ import { OwnMessages } from './own-messages.js'
 /** This many events may wait for a slow disk. Further messages are dropped, and their senders resend them. */
 const QUEUE_MAX = 20_000
 
-/** Feeds events to the consensus core one at a time. Their effects are performed before the next events are fed. */
+/** Runs the event loop of the core, and gives the rest of the node a read-only view of its state. */
 export class ConsensusDriver {
-  /** Monitoring learns through this of each proposal, including this node's. */
+  /** A hook for monitoring, called for each proposal, including this node's own. */
   observer: { proposed(validator: PublicKey, seq: number): void } | null = null
   readonly #options: ConsensusDriverOptions
   readonly #core: Consensus
   readonly #effects: Effects
-  readonly #idle: (() => void)[] = []
-  readonly #ungreeted = new Set<PublicKey>()
+  readonly #idleWaiters: (() => void)[] = []
+  readonly #awaitingGreeting = new Set<PublicKey>()
   #partners!: DriverPartners
   #queue: ConsensusEvent[] = []
   /** True before `start` too, so that early events wait in the queue. */
@@ -38,7 +48,7 @@ export class ConsensusDriver {
   #isStarted = false
   #stopped = false
   /** The core remembers waiting inputs until it proposes, so one event serves any number of them. */
-  #hasToldOfInputs = false
+  #hasAnnouncedInputs = false
   readonly #own: OwnMessages
   readonly #intake: GossipIntake
 
@@ -50,7 +60,7 @@ export class ConsensusDriver {
       ...options,
       self: options.signer.publicKey,
       core,
-      handsOn: () => options.peers.relaysGossip,
+      relaysGossip: () => options.peers.relaysGossip,
       onBehind: (seq, from) => this.#partners.catchUp.hear(seq - 1, from),
       isCatchingUpWith: (validator) => this.#partners.catchUp.isBehind(validator),
       push: (event) => this.#push(event),
@@ -63,10 +73,10 @@ export class ConsensusDriver {
       partners: () => this.#partners,
       mayVote: () => this.mayVote,
       push: (event) => this.#push(event),
-      said: (event) => this.#queue.push(event),
+      sent: (event) => this.#queue.push(event),
       proposing: (seq) => {
         this.observer?.proposed(options.signer.publicKey, seq)
-        this.#hasToldOfInputs = false
+        this.#hasAnnouncedInputs = false
       }
     })
   }
@@ -108,18 +118,21 @@ export class ConsensusDriver {
   get config(): ConsensusConfig {
     return this.#core.config
   }
-  /** Why this validator must not speak on the ledger being decided; null when it may. */
+  /** Why this validator must not propose or vote on the ledger being decided; null when it may. */
   get abstention(): AbstentionReason | null {
     return this.#core.abstention
   }
   get abstentionCauses(): AbstentionReason['cause'][] {
     return this.#core.abstentionCauses
   }
-  /** The ledger that made the loss of the journal harmless: 0 without a loss, null until that ledger closes. */
+  /**
+   * The ledger that ended the abstention after a lost journal. It is 0 if none was lost, and null while the abstention
+   * lasts.
+   */
   get abstentionEndedBy(): number | null {
     return this.#core.abstentionEndedBy
   }
-  /** This validator has voted on no later ledger; null when it does not know that itself. */
+  /** An upper bound on the ledgers that this validator has voted on. Null if it lost its journal and cannot tell. */
   get votedUntil(): number | null {
     return this.abstentionEndedBy === null ? null : Math.max(this.seq, this.#own.restoredSeq)
   }
@@ -138,7 +151,7 @@ export class ConsensusDriver {
   get isLeftOut(): boolean {
     return this.#core.isLeftOut
   }
-  /** The validators that are up but keep coming late, this one included. Ledgers do not wait for them. */
+  /** The validators that are up but repeatedly late, possibly including this one. Ledgers do not wait for them. */
   get slowValidators(): PublicKey[] {
     return this.#core.slowValidators
   }
@@ -146,7 +159,7 @@ export class ConsensusDriver {
   awaitsVotes(seq: number): boolean {
     return seq === this.seq && this.#core.hasVoted && !this.#working
   }
-  /** How long votes may take that a peer has already had. */
+  /** How long to wait for votes that a peer has already received. */
   get graceMs(): number {
     return this.#core.graceMs
   }
@@ -168,18 +181,19 @@ export class ConsensusDriver {
   start(): void {
     this.#isStarted = true
     void this.#run(this.#core.start())
-    // Gossip passes on no proposal that the pool holds, so the core must get all that the journal has put there.
+    // The gossip intake ignores proposals that the pool already holds, so those restored from the journal must be fed
+    // to the core here.
     this.#pushHeld()
     for (const event of this.#own.events()) this.#push(event)
   }
 
-  /** Waits for the effect under way. No other effect begins. */
+  /** Drops the queued events, and waits for the effects that are being performed. */
   async stop(): Promise<void> {
     this.#stopped = true
     this.#effects.clearTimers()
     this.#queue = []
-    if (this.#isStarted) await this.#settled()
-    else this.#rest()
+    if (this.#isStarted) await this.#whenIdle()
+    else this.#becomeIdle()
   }
 
   executed(seq: number, result: ExecutionResult): void {
@@ -187,8 +201,8 @@ export class ConsensusDriver {
   }
 
   inputsWaiting(): void {
-    if (this.#hasToldOfInputs) return
-    this.#hasToldOfInputs = true
+    if (this.#hasAnnouncedInputs) return
+    this.#hasAnnouncedInputs = true
     this.#push({ type: 'inputs-waiting' })
   }
 
@@ -197,13 +211,13 @@ export class ConsensusDriver {
     this.#push({ type: 'voted-until', validator, seq })
   }
 
-  /** Tells a validator that has just connected what it has missed of the ledger being decided. */
+  /** Resends this node's messages about the ledger being decided to a validator that has just connected. */
   async greet(peer: PublicKey): Promise<void> {
-    if (!this.#core.members.has(peer) || this.#ungreeted.has(peer)) return
-    this.#ungreeted.add(peer)
+    if (!this.#core.members.has(peer) || this.#awaitingGreeting.has(peer)) return
+    this.#awaitingGreeting.add(peer)
     // A message that is made during an effect may not be in the journal yet.
-    while (this.#working) await this.#settled()
-    this.#ungreeted.delete(peer)
+    while (this.#working) await this.#whenIdle()
+    this.#awaitingGreeting.delete(peer)
     if (this.#stopped) return
     for (const bytes of this.#own.toResend(this.seq, this.round)) this.#options.peers.repeatTo(peer, bytes)
   }
@@ -211,17 +225,20 @@ export class ConsensusDriver {
   /** Hands over a ledger with a checked certificate. Resolves once the ledger is stored or ignored. */
   async certified(ledger: Ledger, certificate: Certificate): Promise<void> {
     this.#push({ type: 'certified', ledger, certificate })
-    await this.#settled()
+    await this.#whenIdle()
   }
 
-  /** Extends the log of taken batches into the past. The proposals that the core had to ignore then count. */
+  /**
+   * Adds older records to the deduplication log, and feeds the held proposals again, since the core ignored those with
+   * batches.
+   */
   async addDedupRecords(records: readonly DedupRecord[]): Promise<void> {
     this.#push({ type: 'taken-records', records })
     this.#pushHeld()
-    await this.#settled()
+    await this.#whenIdle()
   }
 
-  /** A message from gossip: checked, and queued for the core. */
+  /** Validates a gossip message, and queues it for the core. */
   onGossip(bytes: Uint8Array, from: PublicKey): GossipValidation {
     return this.#stopped ? 'ignore' : this.#intake.receive(bytes, from)
   }
@@ -270,7 +287,7 @@ export class ConsensusDriver {
       this.#stopped = true
       this.#options.lifecycle.fail(error)
     } finally {
-      this.#rest()
+      this.#becomeIdle()
     }
   }
 
@@ -278,14 +295,14 @@ export class ConsensusDriver {
     return { type: 'clock', latestMs: Date.now() + CLOCK_MARGIN_MS }
   }
 
-  #rest(): void {
+  #becomeIdle(): void {
     this.#working = false
-    while (this.#idle.length > 0) this.#idle.shift()?.()
+    while (this.#idleWaiters.length > 0) this.#idleWaiters.shift()?.()
   }
 
   /** Resolves when no event waits and no effect is under way. */
-  #settled(): Promise<void> {
+  #whenIdle(): Promise<void> {
     if (!this.#working) return Promise.resolve()
-    return new Promise((resolve) => this.#idle.push(resolve))
+    return new Promise((resolve) => this.#idleWaiters.push(resolve))
   }
 }

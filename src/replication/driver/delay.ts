@@ -1,9 +1,17 @@
+/**
+ * Estimates the one-way network delay to a quorum from ping times. The driver reports it to the consensus core, which
+ * adapts its timing to it.
+ */
+
 import type { PublicKey } from '../../model/index.js'
 
 /** Pings are seconds apart, so their results are read no more often than this. */
 const FRESH_MS = 1000
 
-/** Half the round trip to the farthest member of the nearest quorum, which no tolerated minority can lengthen. */
+/**
+ * Half the round trip to the farthest member of the nearest quorum. Slow validators beyond that quorum cannot lengthen
+ * it.
+ */
 export class QuorumDelay {
   readonly #roundTripMs: (validator: PublicKey) => number | null
   #delayMs = 0

@@ -1,3 +1,5 @@
+/** The dependencies of `ConsensusDriver`. They have a file of their own because `Effects` needs them too. */
+
 import type { Logger } from 'pino'
 import type { AbstentionReason } from '../../consensus/abstention.js'
 import type { LedgerTip } from '../../consensus/close-ledger.js'
@@ -16,7 +18,7 @@ export interface ConsensusDriverOptions {
   chain: Pick<Chain, 'agreed' | 'append'>
   tip: LedgerTip
   journal: Journal
-  /** What the disk lacks, apart from what the journal's records show. */
+  /** Reasons not to vote that were found at startup. The driver adds those that follow from the journal's records. */
   abstentionReasons: readonly AbstentionReason[]
   pool: ProposalPool
   peers: {

@@ -1,3 +1,14 @@
+/**
+ * Performs the effects that the consensus core returns: it sends this validator's messages, sets timers, fetches
+ * proposals, and stores closed ledgers. `ConsensusDriver` calls it.
+ *
+ * Two ordering rules make crashes safe:
+ * - A signed message is synced to the journal before any peer, or this node's own core, receives it.
+ * - A closed ledger is on disk before any later effect is performed.
+ *
+ * Consecutive messages share one sync of the journal.
+ */
+
 import { encodeConsensusMessage } from '../../codec/index.js'
 import type { Consensus } from '../../consensus/consensus.js'
 import type { ConsensusEffect, ConsensusEvent } from '../../consensus/events.js'
@@ -16,15 +27,11 @@ interface Driver {
   partners(): DriverPartners
   mayVote(): boolean
   push(event: ConsensusEvent): void
-  /** Queues an own message that has been sent. */
-  said(event: ConsensusEvent): void
+  /** Feeds one of this node's own messages back to the core, after it has been sent. */
+  sent(event: ConsensusEvent): void
   proposing(seq: number): void
 }
 
-/**
- * Performs the core's effects in order. A message is in the journal before it is sent. A closed ledger is on disk
- * before anything follows from it.
- */
 export class Effects {
   readonly #options: ConsensusDriverOptions
   readonly #driver: Driver
@@ -36,7 +43,10 @@ export class Effects {
   #beganMs: number | null = null
   #closedMs = performance.now()
   readonly #delay = new QuorumDelay((key) => this.#options.peers.roundTripMs?.(key) ?? null)
-  /** The validators that named no user for the last ledger. They defer their attestations to each other. */
+  /**
+   * The validators whose proposals for the last ledger listed no user. Attestations only serve to answer users early,
+   * so these validators send theirs to each other with a delay.
+   */
   #withoutUsers: PublicKey[] = []
 
   constructor(options: ConsensusDriverOptions, driver: Driver) {
@@ -75,23 +85,23 @@ export class Effects {
       else if (effect.type === 'vote') ready.push(this.#own.vote(effect))
       else if (effect.type === 'candidate') ready.push(this.#own.nominate(effect))
       else {
-        // A timer shows nothing to anybody, so the messages around it can share a sync.
-        if (ready.length > 0 && effect.type !== 'timer') await this.#say(ready.splice(0))
+        // Setting a timer has no visible effect, so the messages before and after it can share a sync.
+        if (ready.length > 0 && effect.type !== 'timer') await this.#flushAndSend(ready.splice(0))
         if (effect.type === 'close') await this.#close(effect.ledger, effect.certificate)
         else this.#performOther(effect)
       }
     }
-    if (ready.length > 0) await this.#say(ready)
+    if (ready.length > 0) await this.#flushAndSend(ready)
   }
 
   /** Sends the messages once they are durable. */
-  async #say(messages: OwnMessage[]): Promise<void> {
+  async #flushAndSend(messages: OwnMessage[]): Promise<void> {
     await this.#options.journal.flush()
     for (const { bytes, event } of messages) {
       // A validator with users defers nothing, because it may answer them and then die.
       const deferred = event.type === 'attestation' && this.isDeferring ? this.#withoutUsers : []
       this.#options.peers.publish('consensus', bytes, false, deferred)
-      this.#driver.said(event)
+      this.#driver.sent(event)
     }
   }
 
@@ -175,7 +185,10 @@ export class Effects {
     if (ledger.hash === this.#core.tip.hash) this.#renewApprovals()
   }
 
-  /** A validator that lags closes ledgers without proposing in time, so its approvals do not wait for a proposal. */
+  /**
+   * Gossips this validator's approvals after each ledger, because a lagging validator's proposals may never reach a
+   * ledger.
+   */
   #renewApprovals(): void {
     const { pool, peers, approvals } = this.#options
     pool.approvalBook.keepOnly(this.#core.members)

@@ -1,3 +1,12 @@
+/**
+ * A forward is a signed bundle of user inputs that a non-proposing node (an observer) hands to a validator, which
+ * includes it unchanged in its proposals. See `../forwarding`.
+ *
+ * The same forward reaches a node many times: from the observer, and in each proposal until a ledger includes it. This
+ * file verifies a forward once and caches it by hash. It also converts inputs to and from their wire form, which
+ * forwards and proposals share.
+ */
+
 import { BoundedMap } from '../../base/collections/index.js'
 import {
   bytesToHex,
@@ -35,7 +44,7 @@ export interface Forward {
   bytes: number
 }
 
-/** A forward of the right form and for this network; nothing in it is proven yet. */
+/** A forward that is well-formed and names this network. None of its signatures has been checked yet. */
 export interface OpenedForward {
   hash: Hash
   part: Uint8Array
@@ -75,7 +84,8 @@ export class ForwardBook {
   }
 
   /**
-   * Checks the observer's signature and that every user met the observer.
+   * Checks the observer's signature, each user's proof of having connected to that observer, and the inputs'
+   * signatures.
    *
    * @throws CodecError
    */
@@ -127,7 +137,12 @@ export function isInTime({ untilSeq }: { untilSeq: number }, seq: number): boole
   return untilSeq >= seq && untilSeq < seq + LIMITS.forwardLedgers
 }
 
-/** Gives each input its id. `node` is the node that the users connected to. @throws CodecError */
+/**
+ * Converts inputs from their wire form, and computes their ids.
+ *
+ * @param node the node that the users connected to
+ * @throws CodecError
+ */
 export function identifyInputs(
   networkId: Hash,
   node: PublicKey,
@@ -150,7 +165,10 @@ export function identifyInputs(
   })
 }
 
-/** Puts inputs into their wire form, which names each user by their index in `users`, or a forward's by key. */
+/**
+ * Converts inputs to their wire form. That names a connected user by index in `users`, and the signer of a batch by
+ * key.
+ */
 export function indexInputs({ users, inputs }: Selection): ForwardPayload['inputs'] {
   const index = new Map(users.map(({ key }, position) => [key, position]))
   return inputs.map((input) => {

@@ -1,3 +1,17 @@
+/**
+ * The gossip validator for consensus messages. It decodes and verifies each proposal, vote, candidate, attestation,
+ * approval list and piece of evidence, and turns it into an event for the core. Any peer can send these, so the cheap
+ * checks (membership, ledger number, duplicates) come before the signature checks.
+ *
+ * Each handler returns a `GossipValidation`:
+ * - `accept`: the message may be relayed, and its processing time is charged to the sending peer's share.
+ * - `uncharged`: the same, but the peer is not charged.
+ * - `ignore`: the message is not relayed. It may still have been given to the core.
+ * - `reject`: the message is invalid, and the peer is penalized.
+ *
+ * A message is never relayed without a signature check, because peers would penalize this node for a forgery.
+ */
+
 import type { Logger } from 'pino'
 import {
   type CandidatePayload,
@@ -40,7 +54,7 @@ export interface GossipIntakeOptions {
   /** True while the core's event queue is full. */
   isFull: () => boolean
   /** Whether this node relays messages between validators that cannot reach each other. Defaults to false. */
-  handsOn?: () => boolean
+  relaysGossip?: () => boolean
   /** A validator is at a later ledger. */
   onBehind: (seq: number, from: PublicKey) => void
   /**
@@ -55,14 +69,13 @@ const NEAR_ROUNDS = 4
 /** The signatures in a part beyond this size may take a while to check. */
 const isLargePart = (part: Uint8Array): boolean => part.length > 16_384
 
-/** Validates consensus gossip, cheap checks first, and turns it into events for the core. */
 export class GossipIntake {
   readonly #options: GossipIntakeOptions
   readonly #equivocators = new Set<PublicKey>()
   /** Messages that the core has received. A duplicate, or a second vote in the same step, is not checked again. */
   readonly #heard = new HeardMessages()
 
-  /** When each validator last spoke to this node of the ledger being decided, performance.now(). */
+  /** When each validator last sent this node a message about the current or a later ledger, by performance.now(). */
   readonly #lastHeard = new Map<PublicKey, number>()
 
   constructor(options: GossipIntakeOptions) {
@@ -135,14 +148,17 @@ export class GossipIntake {
     }
   }
 
-  /** Passes on nothing that older peers could not read, although it may be right for the next ledger. */
+  /**
+   * Does not relay a message that needs a newer wire version than the one in force, since older peers could not read
+   * it. It may still be valid for the next ledger.
+   */
   #ifReadable(
     payload: Pick<ProposalPayload, 'result' | 'slow' | 'approvalLists' | 'salt'>,
-    verdict: GossipValidation
+    validation: GossipValidation
   ): GossipValidation {
-    if (verdict === 'reject') return verdict
+    if (validation === 'reject') return validation
     if (payload.approvalLists !== undefined && this.#options.core.wire < WIRE.approvalLists) return 'ignore'
-    return wireNeededBy(payload) > this.#options.core.wire ? 'ignore' : verdict
+    return wireNeededBy(payload) > this.#options.core.wire ? 'ignore' : validation
   }
 
   #onProposal(message: ProposalMessage, payload: ProposalPayload, from: PublicKey): GossipValidation {
@@ -182,9 +198,9 @@ export class GossipIntake {
    */
   #heardAgain(seq: number, validator: PublicKey, name: string, isValid: () => boolean): GossipValidation {
     if (seq > this.#options.core.seq) this.#options.onBehind(seq, validator)
-    if (!this.#handsOn() || !this.#heard.isDue(seq, name)) return 'ignore'
+    if (!this.#relaysGossip() || !this.#heard.isDue(seq, name)) return 'ignore'
     if (!isValid()) return 'reject'
-    this.#heard.noteHandedOn(seq, name)
+    this.#heard.noteRelayed(seq, name)
     return 'accept'
   }
 
@@ -193,8 +209,8 @@ export class GossipIntake {
     if (from === validator && seq >= this.#options.core.seq) this.#lastHeard.set(validator, performance.now())
   }
 
-  #handsOn(): boolean {
-    return this.#options.handsOn?.() ?? false
+  #relaysGossip(): boolean {
+    return this.#options.relaysGossip?.() ?? false
   }
 
   #onAttestation(signed: Signed, from: PublicKey): GossipValidation {
@@ -206,8 +222,9 @@ export class GossipIntake {
     this.#noteHeard(seq, validator, from)
     const name = `attestation ${validator}`
     if (this.#heard.has(seq, name) || isFull()) return 'ignore'
-    // The connection proves its author, and an attestation enters no certificate. An unchecked one is never passed on.
-    const isUnchecked = from === validator && !this.#handsOn()
+    // If the author sent it directly, the authenticated connection is proof enough, because attestations are never put
+    // into a certificate. An attestation whose signature was not checked is not relayed.
+    const isUnchecked = from === validator && !this.#relaysGossip()
     if (!isUnchecked && !isSignatureValid(SIGNING_DOMAINS.attestation, signed)) return 'reject'
     this.#heard.add(seq, name, null)
     push({ type: 'attestation', attestation: { validator, seq, lcl, result } })
@@ -217,7 +234,7 @@ export class GossipIntake {
   #onApprovals(signed: Signed): GossipValidation {
     const { core, self, pool } = this.#options
     if (core.wire < WIRE.approvalLists || !core.members.has(signed.key) || signed.key === self) return 'ignore'
-    // A liar can sign ever newer lists, so only one for each ledger is passed on.
+    // A Byzantine validator can sign any number of newer lists, so only one per validator and ledger is relayed.
     const name = `approvals ${signed.key}`
     if (!pool.approvalBook.add(signed) || this.#heard.has(core.seq, name)) return 'ignore'
     this.#heard.add(core.seq, name, null)
@@ -234,12 +251,13 @@ export class GossipIntake {
     this.#noteHeard(seq, signed.key, from)
     if (this.#isTooEarly(seq, signed.key)) return 'ignore'
     // This node has no use for the vote. A relaying node still takes surplus prevotes, since others may need them.
-    if (seq < core.seq || (kind === 'prevote' && core.hasPrevoteQuorum(seq, round) && !this.#handsOn())) {
+    if (seq < core.seq || (kind === 'prevote' && core.hasPrevoteQuorum(seq, round) && !this.#relaysGossip())) {
       // The signature is unchecked, so the vote counts only if it came directly from its validator.
       if (from === signed.key) this.#noteLateVote(from)
       return 'ignore'
     }
-    // The hint is unsigned and a relay could alter it, so it counts only when it comes directly from the validator.
+    // The hint lists the proposals of the ledger that was voted for. It is unsigned and a relay could alter it, so it
+    // counts only when it comes directly from the validator.
     const proposals = from === signed.key ? hint : []
     const name = `${kind} ${round} ${signed.key} ${proposals.length > 0}`
     const isValid = (): boolean => isSignatureValid(SIGNING_DOMAINS.vote, signed)
@@ -289,8 +307,9 @@ export class GossipIntake {
     if (!this.#isNear(seq, round)) return 'ignore'
     // The next ledger may have another UNL, so these prevotes cannot be checked yet. The candidate will be resent.
     if (seq > core.seq && parsePrevotes !== null) return 'ignore'
-    // Only the coordinator needs the prevotes of a nomination. Unchecked ones are never passed on.
-    const isUnchecked = signed.key !== coordinator && self !== coordinator && !this.#handsOn()
+    // A candidate from another validator than the coordinator is a nomination, and only the coordinator needs its
+    // prevotes. Other nodes skip the check, and then do not relay it.
+    const isUnchecked = signed.key !== coordinator && self !== coordinator && !this.#relaysGossip()
     const prevotes = isUnchecked ? null : this.#readPrevotes(payload, parsePrevotes)
     if (prevotes === 'wrong') return 'reject'
     this.#heard.add(seq, name, signed.signature)
@@ -348,6 +367,6 @@ export class GossipIntake {
 }
 
 /** A peer is not charged for valid messages that it only relays. */
-function chargeAuthorOnly({ key }: Signed, from: PublicKey, verdict: GossipValidation): GossipValidation {
-  return verdict === 'accept' && key !== from ? 'uncharged' : verdict
+function chargeAuthorOnly({ key }: Signed, from: PublicKey, validation: GossipValidation): GossipValidation {
+  return validation === 'accept' && key !== from ? 'uncharged' : validation
 }

@@ -1,10 +1,14 @@
+/**
+ * The file operations under the consensus journal (`journal.ts`), behind an interface that tests can replace with a
+ * simulated disk.
+ */
+
 import { fdatasync, writeSync } from 'node:fs'
 import { open, rename } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 import { syncDir } from '../../base/durable-file.js'
 
-/** The disk under a journal: small enough to be simulated. */
 export interface JournalFile {
   read(): Promise<Uint8Array>
   /** Appends at the end; not yet durable. */
@@ -24,7 +28,8 @@ export async function openJournalFile(path: string): Promise<JournalFile> {
   await syncDir(dirname(path))
   return {
     read: () => handle.readFile(),
-    // A copy into the page cache takes microseconds, a trip through the thread pool ten times as long.
+    // The write is synchronous, because a copy into the page cache takes microseconds and the thread pool would take
+    // ten times as long.
     append: async (bytes) => writeWhole(handle.fd, bytes),
     sync: () => datasync(handle.fd),
     replace: async (bytes) => {

@@ -1,3 +1,16 @@
+/**
+ * The on-disk format of the consensus journal, and its parser. The file begins with an owner record that holds the
+ * network id, the validator's key and a random salt. Each record is framed as mark, length, checksum and payload.
+ *
+ * The parser must tell two kinds of broken file apart:
+ * - A torn write: a power cut interrupted the last write. Its messages were never sent, so it is safe to drop.
+ * - Damage to data that had been synced. Its votes may have been sent, so the validator could now contradict them.
+ *
+ * The first record of each write has a different mark from the rest. If a valid first record follows a broken one, a
+ * later write had begun, so the broken record had been synced and this is damage. Marks and checksums depend on the
+ * salt, so that user data inside a record cannot be mistaken for a record.
+ */
+
 import { CodecError, decodeCanonical, HASH_BYTES, hexToBytes, KEY_BYTES, PROPOSAL_LIMITS } from '../../codec/index.js'
 import * as pb from '../../codec/pb/journal.js'
 import { CHECKSUM_BYTES, checksumOf } from '../../crypto/index.js'
@@ -32,8 +45,8 @@ export function encodeOwner(networkId: Hash, key: PublicKey, salt: Uint8Array): 
 }
 
 /**
- * The first record of a write has another mark than the records after it, which may reach the disk without it.
- * Both marks are secret, so that users cannot fill their inputs with them.
+ * Returns the marks for the first record of a write and for its further records, which may reach the disk without the
+ * first. Both derive from the secret salt, so that users cannot put them into their inputs.
  */
 export function marksOf(salt: Uint8Array): { first: Uint8Array; next: Uint8Array } {
   if (salt.length === 0) return { first: OWNER_MARK, next: OWNER_MARK }
@@ -47,13 +60,13 @@ export function frame(payload: Uint8Array, salt: Uint8Array, mark: Uint8Array): 
 }
 
 /** The records after an owner record of an unknown version cannot be read. */
-function isOurs({ version, salt }: pb.JournalOwner): boolean {
+function isKnownVersion({ version, salt }: pb.JournalOwner): boolean {
   return version >= VERSION_OLDEST && version <= VERSION && salt.length === SALT_BYTES
 }
 
 export function checkOwner(record: JournalRecord, networkId: Hash, key: PublicKey): void {
   const { owner } = record
-  if (owner === undefined || !isOurs(owner)) {
+  if (owner === undefined || !isKnownVersion(owner)) {
     throw new JournalError(
       'the journal (hist/journal) is of another version of hp-p2p: move it away. Do that on one validator at a time, because each then abstains for about a minute'
     )
@@ -77,7 +90,7 @@ interface ParsedJournal {
   ownerLength: number
   /** Bytes up to the end of the last whole record. */
   length: number
-  /** The bytes after `length` are no torn write. They may have been records that were sent. */
+  /** True if the bytes after `length` do not look like a torn write, so they may have held messages that were sent. */
   isEndDamaged: boolean
 }
 
@@ -104,7 +117,7 @@ export function parseJournal(bytes: Uint8Array): ParsedJournal {
     offset = record.end
     if (records.length === 1) ownerLength = offset
     const { owner } = record.record
-    if (owner !== undefined && !isOurs(owner)) break
+    if (owner !== undefined && !isKnownVersion(owner)) break
     if (owner !== undefined) salt = owner.salt
   }
   return { records, ownerLength, length: offset, isEndDamaged }
@@ -160,7 +173,7 @@ function readRecord(buffer: Buffer, offset: number, salt: Uint8Array): { record:
  * same write may follow a hole.
  */
 function isTorn(buffer: Buffer, offset: number, salt: Uint8Array): boolean {
-  // Without the owner record nothing that follows can be told from content.
+  // Without the owner record there is no salt, so later records cannot be told from user data.
   if (salt.length === 0) return true
   const marks = marksOf(salt)
   if (findRecord(buffer, offset + 1, salt, marks.first) >= 0) return false
@@ -175,7 +188,7 @@ function isCutShort(buffer: Buffer, offset: number, salt: Uint8Array): boolean {
   if (!Object.values(marksOf(salt)).some(begins)) return false
   if (rest.length < FRAME_BYTES) return true
   const payload = rest.subarray(FRAME_BYTES)
-  // A whole record looks cut if the damage has hit its length.
+  // A complete record also appears truncated if its length field is damaged. Its checksum tells the two cases apart.
   const checksum = (record: Uint8Array) => record.subarray(FRAME_BYTES - CHECKSUM_BYTES, FRAME_BYTES)
   const isWhole = Buffer.compare(checksum(frame(payload, salt, OWNER_MARK)), checksum(rest)) === 0
   return rest.readUInt32BE(MARK_BYTES) > payload.length && !isWhole

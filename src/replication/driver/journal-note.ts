@@ -1,4 +1,12 @@
-/** The ledger store notes the salt of its journal. Another salt at the next start shows that one of the two was lost. */
+/**
+ * Detects the loss of the consensus journal. A validator without its journal does not know how it has voted, and could
+ * equivocate, so it must abstain for a while.
+ *
+ * An empty journal looks the same whether it is new or was deleted. The ledger store therefore keeps a note with the
+ * journal's random salt and the time of a loss, or 0. If the salts differ at startup, one of the two files was lost or
+ * replaced. The time stays in the note across restarts, until the abstention has ended.
+ */
+
 import type { Logger } from 'pino'
 import { networkIdOf } from '../../codec/index.js'
 import { type AbstentionReason, CLOCK_MARGIN_MS } from '../../consensus/abstention.js'
@@ -29,7 +37,7 @@ export async function noteJournal(ledgers: LedgerStore, journal: Journal, isFres
   }
   const [, salt, sinceMs] = JOURNAL_NOTE.exec(note) ?? []
   const isKnown = salt === journal.salt
-  // A clock without a battery starts in the past, which would end the abstention before it began.
+  // A machine without a real-time clock boots with a past date, which would end the abstention before it began.
   const last = ledgers.getGenesis() === null ? null : await ledgers.header(ledgers.tip().seq)
   const nowMs = Math.max(Date.now(), last?.timeMs ?? 0)
   if (isKnown && Number(sinceMs) < nowMs + CLOCK_AHEAD_MS) return Number(sinceMs) || null
@@ -64,7 +72,7 @@ export async function forgetJournal(ledgers: LedgerStore): Promise<void> {
   await ledgers.putMeta(JOURNAL, Buffer.from(FORGOTTEN))
 }
 
-/** Notes that the journal holds everything that binds this validator. */
+/** Records that the journal is complete, so that the next start does not abstain. */
 export async function trustJournal(ledgers: LedgerStore, journal: Journal): Promise<void> {
   await ledgers.putMeta(JOURNAL, Buffer.from(`${journal.salt} 0`))
 }

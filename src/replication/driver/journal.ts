@@ -1,3 +1,12 @@
+/**
+ * The write-ahead log of this validator's proposals, votes and locks (`hist/journal`), which keeps it from equivocating
+ * after a crash. A message is sent only after `flush` has synced it, so a torn last record was never sent and can be
+ * dropped.
+ *
+ * Records only matter until their ledger is stored. A long journal is compacted by replacing the file atomically at the
+ * next flush. `journal-format.ts` has the format, and `journaled.ts` gives the records their meaning.
+ */
+
 import { randomBytes } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import type { SetAside } from '../../base/set-aside.js'
@@ -35,10 +44,7 @@ export async function inspectJournalFile(
   return { records: records.length, bytes: bytes.length }
 }
 
-/**
- * The write-ahead log of this validator's proposals and votes, which keeps it from equivocating after a crash.
- * A torn record was never sent, because sending waits for the sync.
- */
+/** Buffers records, and appends or compacts them durably. */
 export class Journal {
   readonly #file: JournalFile
   /** Encoded first record. */
@@ -48,7 +54,7 @@ export class Journal {
   /** The length after the last compaction. */
   #lengthKept = 0
   /** True when the next write replaces the file. Truncating earlier would lose the last vote. */
-  #isOld = false
+  #mustReplace = false
   /** Encoded records not yet written. */
   #pending: Uint8Array[] = []
   /** The hashes of the parts that were added since the start or the last compaction. Later records can name them. */
@@ -65,11 +71,11 @@ export class Journal {
   }
 
   /**
-   * Reads the journal back. A torn last record is dropped, after the file was copied to `aside`. `isNew`: nothing was
-   * readable, as in an empty file. The file is closed when this rejects.
+   * Reads the journal back. A torn last record is dropped, after the file has been copied to `aside`. `isNew` is true
+   * if nothing was readable, as in an empty file. The file is closed when this rejects.
    *
-   * A damaged end may have held a vote that was sent. The journal then gets a new salt, by which the node takes it for
-   * lost and abstains.
+   * A damaged end may have held a vote that was sent. The journal then gets a new salt, so that `noteJournal` treats it
+   * as lost and the node abstains.
    *
    * @throws JournalError when it belongs to another key or network, or is damaged before its end
    */
@@ -92,8 +98,8 @@ export class Journal {
       const journal = new Journal(file, encodeOwner(networkId, key, salt), salt, length)
       if (first === undefined || isEndDamaged) await journal.#rewrite(records.slice(1))
       else {
-        // The records are resent, so they must be durable. A sync would not do: after a failed sync, the kernel takes
-        // unwritten pages for written.
+        // The records will be resent, so they must be durable. The file is rewritten instead of synced, because after a
+        // failed fsync the kernel marks unwritten pages as clean.
         await file.replace(Buffer.concat([journal.#owner, bytes.subarray(ownerLength, length)]))
       }
       return { journal, records: records.slice(1), isNew: first === undefined }
@@ -103,12 +109,15 @@ export class Journal {
     }
   }
 
-  /** Random, 32 hex digits: tells this journal from any other. */
+  /** 32 random hex digits that identify this journal. */
   get salt(): string {
     return Buffer.from(this.#salt).toString('hex')
   }
 
-  /** From now on, a result that the ledger store has not synced goes ahead of the next record, which may sign it. */
+  /**
+   * Makes `add` first write the last execution result, if the ledger store has not synced it yet. The record that
+   * follows may sign that result, and one sync then makes both durable.
+   */
   carryResults(unsyncedResult: () => pb.JournalExecution | null): void {
     this.#unsyncedResult = unsyncedResult
   }
@@ -139,11 +148,11 @@ export class Journal {
     if (this.#pending.length === 0) return
     const bytes = Buffer.concat(this.#pending)
     this.#pending = []
-    if (this.#isOld) {
+    if (this.#mustReplace) {
       await this.#file.replace(Buffer.concat([this.#owner, bytes]))
       this.#length = this.#owner.length + bytes.length
       this.#lengthKept = this.#length
-      this.#isOld = false
+      this.#mustReplace = false
       return
     }
     await this.#file.append(bytes)
@@ -153,19 +162,22 @@ export class Journal {
 
   /** True when everything is flushed, and the journal has grown enough for a compaction to pay. */
   get isLong(): boolean {
-    return this.#pending.length === 0 && !this.#isOld && this.#length > 2 * this.#lengthKept + RESET_BYTES
+    return this.#pending.length === 0 && !this.#mustReplace && this.#length > 2 * this.#lengthKept + RESET_BYTES
   }
 
-  /** Makes the next write replace the file. The caller must add again the records that still bind. */
-  beginAnew(): void {
-    this.#isOld = true
+  /** Makes the next flush replace the file. The caller must add again the records that still bind this validator. */
+  replaceOnNextFlush(): void {
+    this.#mustReplace = true
     this.#parts.clear()
     this.#addedResult = null
   }
 
-  /** The records of a ledger stop binding once that ledger is durable. */
+  /**
+   * Schedules a compaction if the file is long. The records of a ledger are no longer needed once that ledger is
+   * durable.
+   */
   async ledgerClosed(): Promise<void> {
-    if (this.#pending.length === 0 && this.#length > RESET_BYTES) this.beginAnew()
+    if (this.#pending.length === 0 && this.#length > RESET_BYTES) this.replaceOnNextFlush()
   }
 
   async close(): Promise<void> {

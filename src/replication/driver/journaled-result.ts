@@ -1,4 +1,9 @@
-/** A result shares the journal's sync with the message that signs it. See docs/development/storage.md, "Execution records". */
+/**
+ * Recovers the last execution result from the consensus journal after a power cut. To save an fsync, the ledger store
+ * does not sync a result. A copy goes into the journal instead, together with the message that signs it. See "Execution
+ * records" in docs/development/storage.md.
+ */
+
 import { readFile } from 'node:fs/promises'
 import { ifThere } from '../../base/files.js'
 import type { LedgerStore } from '../../ledger/index.js'

@@ -1,3 +1,15 @@
+/**
+ * Writes this validator's proposals, locks and votes as journal records, and rebuilds its consensus state from them at
+ * startup, so that it resumes the undecided ledger without contradicting itself.
+ *
+ * A lock is the ledger that the validator has precommitted, with the quorum of prevotes that justified it. A pledge is
+ * a lock without prevotes: the validator's round-0 prevote for a ledger that may close unanimously, without precommits.
+ * Both are stored with their proposals, so that the ledger can be rebuilt even if all validators crash.
+ *
+ * If the journal does not fit the ledger store, for example because it has votes on ledgers beyond the next one, the
+ * result includes reasons to abstain.
+ */
+
 import {
   bytesToHex,
   CodecError,
@@ -130,7 +142,7 @@ async function restoreRecords(
   const seq = tip.seq + 1
   const isBehind = newestSeq > seq
   const ofSeq = isBehind ? recordsOf(seq) : newest.records
-  const current = saidOn(tip.hash, ofSeq)
+  const current = recordsBuildingOn(tip.hash, ofSeq)
   const abstentionReasons: AbstentionReason[] = []
   if (isBehind) abstentionReasons.push({ cause: 'ledgers-lost', mayVoteFrom: newestSeq + 1 })
   if (current.length < ofSeq.length) abstentionReasons.push({ cause: 'parent-replaced', mayVoteFrom: newestSeq + 1 })
@@ -138,7 +150,7 @@ async function restoreRecords(
   let own: Proposal | null = null
   const votes: OwnVote[] = []
   let lock: Lock | null = null
-  /** A lock binds only with its precommit, which a torn write may have lost. */
+  /** The lock read last. It counts only once its precommit follows, which a torn write may have lost. */
   let newLock: Lock | null = null
   let isLockHidden = false
   for (const record of current) {
@@ -163,14 +175,15 @@ async function restoreRecords(
   }
   const hasPledged = current.some((record) => record.lock !== undefined && isPledge(record.lock))
   if (isLockHidden && (hasPledged || votes.some(({ vote }) => vote.kind === 'precommit' && vote.hash !== null))) {
-    // Without the lock the validator could vote against a ledger that its own vote has closed.
+    // The lock cannot be rebuilt, and without it the validator could vote against a ledger that its own vote has
+    // closed. Reporting the journal as one ledger ahead keeps the core from voting on this one.
     return { journaled: { seq: seq + 1, proposal: null, votes: [], lock: null }, votes: [], abstentionReasons, newest }
   }
-  const said = votes.map(({ vote: { round, kind, hash } }) => ({ round, kind, hash }))
+  const cast = votes.map(({ vote: { round, kind, hash } }) => ({ round, kind, hash }))
   const attestation = current.find((record) => record.attestation !== undefined)?.attestation
   const attested = attestation && decodeAttestationPayload(attestation).result
   return {
-    journaled: { seq, attested, proposal: own, votes: said, lock },
+    journaled: { seq, attested, proposal: own, votes: cast, lock },
     attestation,
     votes,
     abstentionReasons,
@@ -194,7 +207,7 @@ function withParts(record: JournalRecord, parts: ReadonlyMap<Hash, Uint8Array>):
 }
 
 /** Keeps the records that build on `lcl`. All validators may have lost and replaced an earlier ledger of that number. */
-function saidOn(lcl: Hash, records: readonly JournalRecord[]): JournalRecord[] {
+function recordsBuildingOn(lcl: Hash, records: readonly JournalRecord[]): JournalRecord[] {
   let isOther = false
   return records.filter((record) => {
     const parent = positionOf(record)?.lcl

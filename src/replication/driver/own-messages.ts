@@ -1,3 +1,8 @@
+/**
+ * Creates this validator's consensus messages for the ledger being decided. Each is signed, added to the journal
+ * (except a candidate), and kept for resending until the ledger closes. `Effects` flushes the journal and sends them.
+ */
+
 import {
   encodeAttestationPayload,
   encodeCandidatePayload,
@@ -28,7 +33,6 @@ export interface OwnMessage {
   event: ConsensusEvent
 }
 
-/** Signs and journals what this validator says about the ledger being decided, and keeps it for resends. */
 export class OwnMessages {
   readonly #options: OwnMessagesOptions
   /** The records of the newest ledger that the journal held at the start. */
@@ -55,7 +59,7 @@ export class OwnMessages {
     if (proposal && whole) this.#proposal = { proposal, whole, gossip: options.pool.forGossip(whole) }
   }
 
-  /** The newest ledger that the journal spoke of at the start, or 0. */
+  /** The newest ledger that had records in the journal at startup, or 0. */
   get restoredSeq(): number {
     return this.#newest.seq
   }
@@ -151,10 +155,13 @@ export class OwnMessages {
     this.#votes = this.#votes.filter((own) => own.vote.round >= round || own === lastLock)
   }
 
-  /** More than n - q Byzantine validators can rush the others through any number of rounds. */
+  /**
+   * Rewrites the journal with only the records that still bind. One ledger's records could otherwise grow without
+   * limit, because more than n - q Byzantine validators can force any number of rounds.
+   */
   #compactJournal(seq: number, unl: readonly PublicKey[]): void {
     const { journal, pool } = this.#options
-    journal.beginAnew()
+    journal.replaceOnNextFlush()
     this.#inJournal = new Set()
     if (this.#attestation !== null) journal.add({ attestation: this.#attestation })
     if (this.#proposal !== null) this.#journalProposal(this.#proposal)

@@ -1,4 +1,8 @@
-/** The rules for the parts of a proposal, and how checked parts become a proposal for the core. */
+/**
+ * A proposal's signed payload holds only the hashes of its bulky parts: the user list, the input list and any forwards.
+ * This file has the stateless helpers for `ProposalPool`: it checks a proposal's signature and limits, and assembles
+ * the verified parts into the `Proposal` that the consensus core sees.
+ */
 
 import {
   CodecError,
@@ -76,7 +80,7 @@ function uniteUsers(users: ProposalUser[], forwards: readonly Forward[]): Propos
 }
 
 /**
- * The signed content of a proposal that came from outside.
+ * Verifies the signature of a received proposal, and returns its payload.
  *
  * @throws CodecError when it is malformed, of another network, or not signed by its key
  */
@@ -109,7 +113,9 @@ export async function checkForwards(
   }
   const opened = parts.map((part) => book.open(part))
   const named = new Set<PublicKey>()
-  let [bytes, entries, inputs] = [0, 0, own.length]
+  let bytes = 0
+  let entries = 0
+  let inputs = own.length
   for (const { forward } of opened) {
     if (!isInTime(forward, seq)) {
       throw new CodecError('out-of-range', `a forward for ledgers until ${forward.untilSeq}`)

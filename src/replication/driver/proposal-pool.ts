@@ -1,3 +1,17 @@
+/**
+ * Stores the proposals for the ledgers around the one being decided. The consensus core only sees complete, verified
+ * proposals, and this pool produces them.
+ *
+ * A proposal is a small signed payload that names its parts (users, inputs, forwards) by hash. Gossip carries only
+ * small parts, so the pool completes a proposal from its caches or fetches the rest, and then verifies all users'
+ * signatures. A vote may also carry a hint: an unsigned list of the proposals in the ledger that was voted for. The
+ * pool fetches those that it lacks.
+ *
+ * Byzantine validators must not be able to exhaust memory or time. Gossip admits three proposals per validator and
+ * ledger. A hint yields at most one proposal per validator, and is dropped with its round unless it is still needed.
+ * Everything is dropped once a later ledger has closed.
+ */
+
 import type { Logger } from 'pino'
 import { messageOf } from '../../base/thrown.js'
 import {
@@ -30,7 +44,10 @@ import { UserProofs } from './user-proofs.js'
 const INLINE_BYTES = 256 * 1024
 /** A user list above this size travels only when it has changed. */
 const USERS_ALWAYS_BYTES = 2048
-/** This many bytes of forwards travel again, because a restarted peer lacks them and may ask for them too late. */
+/**
+ * Up to this many bytes of forwards that were gossiped before are included again, because a restarted peer lacks them
+ * and may fetch them too late.
+ */
 const FORWARDS_REPEATED_BYTES = 2048
 /** Limits the proposals examined per validator and seq. Two are enough to prove equivocation. */
 const PROPOSALS_PER_VALIDATOR = 3
@@ -51,7 +68,7 @@ export interface ProposalPoolOptions {
   networkId: Hash
   signer: Signer
   log: Logger
-  /** Input bytes of a ledger: no honest proposal has more. */
+  /** The limit on a ledger's input bytes. No honest proposal has more. */
   inputBytes: () => number
   /**
    * Fetches whole proposals from the first peer in `from` that has them, and may reject. Stops at the first proposal
@@ -82,7 +99,7 @@ export interface OwnProposal {
   gossip: ProposalMessage
 }
 
-/** Holds the proposals around the current seq. Creates this node's proposals, and completes and checks the others. */
+/** Creates this node's proposals, and completes and verifies those of the others. */
 export class ProposalPool {
   readonly #options: ProposalPoolOptions
   readonly #checked = new Map<Hash, { proposal: Proposal; whole: ProposalMessage }>()
@@ -91,7 +108,10 @@ export class ProposalPool {
   readonly #seen = new Map<string, Set<Hash>>()
   /** The two newest user lists of each validator. */
   readonly #userLists = new Map<PublicKey, KnownUsers[]>()
-  /** Running fetches. `named` are the proposals that a hint has asked for, and null for the parts of a gossiped one. */
+  /**
+   * The running fetches. `named` lists the proposals of a hint, and is null in a fetch for the parts of a gossiped
+   * proposal.
+   */
   readonly #fetches = new Map<AbortController, { seq: number; named: Hash[] | null }>()
   /** Invalid proposals, each with its seq. Further copies from gossip are ignored. */
   readonly #broken = new Map<Hash, number>()
@@ -113,7 +133,7 @@ export class ProposalPool {
     this.approvalBook = new ApprovalBook(options.networkId, options.signer)
   }
 
-  /** Whoever else checks inputs' signatures shares these, so that none is checked twice. */
+  /** The signature cache, which the batch intake shares so that no signature is checked twice. */
   get proofs(): Pick<UserProofs, 'isAuthentic'> {
     return this.#proofs
   }
@@ -195,29 +215,30 @@ export class ProposalPool {
     return work
   }
 
-  /** Fetches the proposals that a hint of `namer` names, and returns the valid ones. */
-  async fetch(hashes: Hash[], seq: number, unl: ReadonlySet<PublicKey>, namer: PublicKey): Promise<Proposal[]> {
+  /** Fetches the proposals that a hint of `voter` names, and returns the valid ones. */
+  async fetch(hashes: Hash[], seq: number, unl: ReadonlySet<PublicKey>, voter: PublicKey): Promise<Proposal[]> {
     const known = hashes.flatMap((hash) => this.#checked.get(hash)?.proposal ?? [])
     const missing = hashes.filter((hash) => !this.#checked.has(hash))
     // A ledger holds one proposal per validator. Without this limit, a voter could make the node fetch any number.
     const open = new Set(unl)
     const isWanted: IsWanted = (key, of) => of === seq && open.delete(key)
     const isInvalid = (hash: Hash): boolean => this.#named.has(hash) && !this.#isChecking(hash)
-    const isFalse = missing.some(isInvalid) || !known.every((proposal) => isWanted(proposal.validator, proposal.seq))
-    if (missing.length === 0 || isFalse) return known
-    const taken = (await this.#fetch(missing, seq, [namer], isWanted)).map((message) => {
+    const isHintFalse =
+      missing.some(isInvalid) || !known.every((proposal) => isWanted(proposal.validator, proposal.seq))
+    if (missing.length === 0 || isHintFalse) return known
+    const taken = (await this.#fetch(missing, seq, [voter], isWanted)).map((message) => {
       const payload = openProposal(message, this.#options.networkId)
       if (payload.seq !== seq || !unl.has(message.signed.key)) return null
       this.#named.set(proposalHashOf(message.signed), seq)
-      return this.take(message, payload, [namer], true)
+      return this.take(message, payload, [voter], true)
     })
     const proposals = await Promise.all(taken)
     return [...known, ...proposals.filter((proposal) => proposal !== null)]
   }
 
   /**
-   * Drops what was fetched for the hints of earlier rounds. Room is made instead of refusing further proposals,
-   * because the next one may be the one on which the others are locked.
+   * Drops the proposals that were fetched for the hints of earlier rounds. The pool evicts instead of refusing further
+   * proposals, because the next one may be the one on which the other validators are locked.
    */
   dropUnneeded(isNeeded: (hash: Hash) => boolean): void {
     for (const hash of this.#named.keys()) {
@@ -230,7 +251,7 @@ export class ProposalPool {
     }
   }
 
-  /** All valid proposals here. */
+  /** Returns all verified proposals in the pool. */
   held(): Proposal[] {
     return [...this.#checked.values()].map(({ proposal }) => proposal)
   }

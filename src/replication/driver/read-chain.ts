@@ -1,3 +1,8 @@
+/**
+ * Reads from the ledger store what consensus and execution need in order to continue: the tip, a ledger to execute, and
+ * a config. Each function decides what a missing or damaged record means for its caller.
+ */
+
 import type { Logger } from 'pino'
 import { LIMITS } from '../../codec/index.js'
 import { type LedgerTip, tipOf } from '../../consensus/close-ledger.js'
@@ -14,12 +19,13 @@ async function readTipLink(ledgers: LedgerStore): Promise<LedgerLink> {
 }
 
 /**
- * Reads the tip with the forwarded inputs that recent ledgers have taken. A missing or damaged ledger hides its inputs.
- * `knownFrom` is the first ledger for which no hidden input matters any more.
+ * Rebuilds the tip for the consensus core. The tip includes the forwarded inputs of recent ledgers, so that no ledger
+ * includes one of them again. If a recent ledger is missing or damaged, that list is incomplete. `knownFrom` is the
+ * first ledger for which all such unknown inputs have expired.
  */
 export async function readTip(ledgers: LedgerStore, log: Logger): Promise<{ tip: LedgerTip; knownFrom: number }> {
   const { seq } = ledgers.tip()
-  // A store that begins with a base has only its header, which is enough to continue.
+  // After a join or a skip, the store may hold only the header of its tip, which is enough to continue.
   let last: Ledger = { ...(await readTipLink(ledgers)), users: [], inputs: [], config: null }
   const before: Ledger[] = []
   const first = ledgers.first()
@@ -45,8 +51,8 @@ export async function readTip(ledgers: LedgerStore, log: Logger): Promise<{ tip:
 }
 
 /**
- * Reads a ledger for its execution; null when it is not kept. A lone validator's ledger with a damaged body comes empty.
- * No peer could repair that ledger, and it would block all later executions.
+ * Reads a ledger for execution, and returns null if it is not stored. In a network with one validator, a ledger with a
+ * damaged body is returned without users and inputs: no peer could repair it, and it would block all later executions.
  *
  * @throws LedgerStoreError 'damaged'
  */

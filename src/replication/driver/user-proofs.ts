@@ -1,3 +1,9 @@
+/**
+ * Verifies the users' signatures in proposals and forwards, so that a node cannot invent users or forge signed inputs.
+ * A user's proof is the signature over the login challenge of the node that the user connected to. Valid signatures are
+ * cached, and long runs of checks yield to the event loop.
+ */
+
 import { BoundedMap } from '../../base/collections/index.js'
 import { CodecError, isForged, PROPOSAL_LIMITS } from '../../codec/index.js'
 import { toHex } from '../../crypto/hex.js'
@@ -9,9 +15,8 @@ import { verifyUserProof } from '../../users/index.js'
 /** Valid proofs are cached, so that a user costs one signature check per connection instead of one per ledger. */
 const PROOFS_REMEMBERED = 65_536
 /** Proofs checked in one go before other work gets its turn. */
-const PROOFS_AT_ONCE = 50
+const PROOFS_PER_YIELD = 50
 
-/** Checks that users met the node that speaks for them, and signed their inputs. Each signature is checked once. */
 export class UserProofs {
   readonly #networkId: Hash
   readonly #known = new BoundedMap<string, true>(PROOFS_REMEMBERED)
@@ -23,7 +28,7 @@ export class UserProofs {
   }
 
   /**
-   * Checks that every user signed a challenge of `node`. A node cannot speak for users that it never met.
+   * Checks that every user signed a login challenge of `node`.
    *
    * @throws CodecError that names the first user without a valid proof
    */
@@ -38,7 +43,7 @@ export class UserProofs {
       }
       this.#known.set(name, true)
       checked++
-      if (checked % PROOFS_AT_ONCE === 0) await new Promise((resolve) => setImmediate(resolve))
+      if (checked % PROOFS_PER_YIELD === 0) await new Promise((resolve) => setImmediate(resolve))
     }
   }
 
@@ -47,17 +52,18 @@ export class UserProofs {
     let checked = 0
     for (const input of inputs) {
       if (isUnsigned(input)) continue
-      const name = nameOf(input)
+      const name = cacheKeyOf(input)
       if (this.#inputs.has(name)) continue
       if (isForged(input)) throw new CodecError('malformed', `input ${input.id} is not signed by user ${input.user}`)
       this.#inputs.set(name, true)
-      if (++checked % PROOFS_AT_ONCE === 0) await new Promise((resolve) => setImmediate(resolve))
+      checked++
+      if (checked % PROOFS_PER_YIELD === 0) await new Promise((resolve) => setImmediate(resolve))
     }
   }
 
   /** Checks an input that comes straight from its user. Proposals that bring it later need no further check. */
   isAuthentic(input: ProposalInput): boolean {
-    const name = nameOf(input)
+    const name = cacheKeyOf(input)
     if (this.#inputs.has(name)) return true
     if (isForged(input)) return false
     this.#inputs.set(name, true)
@@ -65,8 +71,11 @@ export class UserProofs {
   }
 }
 
-/** Covers user, content and signature. A container's id stands for the last, and a batch's id for the first two. */
-function nameOf(input: ProposalInput): string {
+/**
+ * Returns a cache key that covers user, content and signature. A signed input's id is the hash of its signature, and a
+ * batch's id is the hash of its user and content.
+ */
+function cacheKeyOf(input: ProposalInput): string {
   const { user, id } = input
   return isBatch(input) ? id + toHex(input.batch.signature) : user + id + blake3Hex(input.content)
 }

@@ -1,3 +1,12 @@
+/**
+ * Tells the read service which version of the state it may use: the newest one that is both agreed and on this node's
+ * disk. The executor updates it.
+ *
+ * That is usually the committed state. It can be one execution ahead, when the validators' attestations have made a
+ * result certain before the next ledger records it. Users are answered at that moment, and their next read must see the
+ * effect.
+ */
+
 import type { Hash, Ledger } from '../../model/index.js'
 import { type DirNode, rootOf, type StateStore } from '../../state/index.js'
 import type { Run } from './run.js'
@@ -17,10 +26,9 @@ export interface StateVersion extends Position {
   ledger: { seq: number; lcl: Hash; timeMs: number }
 }
 
-/** The newest state that is both agreed and on this node's disk. Attestations can put it ahead of the last commit. */
 export class AgreedState {
   onChange: () => void = () => {}
-  /** For the reads that wait for a ledger before they may ask for a replica. */
+  /** Called together with `onChange`. It wakes the reads that wait for a given ledger before they ask for a replica. */
   onAdvance: () => void = () => {}
   readonly #state: StateStore
   #current: StateVersion | null = null
@@ -29,12 +37,12 @@ export class AgreedState {
     this.#state = state
   }
 
-  /** Null until the executor has found its place. */
+  /** Null until the executor has matched the state on disk to a ledger. */
   get current(): StateVersion | null {
     return this.#current
   }
 
-  /** The state on which `next` builds is committed. */
+  /** Call this when the state on which `next` builds has been committed. */
   committed(next: Ledger): void {
     const { seq, timeMs, result } = next.header
     if (this.#state.committedRoot !== result.stateRoot) return
@@ -42,7 +50,9 @@ export class AgreedState {
     this.#set(next, { seq: seq - 1, timeMs: Math.max(0, timeMs - 1) }, result.stateRoot, this.#state.committedTree)
   }
 
-  /** The next ledger will agree on this run, whose files lie in the state directory. */
+  /**
+   * Call this when the next ledger is certain to agree on this run, whose uncommitted files are in the state directory.
+   */
   certain({ ledger, result }: Run): void {
     const tree = this.#state.scannedTree
     // During a repair, the state directory passes through other states.

@@ -1,3 +1,12 @@
+/**
+ * Delivers the outcome of each executed ledger: outputs and notices go to the connected users, and the services for
+ * signed requests, events and output proofs are notified.
+ *
+ * The same ledger can be reported several times: early when its result is certain, again when the next ledger agrees on
+ * it, and again after a restart. The services tolerate repeats. Connected users must get each output at most once,
+ * which the delivered mark and the ledger's execution record ensure.
+ */
+
 import { splitOutput } from '../../codec/index.js'
 import type { Executions } from '../../ledger/index.js'
 import type { Hash, Ledger, PublicKey, UserOutput } from '../../model/index.js'
@@ -33,19 +42,18 @@ export interface SettledOutputs {
 
 export interface AnswersOptions {
   users: Users
-  /** The way to the users on `hpport`, whose outputs wait for the validators' signatures. */
+  /** Serves the users on `hpport`, whose outputs wait for the validators' signatures. */
   proofs: {
     settled(result: SettledOutputs): void
     deliver(result: SettledOutputs, mayHear: (user: PublicKey) => boolean): PublicKey[]
   }
-  /** The way to those who wait for signed requests. It hears of a ledger as often as `give` does. */
+  /** Serves the callers who wait for signed requests. It is notified on every call of `give`, including repeats. */
   requests?: { settled(settlement: Settlement, answers: RecordedAnswers | null): void }
-  /** The way to the subscribers, which also hears of a ledger as often as `give` does. */
+  /** Serves the event subscribers. It is also notified on every call of `give`. */
   events?: { settled(settlement: Settlement): void }
   chain: Pick<Chain, 'agreed'>
 }
 
-/** Sends the outcome of each ledger to the connected users, at most once. */
 export class Answers {
   readonly #options: AnswersOptions
   readonly #executions: Executions
@@ -81,16 +89,16 @@ export class Answers {
     requests?.settled(settlement, recorded)
     events?.settled(settlement)
     if (workOf(ledger).length === 0 && outputsOf(settlement).length === 0) return
-    // An earlier process may have answered this ledger, even if damage has taken its record.
+    // An earlier process may have answered this ledger, even if its execution record has since been lost.
     if (timeMs <= this.#markAtStartMs) return
-    // A ledger beyond the mark is unanswered for certain, so its users need not wait for the store.
-    const tell = () => this.#tell(settlement, recorded, (user) => audience?.has(user) ?? true)
-    const told = this.#mark.take(timeMs) ? tell() : null
-    await this.#executions.answerOnce(ledger, () => told ?? tell())
+    // A ledger beyond the mark has certainly not been answered, so it is sent without waiting for the store's record.
+    const send = () => this.#send(settlement, recorded, (user) => audience?.has(user) ?? true)
+    const notified = this.#mark.take(timeMs) ? send() : null
+    await this.#executions.answerOnce(ledger, () => notified ?? send())
   }
 
   /** @returns the users who were sent anything */
-  #tell(settlement: Settlement, recorded: RecordedAnswers | null, mayHear: (user: PublicKey) => boolean): PublicKey[] {
+  #send(settlement: Settlement, recorded: RecordedAnswers | null, mayHear: (user: PublicKey) => boolean): PublicKey[] {
     const { users, proofs, chain } = this.#options
     const { server } = users
     users.answered?.(settlement.ledger.header.seq)
@@ -99,21 +107,22 @@ export class Answers {
     // Clients take any other status than `ok` as a sign that the inputs had no effect, and may send them again.
     const status = settlement.status === 'state-only' ? 'ok' : settlement.status
     const loss = lossOf(settlement)
-    const told = new Set(proofs.deliver(resultOf(settlement), mayHear))
+    const notified = new Set(proofs.deliver(resultOf(settlement), mayHear))
     for (const output of outputsOf(settlement)) {
       const { user } = output
       if (!mayHear(user)) continue
       const content = recorded?.restOf(output) ?? output.content
       if (content.length === 0) continue
-      for (const message of splitOutput(content, chain.agreed)) if (server.deliver(user, message) > 0) told.add(user)
+      for (const message of splitOutput(content, chain.agreed))
+        if (server.deliver(user, message) > 0) notified.add(user)
     }
     for (const [user, ids] of inputIdsByUser(ledger)) {
       if (!mayHear(user)) continue
-      if (loss !== null && server.notify(user, loss) > 0) told.add(user)
+      if (loss !== null && server.notify(user, loss) > 0) notified.add(user)
       // This notice comes last, because clients take it as the end of what these inputs have caused.
-      if (server.notify(user, { notice: 'inputs_settled', seq: ledger.header.seq, status, ids }) > 0) told.add(user)
+      if (server.notify(user, { notice: 'inputs_settled', seq: ledger.header.seq, status, ids }) > 0) notified.add(user)
     }
-    return [...told]
+    return [...notified]
   }
 }
 

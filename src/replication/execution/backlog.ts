@@ -1,3 +1,11 @@
+/**
+ * The queue of closed ledgers that the executor has not run yet. Consensus needs only the ledgers, so execution can
+ * fall behind, for example after a restart.
+ *
+ * The backlog keeps a few ledgers in memory, and times each execution. `CopyOrReplay` uses these times to decide
+ * whether copying a newer state from peers would be quicker than executing the rest.
+ */
+
 import type { Ledger } from '../../model/index.js'
 import { pause } from '../pause.js'
 import { CopyOrReplay, FEW_LEDGERS, USUAL_BACKLOG } from './copy-or-replay.js'
@@ -8,18 +16,18 @@ export { USUAL_BACKLOG }
 const LEDGERS_IN_MEMORY = 16
 
 /** Missed ledgers take priority over executions for this long after a start. The limit is short because peers can lie. */
-const RETURN_MS = 5000
-const RETURN_POLL_MS = 25
+const CATCH_UP_FIRST_MS = 5000
+const CATCH_UP_POLL_MS = 25
 /** A pause this long between fetched ledgers shows a false claim or a slow link. */
-const RETURN_STALL_MS = 1500
+const CATCH_UP_STALL_MS = 1500
 /** A copy waits for missed ledgers while they arrive faster than a network closes them. */
 const ARRIVAL_POLL_MS = 250
 const ARRIVALS_MIN = 16
 const ARRIVAL_WAIT_MAX_MS = 120_000
-/** Node.js fires a longer timer at once. */
+/** Node.js fires a longer timer immediately. */
 const TIMER_MAX_MS = 2 ** 31 - 1
 
-/** The closed ledgers that wait for their execution, and how long they will take. All times are by performance.now(). */
+/** All times in this class come from performance.now(). */
 export class Backlog {
   readonly #catchUp: { readonly target: number }
   readonly #signal: AbortSignal
@@ -29,9 +37,9 @@ export class Backlog {
   #newest = 0
   #startedMs: number | null = null
   #startedSeq: number | null = null
-  #returnsUntilMs = 0
+  #catchUpFirstUntilMs = 0
 
-  /** @param catchUp knows the newest ledger that peers claim, truly or not */
+  /** @param catchUp knows the newest ledger that any peer claims to have, which may be a lie */
   constructor(catchUp: { readonly target: number }, signal: AbortSignal) {
     this.#catchUp = catchUp
     this.#signal = signal
@@ -61,7 +69,7 @@ export class Backlog {
   startAt(next: number, newest: number): void {
     this.#next = next
     this.#newest = Math.max(newest, this.#newest)
-    this.#returnsUntilMs = performance.now() + RETURN_MS
+    this.#catchUpFirstUntilMs = performance.now() + CATCH_UP_FIRST_MS
   }
 
   add(ledger: Ledger): void {
@@ -101,13 +109,14 @@ export class Backlog {
   }
 
   /**
-   * Lets a copy take as long as executing the backlog would.
+   * Tries to copy the state, with the estimated time for executing the backlog as its time limit.
    *
-   * @param copy gives up when its signal is aborted, and returns whether it has moved the backlog on
+   * @param copy stops when its signal is aborted, and returns whether it has advanced the backlog
    */
   async tryCopy(copy: (signal: AbortSignal) => Promise<boolean>): Promise<boolean> {
     await this.#awaitMissedLedgers()
-    const [from, startMs] = [this.#next ?? 0, performance.now()]
+    const from = this.#next ?? 0
+    const startMs = performance.now()
     const limitMs = this.#choice.findCopyLimit(this.size, startMs)
     if (limitMs === null) return false
     const limit = new AbortController()
@@ -126,13 +135,13 @@ export class Backlog {
       const nowMs = performance.now()
       if (this.#newest > newest) arrivedMs = nowMs
       newest = this.#newest
-      if (nowMs - arrivedMs > RETURN_STALL_MS) this.#returnsUntilMs = 0
-      if (nowMs > this.#returnsUntilMs) return
-      await pause(RETURN_POLL_MS, this.#signal)
+      if (nowMs - arrivedMs > CATCH_UP_STALL_MS) this.#catchUpFirstUntilMs = 0
+      if (nowMs > this.#catchUpFirstUntilMs) return
+      await pause(CATCH_UP_POLL_MS, this.#signal)
     }
   }
 
-  /** Waits for missed ledgers before a copy, because a state that is copied earlier would be stale at once. */
+  /** Waits for missed ledgers before a copy, because a state that is copied earlier would already be stale. */
   async #awaitMissedLedgers(): Promise<void> {
     const endMs = performance.now() + ARRIVAL_WAIT_MAX_MS
     while (!this.#signal.aborted && performance.now() < endMs) {

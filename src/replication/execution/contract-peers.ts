@@ -1,3 +1,8 @@
+/**
+ * Implements HotPocket's `peer_changeset`, with which a contract asks its node to connect to peers or to drop them. The
+ * request is ignored unless the operator has set "contractpeers", and the number and rate of dials are limited.
+ */
+
 import type { Logger } from 'pino'
 import { TokenBucket } from '../../base/rates/token-bucket.js'
 import { messageOf } from '../../base/thrown.js'
@@ -7,7 +12,7 @@ import type { PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import type { Chain } from '../driver/chain.js'
 
-/** A contract can have this many peers dialled at once, and one more each second. */
+/** A contract can add at most this many peers. It may dial that many in a burst, and then one per second. */
 const PEERS_MAX = 128
 
 export interface ContractPeersOptions {

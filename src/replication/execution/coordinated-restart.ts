@@ -1,7 +1,17 @@
 /**
- * An adapted server seeds its runtime's generators when it starts, so a node that has started it alone keeps differing. Such a
- * node submits a request, and in the ledger that runs it every node starts anew. See protocols/agreed-world.md.
+ * Restarts an adapted server on all nodes at the same ledger.
+ *
+ * An adapted server is an unmodified program that runs as the contract. Its runtime seeds its random generators at
+ * startup, from the ledger in which it starts. If one node restarts the server alone, for example after a reboot, its
+ * generators differ from everybody else's, and so do its results from then on. Copying the state does not help.
+ *
+ * That node therefore submits a special signed batch, and every node restarts the server in the ledger that runs it.
+ * Logs and the wire call this a "common start". See protocols/agreed-world.md.
+ * - Only nodes can ask, because the batch is signed with a key derived from a recent ledger's secret.
+ * - The decision depends only on the ledgers, so all nodes, and later replays, restart at the same ledger.
+ * - At most six restarts happen per minute of ledger time. A further request waits for the next minute.
  */
+
 import type { Logger } from 'pino'
 import { TokenBucket } from '../../base/rates/token-bucket.js'
 import { ledgerSecretOf } from '../../codec/ledger-secret.js'
@@ -19,15 +29,18 @@ const messageOf = (seq: number): Buffer => Buffer.from(`hp-p2p common start ${St
 const MESSAGE_AT = REQUEST_BATCH.headBytes + REQUEST_BATCH.lengthBytes
 const BATCH_BYTES = MESSAGE_AT + messageOf(0).length
 export const ASK_LIFE_MS = 60_000
-/** A node that differs for another reason, such as another version of a runtime, must not keep all servers starting. */
+/**
+ * Limits this node's requests. If it differs for another reason, such as its runtime's version, restarts will never
+ * help.
+ */
 const ASKS = { perSecond: 1 / 60, burst: 6 }
-/** A lying node asks as often as it likes. Further requests wait for the next minute of the ledgers' time. */
+/** A Byzantine node can ask as often as it likes. Further requests wait for the next minute of ledger time. */
 const STARTS_PER_MINUTE = 6
 const MINUTE_MS = 60_000
 const WAIT_MS = 5000
 const POLL_MS = 5
 
-/** The way of a signed batch into a ledger. */
+/** The part of `BatchIntake` that is needed to submit a batch. */
 interface Intake {
   offer(
     user: PublicKey,
@@ -54,7 +67,7 @@ function keysOf(header: LedgerHeader): KeyPair | null {
   return createKeyPair(Buffer.from(taggedHash(KEY_DOMAIN, Buffer.from(secret, 'hex')), 'hex'))
 }
 
-/** Tells from the ledgers alone for which of them all nodes start anew, so that a replay can do the same. */
+/** Decides from the ledgers alone at which of them all nodes restart the server, so that a replay can do the same. */
 export class StartRequests {
   #minute = 0
   #starts = 0
@@ -69,16 +82,22 @@ export class StartRequests {
     const { seq, timeMs } = ledger.header
     if (seq === this.#last.seq) return this.#last.isDue
     const minute = Math.floor(timeMs / MINUTE_MS)
-    if (minute !== this.#minute) [this.#minute, this.#starts] = [minute, 0]
+    if (minute !== this.#minute) {
+      this.#minute = minute
+      this.#starts = 0
+    }
     for (const input of workOf(ledger))
-      this.#isWaiting ||= input.content.length === BATCH_BYTES && (await this.#isOfNode(input, seq))
+      this.#isWaiting ||= input.content.length === BATCH_BYTES && (await this.#isRestartRequest(input, seq))
     const isDue = this.#isWaiting && this.#starts < STARTS_PER_MINUTE
-    if (isDue) [this.#isWaiting, this.#starts] = [false, this.#starts + 1]
+    if (isDue) {
+      this.#isWaiting = false
+      this.#starts += 1
+    }
     this.#last = { seq, isDue }
     return isDue
   }
 
-  async #isOfNode({ kind, user, content }: LedgerInput, ledgerSeq: number): Promise<boolean> {
+  async #isRestartRequest({ kind, user, content }: LedgerInput, ledgerSeq: number): Promise<boolean> {
     const seq = MESSAGE.exec(Buffer.from(content.subarray(MESSAGE_AT)).toString('latin1'))?.[1]
     if (kind !== 'batch' || seq === undefined || Number(seq) >= ledgerSeq) return false
     const header = await this.headerOf(Number(seq))
@@ -92,7 +111,7 @@ export class CoordinatedRestart {
   readonly #options: CoordinatedRestartOptions
   readonly #asks = new TokenBucket(ASKS.perSecond, ASKS.burst)
   readonly #requests: StartRequests
-  /** When this node came to a network that was already running, until it has asked for that reason. */
+  /** When this node started into a running network. Null once it has asked for a restart for that reason. */
   #arrivedMs: number | null = null
 
   constructor(options: CoordinatedRestartOptions) {
@@ -100,7 +119,7 @@ export class CoordinatedRestart {
     this.#requests = new StartRequests((seq) => orNull(options.ledgers.header(seq)))
   }
 
-  /** True if a node has asked all to start anew, and this ledger is the one for it. */
+  /** True if all nodes restart the server for this ledger. */
   async isDue(ledger: Ledger): Promise<boolean> {
     if (!(await this.#requests.isDue(ledger))) return false
     this.#options.log.info(`all nodes start the server anew for ledger ${ledger.header.seq}, as one of them has asked`)
@@ -113,8 +132,8 @@ export class CoordinatedRestart {
   }
 
   /**
-   * Call this after each execution. A node that has arrived asks as soon as it has caught up. If it waited for a difference,
-   * a quorum that needs this node would lose the request that shows it.
+   * Call this after each execution. A node that has just started asks for a restart as soon as it has caught up. If it
+   * waited until a result differed, a quorum that depends on this node would lose the request with that result.
    */
   async askOnArrival({ seq, timeMs }: LedgerHeader): Promise<void> {
     if (this.#arrivedMs === null || timeMs < this.#arrivedMs || seq !== this.#options.ledgers.tip().seq) return
@@ -123,8 +142,9 @@ export class CoordinatedRestart {
   }
 
   /**
-   * Call this when the result of ledger `seq` has differed here, before the agreed state is copied. In a busy network it waits
-   * for the ledger that takes the request. The copy then arrives while the others start their servers, and is the only one.
+   * Asks all nodes to restart the server. Call this when the result of ledger `seq` has differed here, before the
+   * agreed state is copied. In a busy network, it waits for the ledger that includes the request. The state is then
+   * copied while the others restart their servers, and need not be copied a second time.
    */
   async ask(seq: number): Promise<void> {
     const { runner, ledgers, users, networkId, signal, log } = this.#options
@@ -133,16 +153,17 @@ export class CoordinatedRestart {
     const keys = header && keysOf(header)
     if (header === null || keys === null) return
     // Nodes that ask at the same ledger make the same batch, which ledgers take once.
-    const [signer, expiryMs] = [new Signer(keys), header.timeMs + ASK_LIFE_MS]
+    const signer = new Signer(keys)
+    const expiryMs = header.timeMs + ASK_LIFE_MS
     const nonce = new Uint8Array(REQUEST_BATCH.nonceBytes)
     const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw: false, messages: [messageOf(header.seq)] })
-    const verdict = users.batches.offer(signer.publicKey, content, signer.sign(content), 'this node')
-    if (verdict.status === 'refused') return log.info(`this node cannot ask for a common start: ${verdict.reason}`)
+    const offered = users.batches.offer(signer.publicKey, content, signer.sign(content), 'this node')
+    if (offered.status === 'refused') return log.info(`this node cannot ask for a common start: ${offered.reason}`)
     log.info('this node asks all nodes to start the server anew, so that its generators agree again')
     // An idle network closes no ledger until this node proposes, which it cannot do without the state.
     const isBusy = ledgers.tip().seq > seq + 1
     const endMs = performance.now() + (isBusy ? WAIT_MS : 0)
-    const isOpen = () => users.batches.statusOf(verdict.id, expiryMs).status === 'open'
+    const isOpen = () => users.batches.statusOf(offered.id, expiryMs).status === 'open'
     while (!signal.aborted && performance.now() < endMs && isOpen()) await pause(POLL_MS, signal)
   }
 }

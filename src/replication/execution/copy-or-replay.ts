@@ -1,8 +1,20 @@
+/**
+ * The policy by which a node whose execution is behind catches up. It can replay the backlog by executing each ledger,
+ * or copy a newer state from peers and fast-forward to it. Neither cost is known beforehand, so both are measured.
+ * `Backlog` asks before each ledger. This file has no I/O and no clock, and all times are in ms.
+ *
+ * A copy gets as much time as the replay would take, and is aborted after that. A copy that finishes has thus gained at
+ * least as much as a replay. After an aborted copy, the next is tried only when the replay has become twice as long, or
+ * has gained nothing for a long time.
+ *
+ * For example, 500 ledgers at 20 ms each give a copy 10 s. For 50 such ledgers, no copy is tried.
+ */
+
 /** A healthy node has the ledger that it executes, and one that has closed meanwhile. */
 export const USUAL_BACKLOG = 2
 /** A network is often this many ledgers ahead of a node. */
 export const FEW_LEDGERS = 16
-/** No copy is tried instead of a replay that takes at most this long, for many ledgers and for few. */
+/** A replay up to this long is preferred to a copy. The second limit applies to at most `FEW_LEDGERS` ledgers. */
 const REPLAY_MAX_MS = 2000
 const REPLAY_FEW_MAX_MS = 20_000
 /** A node that stays behind this long may execute no faster than its network. */
@@ -12,37 +24,43 @@ const FIRST_ESTIMATE_MS = 20
 const AVERAGED = 8
 /** After each try of a copy, this many executions show what a replay costs. */
 const PROBES = 4
-/** A replay gets this many times the limit of a copy that was given up, to show that it gains on the network. */
-const PATIENCE = 8
-
 /**
- * Chooses how a node that is behind catches up, by what each way was seen to cost. Times are in ms.
- *
- * A copy that passes over n ledgers gets the time that their replay would take, and is given up then. So each copy that
- * ends has gained at least as much as a replay. After one that was given up, the next needs a replay that has become
- * twice as long, or one that has gained nothing for a long time.
+ * After an aborted copy, the replay gets this multiple of the copy's time limit to show that it gains on the network.
  */
+const REPLAY_TRIAL_FACTOR = 8
+
 export class CopyOrReplay {
   /** The moving average of what one ledger takes. */
   executionMs = FIRST_ESTIMATE_MS
-  /** The last copy since this node was in step. A copy for fewer ledgers is expected to cost less in proportion. */
+  /**
+   * The cost of the last copy since this node fell behind. A copy that skips fewer ledgers is expected to cost
+   * proportionally less.
+   */
   #copy: { ms: number; ledgers: number } | null = null
-  /** The executions since the last copy, until they are enough to go by. */
+  /**
+   * Counts the executions since the last copy. No copy is tried until they give a fresh estimate, and this is null
+   * again.
+   */
   #probes: { count: number; leftMs: number } | null = null
   #behindSinceMs: number | null = null
-  /** The backlog after a copy was given up, and when the replay is to have shortened it. */
+  /** After an aborted copy: the size below which the replay must have brought the backlog, and by when. */
   #toBeat: { size: number; atMs: number } | null = null
 
   executed(tookMs: number): void {
     const probes = this.#probes
-    // The estimate that led to a copy may hold a stop of the whole process, so it begins anew.
-    this.executionMs += (tookMs - this.executionMs) / (probes === null ? AVERAGED : ++probes.count)
+    // After a copy the average starts over, because the old one may include a pause of the whole process.
+    if (probes !== null) probes.count++
+    this.executionMs += (tookMs - this.executionMs) / (probes === null ? AVERAGED : probes.count)
     if (probes === null) return
     probes.leftMs -= tookMs
     if (probes.count >= PROBES || probes.leftMs <= 0) this.#probes = null
   }
 
-  /** @param size the ledgers that wait. @returns the time that a copy may take; null to execute the next ledger */
+  /**
+   * Returns the time limit for a copy, or null if the next ledger should be executed instead.
+   *
+   * @param size the number of ledgers in the backlog
+   */
   findCopyLimit(size: number, nowMs: number): number | null {
     if (size <= USUAL_BACKLOG) {
       this.#behindSinceMs = null
@@ -66,7 +84,7 @@ export class CopyOrReplay {
 
   /** @param size the ledgers that wait now */
   gaveUp(size: number, limitMs: number, nowMs: number): void {
-    this.#toBeat = { size: size - USUAL_BACKLOG, atMs: nowMs + PATIENCE * limitMs }
+    this.#toBeat = { size: size - USUAL_BACKLOG, atMs: nowMs + REPLAY_TRIAL_FACTOR * limitMs }
     this.#copy = { ms: 2 * Math.max(limitMs, size * this.executionMs), ledgers: 0 }
     this.#probes = { count: 0, leftMs: limitMs }
   }

@@ -1,4 +1,7 @@
-/** Turns an execution into what it has cost by user, for the node's fair share. */
+/**
+ * Attributes the time of an execution to the users whose requests it ran. The executor records this in the cost book,
+ * by which the node limits how many inputs of slow users it proposes. See "Fair shares" in protocols/retries.md.
+ */
 
 import type { LedgerHeader, PublicKey } from '../../model/index.js'
 import { requestsIn } from '../../model/inputs/index.js'
@@ -8,7 +11,10 @@ import type { Run } from './run.js'
 
 type Spent = Map<PublicKey, { requests: number; ms: number }>
 
-/** A request that crashes at once still costs further ledgers and a new start of the program. */
+/**
+ * The least that a failed request is charged. Even an immediate crash costs further ledgers and a restart of the
+ * program.
+ */
 const FAILURE_MS = COST_LIMITS.shareMs
 
 /** @param next the header that has agreed on the result */
@@ -27,7 +33,8 @@ export function spentIn(
   // Refusing a stopped request is quick, and must not clear its user's record.
   if (isKept) return runningGroupOf(ledger)?.stops.length ? new Map() : spent
   const { suspect, fits } = result.report
-  // The others of a turn without effect may be innocent, or may not have run.
+  // If the report names the request at fault, only its user is charged. If it names none and the inputs will run again,
+  // nobody is charged yet, because the others may be innocent or may not have run.
   if (suspect === undefined) return next.retry?.repeats ? new Map() : spent
   const requests = suspect.cause === 'full' ? Math.min(spent.get(suspect.user)?.requests ?? 1, fits) : 1
   return new Map([[suspect.user, { requests, ms: Math.max(costs?.get(suspect.user) ?? 0, FAILURE_MS) }]])

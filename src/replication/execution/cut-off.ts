@@ -1,3 +1,8 @@
+/**
+ * Runs the contract, and repeats the run if its failure was not caused by this ledger. Such a failure must not become
+ * this node's result, because the other nodes would not share it.
+ */
+
 import { ContractError, type ContractRunner, type Execution, type ExecutionOutcome } from '../../contract/index.js'
 import { executeUndoing } from '../../contract/run/undo.js'
 import type { Lifecycle } from '../lifecycle.js'
@@ -11,9 +16,10 @@ interface Parts {
 }
 
 /**
- * Runs the contract, and once more if the signal that stops the node has ended it too. Service managers may signal all
- * processes at once, and that says nothing about the contract. It also runs once more, in a new process, if a timer of an
- * earlier ledger may have ended it.
+ * Runs the contract. It rolls back and runs once more, in a new process, in two cases:
+ * - The signal that is stopping the node has also killed the contract, since service managers may signal all
+ *   processes.
+ * - A resident program may have failed through something that an earlier ledger left behind, such as a timer.
  */
 export async function executeUncut(parts: Parts, execution: Execution): Promise<ExecutionOutcome | ContractError> {
   const { runner, stateRepair, lifecycle } = parts
@@ -22,9 +28,9 @@ export async function executeUncut(parts: Parts, execution: Execution): Promise<
   try {
     const outcome = await execute(execution)
     const isSignalled = outcome.signal === 'SIGKILL' || outcome.signal === 'SIGTERM'
-    // The node may hear of the contract's end before it handles its own signal.
+    // The contract's exit may be reported before the node has handled its own signal, so this yields to the event loop.
     if (isSignalled) await pause(0, lifecycle.signal)
-    // The other nodes must not hear a second run on the party line.
+    // A run that has sent party line messages is not repeated, because the other nodes would receive them twice.
     const isInherited = outcome.mayBeInherited === true && outcome.nplMessages === 0
     if (!isInherited && !(isSignalled && lifecycle.isDraining)) return outcome
     if (!(await rollBack())) return outcome

@@ -10,11 +10,12 @@ import type { Hash } from '../../model/index.js'
 const BYTES = 16 + 1 + 64
 
 /**
- * The time of the newest ledger that this node has answered, read once at each start.
+ * A high-water mark in `hist/delivered`: the time of the newest ledger whose outputs this node has sent to its users.
+ * It keeps a restarted node from sending them again.
  *
- * The mark lies outside the ledger store on purpose. A damaged store loses ledgers together with their execution records,
- * and the node would answer those ledgers again. The mark is a time because ledger numbers repeat after a restore.
- * It is not synced, so an answer may come twice after a power cut.
+ * The mark lies outside the ledger store on purpose. A damaged store loses ledgers together with their execution
+ * records, and the node would answer those ledgers again. The mark is a time because ledger numbers repeat after a
+ * restore. It is not synced, so an answer may come twice after a power cut.
  */
 export class DeliveredMark {
   readonly #file: FileHandle
@@ -27,7 +28,7 @@ export class DeliveredMark {
     this.#timeMs = timeMs
   }
 
-  /** A file that is missing, damaged or of another network marks nothing. */
+  /** A file that is missing, damaged or of another network gives the time 0, so that no ledger counts as answered. */
   static async open(path: string, networkId: Hash, aside: SetAside): Promise<DeliveredMark> {
     await (await open(path, 'a', 0o600)).close()
     const timeMs = await readTime(path, networkId)

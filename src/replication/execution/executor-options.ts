@@ -1,3 +1,8 @@
+/**
+ * The dependencies and monitoring types of `Executor`. They have a file of their own because `LedgerRuns` needs them
+ * too.
+ */
+
 import type { Logger } from 'pino'
 import type { NodeConfig } from '../../config/index.js'
 import type { ContractRunner, Execution } from '../../contract/index.js'
@@ -25,7 +30,7 @@ export interface LastExecution {
   faults?: ProgramFault[]
 }
 
-/** Monitoring learns through this of each run of the contract. */
+/** The hooks through which monitoring is notified of each run of the contract. */
 export interface ExecutionObserver {
   executed(execution: LastExecution): void
   /** The network has agreed on another result than this node's. */
@@ -39,7 +44,7 @@ export interface ExecutorOptions extends Pick<CoordinatedRestartOptions, 'networ
   runner: ContractRunner
   /** Puts a program into bin/, or returns null if it cannot yet. Without this part, every ledger runs the original. */
   programs?: { prepare(hash: Hash | undefined): Promise<Installed | null> }
-  /** Runs each execution, to learn why a new program fails. */
+  /** Wraps each execution, to record why a newly deployed program fails in its trial ledger. */
   trials?: { watch(ledger: Ledger, execute: () => Promise<Run | null>): Promise<Run | null> }
   backlog: Backlog
   stateRepair: StateRepair
@@ -47,10 +52,10 @@ export interface ExecutorOptions extends Pick<CoordinatedRestartOptions, 'networ
   /** Measures how long a ledger takes until it is executed and answered. */
   pending: PendingInputs
   answers: Answers
-  passedOver: FastForward
+  fastForward: FastForward
   /** Sees each run before it is committed or rolled back. */
   differences?: { settling(run: Run, agreed: LedgerHeader['result']): Promise<void> }
-  /** Hears of each ledger while the state that it builds on is the committed one. */
+  /** Notified of each ledger while the state that it builds on is the committed one. */
   checkpoints?: { executing(header: LedgerHeader): void }
   lifecycle: Lifecycle
   log: Logger

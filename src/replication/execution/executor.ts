@@ -1,3 +1,19 @@
+/**
+ * Executes closed ledgers in order, and keeps the local state equal to the agreed one.
+ *
+ * Consensus agrees on results one ledger late. Ledger N fixes the inputs, each node executes it and proposes its
+ * result, and the header of ledger N + 1 records the result that the validators agreed on. A run therefore stays
+ * uncommitted until the next ledger settles it:
+ * - If the agreed result is this node's, the state is committed and the users are answered.
+ * - If the execution failed, was void (no result had enough support) or will be retried, the state is rolled back.
+ * - If another result was agreed, the ledger is executed once more. If it still differs, the state is copied from
+ *   peers.
+ *
+ * Each step thus settles run N - 1 and then executes ledger N. At most one run is unsettled, and a ledger only runs on
+ * the state that its header names. Users may be answered before the settlement, but only when consensus reports the
+ * result as certain. When the backlog is long, the executor copies a newer state and fast-forwards to it.
+ */
+
 import { isDamage, orNull } from '../../ledger/index.js'
 import type { AgreedResult, ExecutionResult, Ledger, PublicKey } from '../../model/index.js'
 import { workOf } from '../../model/retry.js'
@@ -19,10 +35,6 @@ export type { ExecutionObserver, ExecutorOptions, LastExecution }
 
 const REPAIR_RETRY_MS = 2000
 
-/**
- * Executes the closed ledgers in order. Each ledger first settles the execution before it: the state is committed,
- * rolled back or repaired, and the users are answered. Then the contract runs, and its recorded result goes to consensus.
- */
 export class Executor implements LedgerListener {
   readonly failures = new Failures()
   readonly agreedState: AgreedState
@@ -33,16 +45,16 @@ export class Executor implements LedgerListener {
   readonly #signal: AbortSignal
   readonly #coordinatedRestart: CoordinatedRestart
   readonly #runs: LedgerRuns
-  /** The run that waits for the next ledger. */
+  /** The last run, until the next ledger settles it. */
   #unsettled: Run | null = null
   /** The users who may get the early answer of that run; null for all who are connected by then. */
   #audience: ReadonlySet<PublicKey> | null = null
-  /** The newest result that is known before the ledger which agrees on it. */
+  /** The newest result that consensus has reported as certain, ahead of the ledger that records it. */
   #certain: { seq: number; result: ExecutionResult } | null = null
   #working: Promise<void> | null = null
-  /** Work that waits for the end of the current ledger. */
-  #interlude: (() => Promise<void>) | null = null
-  #nextPassOverMs = 0
+  /** The work from `betweenLedgers` that runs when the current step has finished. */
+  #pendingWork: (() => Promise<void>) | null = null
+  #nextFastForwardMs = 0
   #diverged: string | null = null
 
   constructor(options: ExecutorOptions) {
@@ -63,7 +75,7 @@ export class Executor implements LedgerListener {
 
   /** Continues from the state on disk. Ledgers that close meanwhile wait in the backlog. */
   async start(): Promise<void> {
-    const { ledgers, state, backlog, passedOver, log } = this.#options
+    const { ledgers, state, backlog, fastForward, log } = this.#options
     ledgers.holdFrom(0)
     const tip = ledgers.tip().seq
     if (tip > 0) this.#coordinatedRestart.noteArrival(Date.now())
@@ -77,7 +89,7 @@ export class Executor implements LedgerListener {
     const first = run?.ledger.header.seq ?? (await findFirstToExecute(ledgers, state))
     if (first === null)
       log.error('the state directory holds no agreed state of the kept ledgers: it is copied from peers')
-    passedOver.resume(first ?? tip)
+    fastForward.resume(first ?? tip)
     backlog.startAt(first ?? tip, tip)
     if (run !== null) {
       this.agreedState.committed(run.ledger)
@@ -109,7 +121,7 @@ export class Executor implements LedgerListener {
         resolve()
       }
       signal.addEventListener('abort', done)
-      this.#interlude = () => work().finally(done)
+      this.#pendingWork = () => work().finally(done)
       this.#wake()
     })
   }
@@ -119,18 +131,19 @@ export class Executor implements LedgerListener {
     await runner.stop()
     await this.#working
     const { unfinished } = this.#runs
-    // A fault may be the doing of the interrupted execution. A request to stop is not.
+    // Attempts are counted on disk, so that an execution that crashes the node is not repeated forever. A clean stop is
+    // not the execution's fault, so its attempt is withdrawn.
     if (unfinished !== null && !lifecycle.hasFailed) await ledgers.executions.withdraw(unfinished)
   }
 
   #wake(): void {
     const { backlog } = this.#options
     if (this.#working !== null || this.#signal.aborted || backlog.next === null) return
-    const interlude = this.#interlude
-    this.#interlude = null
-    if (interlude === null && backlog.size === 0) return
+    const pendingWork = this.#pendingWork
+    this.#pendingWork = null
+    if (pendingWork === null && backlog.size === 0) return
     // After a failure `#working` stays set, and nothing more is executed.
-    this.#working = (interlude?.() ?? this.#step()).then(
+    this.#working = (pendingWork?.() ?? this.#step()).then(
       () => {
         this.#working = null
         this.#wake()
@@ -139,15 +152,15 @@ export class Executor implements LedgerListener {
     )
   }
 
-  /** Executes the next ledger, or moves the backlog on to a ledger whose state it has copied. */
+  /** Executes the next ledger, or copies a newer state and fast-forwards the backlog to it. */
   async #step(): Promise<void> {
     const { backlog } = this.#options
     await backlog.yieldToCatchUp()
     const seq = backlog.next as number
     const unanswered = this.#unsettled?.ledger.header.seq ?? seq
-    if (backlog.isTooLong() && performance.now() >= this.#nextPassOverMs) {
+    if (backlog.isTooLong() && performance.now() >= this.#nextFastForwardMs) {
       if (await backlog.tryCopy((limit) => this.#fastForwardTo(unanswered, limit))) return
-      this.#nextPassOverMs = performance.now() + REPAIR_RETRY_MS
+      this.#nextFastForwardMs = performance.now() + REPAIR_RETRY_MS
     }
     this.#signal.throwIfAborted()
     const ledger = backlog.take(seq) ?? (await this.#read(seq))
@@ -158,7 +171,8 @@ export class Executor implements LedgerListener {
     this.#options.checkpoints?.executing(ledger.header)
     await this.#options.stateRepair.noteSettled(backlog)
     const run = await orNull(this.#runs.execute(ledger, false))
-    // The ledger before this one is damaged, which the scrub repairs meanwhile, or the program is not here yet.
+    // There is no run if the previous ledger is damaged or the program has not been fetched yet. Both are remedied in
+    // the background.
     if (run === null) await pause(REPAIR_RETRY_MS, this.#signal)
     else this.#report(run)
   }
@@ -242,7 +256,8 @@ export class Executor implements LedgerListener {
     if (agreed.status === 'state-only')
       log.warn(`the outputs of ledger ${seq} are dropped: the nodes agreed on its state, and not on its outputs`)
     if (!isConfirmed(result, agreed)) {
-      const [ours, theirs] = [describeResult(result), describeResult(agreed)]
+      const ours = describeResult(result)
+      const theirs = describeResult(agreed)
       log.warn(`our result of ledger ${seq} (${ours}) is not the agreed one (${theirs})`)
       this.observer?.differed(seq)
     }
@@ -251,7 +266,7 @@ export class Executor implements LedgerListener {
     if (agreed.status === 'failed')
       await answers.give({ status: 'failed', ledger, reason: reason ?? 'failed on most nodes' })
     if (agreed.status === 'failed' || !isRolledBack) return isRolledBack
-    // A limit, a crash or a hand in the state directory may have hit this node alone, so one retry is worth it.
+    // A limit, a crash or an outside write to the state may have hit this node alone, so one retry is worthwhile.
     const retry = await orNull(this.#runs.execute(ledger, true))
     if (retry !== null && (await this.#commit(retry, agreed))) return true
     await stateRepair.rollBack()
@@ -281,11 +296,11 @@ export class Executor implements LedgerListener {
 
   /** The run's own outputs go out only if they are the agreed ones. Other agreed outputs come from peers. */
   #answer({ ledger, result, outputs, reason }: Run, agreed: AgreedResult): Promise<void> {
-    const { answers, passedOver } = this.#options
+    const { answers, fastForward } = this.#options
     const { seq } = ledger.header
     const { stateRoot } = result
     if (agreed.status === 'state-only') return answers.give({ status: 'state-only', ledger, stateRoot })
-    if (!isSame(result, agreed)) return passedOver.settle(seq, seq + 1)
+    if (!isSame(result, agreed)) return fastForward.settle(seq, seq + 1)
     return answers.give(
       reason === null ? { status: 'ok', ledger, outputs, stateRoot } : { status: 'failed', ledger, reason }
     )
@@ -304,7 +319,7 @@ export class Executor implements LedgerListener {
 
   /** Copies a recent agreed state, and answers the ledgers from `unanswered` up to it. @returns false when no peer has one */
   async #fastForwardTo(unanswered: number, signal = this.#signal): Promise<boolean> {
-    const { backlog, stateRepair, passedOver, log } = this.#options
+    const { backlog, stateRepair, fastForward, log } = this.#options
     // A copy replaces files that a resident program may hold open, even if it comes to the same root.
     this.#runs.agreedRun = null
     const ledger = await stateRepair.copyNewest(backlog, signal)
@@ -313,7 +328,7 @@ export class Executor implements LedgerListener {
     log.info(`the state of ledger ${seq} is in place: this node does not execute ledgers ${unanswered} to ${seq - 1}`)
     this.#unsettled = null
     backlog.skipTo(seq)
-    await passedOver.settle(unanswered, seq)
+    await fastForward.settle(unanswered, seq)
     return true
   }
 }

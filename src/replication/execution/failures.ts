@@ -1,3 +1,8 @@
+/**
+ * Tracks consecutive failed executions, and formats failures for the operator. Ledgers keep closing when the contract
+ * fails, so without this warning a broken contract could go unnoticed.
+ */
+
 import type { ExecutionOutcome } from '../../contract/index.js'
 import type { Ledger } from '../../model/index.js'
 
@@ -13,7 +18,10 @@ export interface FailureStreak {
 /** This many failures in a row point to a broken contract, and not to a bad input. */
 const MANY = 3
 
-/** Notices a contract that never works: the chain goes on without it, and nobody would look for the fault. */
+/**
+ * Reports a streak immediately if the contract has not worked since the node started, and otherwise after three
+ * failures.
+ */
 export class Failures {
   #hasWorked = false
   #streak: FailureStreak | null = null
@@ -35,7 +43,7 @@ export class Failures {
   }
 }
 
-/** For the operator: the reason, and the request that ran. */
+/** Describes a failure for the operator: its reason, and the request that was running. */
 export function describeFailure({ reason, report }: ExecutionOutcome): string {
   const { suspect } = report ?? {}
   return `${reason ?? 'failed'}${suspect ? `, in message ${suspect.index + 1} of the user ${suspect.user}` : ''}`

@@ -1,3 +1,12 @@
+/**
+ * Answers the ledgers for which this node has no agreed outputs of its own, usually because it copied a newer state
+ * instead of executing them. Their users still wait for outputs.
+ *
+ * The outputs come from the execution record if it is there, and otherwise from peers, verified against the outputs
+ * root in the next ledger's header. For up to two seconds they are delivered in ledger order, ahead of the next
+ * execution. The rest is fetched in the background and delivered in any order.
+ */
+
 import type { Logger } from 'pino'
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import { isDamage, type LedgerStore, orNull } from '../../ledger/index.js'
@@ -15,9 +24,9 @@ export interface FastForwardOptions {
   log: Logger
 }
 
-/** Outputs are fetched for this many of the newest passed-over ledgers. */
-const PASSED_OVER_MAX = 1024
-const FETCHED_AT_ONCE = 8
+/** Outputs are fetched for at most this many of the newest skipped ledgers. */
+const SKIPPED_MAX = 1024
+const CONCURRENT_FETCHES = 8
 /** The next execution waits this long for answers in ledger order. The rest is fetched in the background. */
 const IN_ORDER_MS = 2000
 /** The timeout of one background round keeps silent peers from blocking the other ledgers. */
@@ -28,7 +37,6 @@ const RETRY_MAX_MS = 60_000
 /** The outputs are given up after this many failed rounds, which take more than ten minutes. */
 const FAILED_ROUNDS_MAX = 16
 
-/** Answers the ledgers for which the executor has no agreed outputs, with outputs from their execution records or from peers. */
 export class FastForward {
   readonly #options: FastForwardOptions
   readonly #signal: AbortSignal
@@ -49,9 +57,9 @@ export class FastForward {
   /** Answers the ledgers `from` to `before` - 1: in order while that is quick and users listen, else in the background. */
   async settle(from: number, before: number): Promise<void> {
     const endMs = performance.now() + IN_ORDER_MS
-    let seq = Math.max(from, before - PASSED_OVER_MAX)
-    for (; seq < before && this.#options.answers.hasUsers && performance.now() < endMs; seq += FETCHED_AT_ONCE) {
-      this.#postpone(await this.#answerAll(rangeOf(seq, Math.min(before, seq + FETCHED_AT_ONCE)), false, endMs))
+    let seq = Math.max(from, before - SKIPPED_MAX)
+    for (; seq < before && this.#options.answers.hasUsers && performance.now() < endMs; seq += CONCURRENT_FETCHES) {
+      this.#postpone(await this.#answerAll(rangeOf(seq, Math.min(before, seq + CONCURRENT_FETCHES)), false, endMs))
       if (this.#signal.aborted) return
     }
     this.#postpone(rangeOf(seq, before))
@@ -69,7 +77,7 @@ export class FastForward {
   async #findUnanswered(before: number): Promise<void> {
     const { ledgers } = this.#options
     const unanswered: number[] = []
-    for (const seq of rangeOf(Math.max(ledgers.first(), before - PASSED_OVER_MAX, 1), before)) {
+    for (const seq of rangeOf(Math.max(ledgers.first(), before - SKIPPED_MAX, 1), before)) {
       if (this.#signal.aborted) return
       const next = await orNull(ledgers.header(seq + 1))
       if (next?.result.status !== 'ok' || next.result.outputsRoot === EMPTY_OUTPUTS_ROOT) continue
@@ -81,7 +89,7 @@ export class FastForward {
 
   #postpone(seqs: number[]): void {
     if (seqs.length === 0 || this.#signal.aborted) return
-    this.#late = [...new Set([...this.#late, ...seqs])].sort((a, b) => a - b).slice(-PASSED_OVER_MAX)
+    this.#late = [...new Set([...this.#late, ...seqs])].sort((a, b) => a - b).slice(-SKIPPED_MAX)
     this.#running ??= this.#answerLate()
       .catch((error: unknown) => this.#fail(error))
       .finally(() => {
@@ -90,7 +98,7 @@ export class FastForward {
       })
   }
 
-  /** A damaged old ledger costs its outputs, and must not end the node. */
+  /** A damaged old ledger only loses its outputs, and must not stop the node. */
   #fail(error: unknown): void {
     const { log, lifecycle } = this.#options
     this.#late = []
@@ -102,7 +110,7 @@ export class FastForward {
   async #answerLate(): Promise<void> {
     let failedRounds = 0
     while (!this.#signal.aborted && this.#late.length > 0) {
-      const seqs = this.#late.slice(0, FETCHED_AT_ONCE)
+      const seqs = this.#late.slice(0, CONCURRENT_FETCHES)
       const missing = await this.#answerAll(seqs, true, performance.now() + LATE_MS)
       this.#late = this.#late.filter((seq) => !seqs.includes(seq))
       this.#late.push(...missing)
@@ -114,7 +122,8 @@ export class FastForward {
 
   #giveUp(): void {
     const { length } = this.#late
-    const [first, last] = [Math.min(...this.#late), Math.max(...this.#late)]
+    const first = Math.min(...this.#late)
+    const last = Math.max(...this.#late)
     this.#options.log.warn(
       `outputs of ${length} ledgers from ${first} to ${last} are at no peer: this node cannot deliver them to its users`
     )
@@ -148,7 +157,11 @@ export class FastForward {
 
 export type SettlementSources = Omit<FastForwardOptions, 'answers'>
 
-/** Reads the outcome of a ledger below the tip, with outputs from peers if need be. @returns null when the ledger is pruned or damaged */
+/**
+ * Reads the outcome of a ledger below the tip, and fetches its outputs from peers if they are not stored.
+ *
+ * @returns 'missing' if no peer supplies the outputs, and null if the ledger is pruned or damaged
+ */
 export async function learnSettlement(
   { ledgers, peers, lifecycle, log }: SettlementSources,
   seq: number,

@@ -1,4 +1,15 @@
-/** How a ledger's signed requests reach the contract, and how their answers are recorded and read back. */
+/**
+ * Connects a ledger's signed requests to the contract, which only reads and writes one byte stream per user.
+ *
+ * Before the execution, `usersOf` numbers the requests and wraps each in a frame with an id (`request-frames.ts`).
+ * Afterwards, `recordAnswers` finds the frame that answers each id, and adds an answers record to the outputs. The
+ * record has one row per request, with a Merkle leaf and the position of the answer. It is agreed and stored with the
+ * other outputs, so any node can later read answers from it (`RecordedAnswers`) and build receipts.
+ *
+ * A raw request has no frame. Its answer is its user's whole output, less the frames that answer other requests.
+ *
+ * All nodes must compute the same bytes here, in every release. protocols/receipts.md specifies them.
+ */
 
 import { isUtf8 } from 'node:buffer'
 import { UINT32_MAX } from '../../codec/canonical.js'
@@ -26,8 +37,8 @@ export interface BatchPlace {
   user: PublicKey
   first: number
   count: number
-  /** What tells a sole batch from others with its claim. */
-  sole?: { id: Hash; nonce: string }
+  /** Set for an idempotent batch. It distinguishes the batch from others with the same deduplication key. */
+  idempotent?: { id: Hash; nonce: string }
 }
 
 interface OpenedBatch extends BatchPlace {
@@ -59,7 +70,7 @@ export function stoppedIn(ledger: Ledger): StoppedRequests[] | undefined {
 
 export const hasBatches = (ledger: Ledger): boolean => workOf(ledger).some(isBatch)
 
-/** A ledger is opened before its execution and after it. */
+/** Caches the decoded batches, which are needed both before and after the execution. */
 const opened = new WeakMap<Ledger, Map<Hash, OpenedBatch>>()
 
 function openBatches(ledger: Ledger, config: Interface): Map<Hash, OpenedBatch> {
@@ -91,7 +102,10 @@ export function usersOf(ledger: Ledger, config: Interface): ExecutionUser[] {
   return [...users.values()]
 }
 
-/** A contract finds its users sorted by key, so without this the lowest key would come first in every ledger. */
+/**
+ * Returns the order in which the contract should serve the senders, as indexes into the ledger's users. These are
+ * sorted by key, so without this order the lowest key would come first in every ledger.
+ */
 export function orderOf(ledger: Ledger, config: ConsensusConfig): number[] | undefined {
   if (wireOf(config) < WIRE.unforeseenOrder) return undefined
   const senders = new Set(workOf(ledger).map(({ user }) => user))
@@ -106,7 +120,8 @@ export function recordAnswers(ledger: Ledger, config: Interface, outputs: UserOu
   if (batches.length === 0) return outputs
   const { seq, timeMs, result, proposals } = ledger.header
   const size = batches.reduce((sum, { count }) => sum + count, 0)
-  // No user sees the proposals. The hash of the output list thus confirms no guess of what others were sent.
+  // Users never see the proposal hashes. With this salt, the hash of the output list cannot confirm a guess of what
+  // others were sent.
   const salt = taggedHash(SALT_DOMAIN, Buffer.from(proposals.join(''), 'hex'))
   const record = AnswersRecord.create(size, { seq, timeMs, configHash: Buffer.from(result.configHash, 'hex') }, salt)
   const frames = new RequestFrames(ledger.hash)
@@ -176,7 +191,7 @@ function rawAnswerOf(output: Uint8Array, config: Interface): RequestAnswer | nul
 export class RecordedAnswers {
   readonly record: AnswersRecord
   readonly outputs: readonly UserOutput[]
-  /** By the batch's id in the log. */
+  /** The batches by their id in the deduplication log. */
   readonly batches = new Map<Hash, BatchPlace>()
   readonly #config: Interface
   readonly #byUser: Map<PublicKey, BatchPlace[]>
@@ -198,8 +213,8 @@ export class RecordedAnswers {
       if (!isBatch(input)) this.#mixed.add(input.user)
       else {
         const { id, user, batch } = input
-        const sole = batch.claim !== undefined && { sole: { id, nonce: batch.nonce } }
-        this.batches.set(loggedIdOf({ id, batch }), { user, first, count: batch.requests, ...sole })
+        const idempotent = batch.claim !== undefined && { idempotent: { id, nonce: batch.nonce } }
+        this.batches.set(loggedIdOf({ id, batch }), { user, first, count: batch.requests, ...idempotent })
         first += batch.requests
       }
     }

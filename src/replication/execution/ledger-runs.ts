@@ -1,3 +1,13 @@
+/**
+ * Performs one execution for the `Executor`: it installs the agreed program, runs the contract, hashes the changed
+ * state, and records the result. A failed run is rolled back here. A successful run stays uncommitted, because the next
+ * ledger decides whether it counts.
+ *
+ * The order of the writes makes crashes safe. The attempt is counted first, so that a contract that brings the node
+ * down is given up after a few tries. The new state is made durable before the result is recorded, because a restart
+ * trusts the record.
+ */
+
 import { ContractError, type ExecutionOutcome } from '../../contract/index.js'
 import { ATTEMPTS_MAX } from '../../ledger/index.js'
 import type { ConsensusConfig, Hash, Ledger, LedgerHeader } from '../../model/index.js'
@@ -15,14 +25,16 @@ interface Watchers {
   readonly observer: ExecutionObserver | null
 }
 
-/** Runs the contract for one ledger at a time, and records the result. A failed run is rolled back. */
 export class LedgerRuns {
   lastExecution: LastExecution | null = null
   /** The header of the ledger executed last, which the store may have pruned since. */
   #previous: LedgerHeader | null = null
   /** The ledger whose attempt is counted and has not ended. */
   unfinished: Ledger | null = null
-  /** The root that the contract's last run has left, once the network has agreed with that run. */
+  /**
+   * The state root of the contract's last run, once the network has agreed with it. A resident program keeps running
+   * only if the next ledger builds on this root. Null forces a new process.
+   */
   agreedRun: Hash | null = null
   readonly #options: ExecutorOptions
   readonly #signal: AbortSignal
@@ -36,7 +48,12 @@ export class LedgerRuns {
     this.#watchers = watchers
   }
 
-  /** @param isAgreed the network keeps the result, so this node keeps it too while its disk allows */
+  /**
+   * Returns null if the agreed program is not available yet.
+   *
+   * @param isAgreed the network has already kept this execution, so request budgets and the check for disk space do not
+   * apply
+   */
   async execute(ledger: Ledger, isAgreed: boolean): Promise<Run | null> {
     const { programs, trials } = this.#options
     // Reads get a new program even if its first ledger is skipped.
@@ -123,7 +140,8 @@ export class LedgerRuns {
     try {
       stateRoot = (await state.scan(outcome.written)).root
     } catch (error) {
-      // Other errors are faults of this machine, and no result. The disk can fill when hard links become files.
+      // Other errors are faults of this machine, and must not become a result. The scan can fill the disk when it turns
+      // hard links into files.
       if (!isStateError(error, 'unsupported-entry', 'limit', 'changing', 'disk-full')) throw error
       return await this.#undo(ledger, error.message, durationMs)
     }

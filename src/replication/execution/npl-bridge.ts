@@ -1,3 +1,12 @@
+/**
+ * The party line (NPL, HotPocket's "node party line") lets the contract instances on different validators exchange
+ * messages while they execute the same ledger. This file is its network side: it signs, rate-limits and gossips the
+ * local contract's messages, and verifies and delivers those of other validators.
+ *
+ * Each execution finishes with an end message, which tells the other instances that nothing more will come.
+ * `party-line.ts` wires the bridge up, and `src/contract/party-line` orders the messages for the contract.
+ */
+
 import type { Logger } from 'pino'
 import { BoundedMap } from '../../base/collections/index.js'
 import { TokenBucket } from '../../base/rates/token-bucket.js'
@@ -23,7 +32,7 @@ export interface NplBridgeOptions {
   log: Logger
   /** The last ledger. */
   tipSeq: () => number
-  /** Only validators speak on the party line. */
+  /** Only validators may send on the party line. */
   isValidator: (key: PublicKey) => boolean
   /** With `again`, the bytes are sent even if they were published before. */
   publish: (bytes: Uint8Array, again: boolean) => void
@@ -49,7 +58,6 @@ const RELAYED_BURST_MS = 200
 const LEDGERS_AROUND = 16
 const HEARD_MAX = 65_536
 
-/** Carries the party line between the contract runner and the network, signed by the node whose contract speaks. */
 export class NplBridge {
   readonly #options: NplBridgeOptions
   readonly #messages = new TokenBucket(MESSAGES_PER_SECOND, MESSAGES_BURST)

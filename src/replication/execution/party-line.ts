@@ -1,3 +1,8 @@
+/**
+ * Wires `NplBridge` to the contract runner and the network. The party line is the channel on which the validators'
+ * contract instances exchange messages during an execution.
+ */
+
 import type { Logger } from 'pino'
 import type { ContractRunner } from '../../contract/index.js'
 import type { Signer } from '../../crypto/index.js'

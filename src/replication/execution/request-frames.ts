@@ -1,4 +1,12 @@
-/** The frames in which a contract gets signed requests and answers them, as protocols/messages.md specifies frames. */
+/**
+ * Encodes signed requests as frames for the contract, and finds the answering frames in its output.
+ * protocols/messages.md specifies frames. One looks like this, with RS (0x1e), LF and backslash escaped in the payload:
+ *
+ * `RS <20 digits of the ledger's hash><5-digit request number> SP <kind> SP <payload> LF`
+ *
+ * The code works on single bytes, because it runs for every request of every ledger.
+ */
+
 import type { Hash, RequestAnswer } from '../../model/index.js'
 
 const START = 0x1e
@@ -42,16 +50,21 @@ export class RequestFrames {
       for (let index = 0; index < message.length; index++) if (isSpecial(message[index])) size++
     }
     const frames = Buffer.allocUnsafe(size)
-    let [at, next] = [0, first]
+    let at = 0
+    let next = first
     for (const message of messages) {
       frames.set(head, at)
-      for (let left = next++, place = at + ID_END - 1; left > 0; left = Math.floor(left / 10))
+      // The head has zeros for the request's number, whose digits are filled in from the right.
+      for (let left = next, place = at + ID_END - 1; left > 0; left = Math.floor(left / 10))
         frames[place--] = ZERO + (left % 10)
+      next++
       at += head.length
       for (let index = 0; index < message.length; index++) {
         const byte = message[index] as number
         if (isSpecial(byte)) frames[at++] = ESCAPE
-        frames[at++] = byte === START ? ESCAPED_START : byte === END ? ESCAPED_END : byte
+        if (byte === START) frames[at++] = ESCAPED_START
+        else if (byte === END) frames[at++] = ESCAPED_END
+        else frames[at++] = byte
       }
       frames[at++] = END
     }

@@ -1,4 +1,17 @@
-/** Finds where executions continue after a restart, from the execution records and the state on disk. */
+/**
+ * Crash recovery for the executor: it matches the state on disk to the stored ledgers, and finds where execution
+ * continues. `Executor.start` tries three steps in order:
+ * - `findUncommittedRun`: the last execution finished and was recorded, but not committed. It is resumed, not
+ *   repeated.
+ * - `commitIfAgreed`: a ledger has agreed on the preserved state, but a power cut undid its commit. It is committed
+ *   again.
+ * - `findFirstToExecute`: execution continues at the newest ledger that builds on the committed state, or a little
+ *   earlier if outputs are missing.
+ *
+ * If no ledger matches, the executor copies the state from peers. The preserved state is the durable, not yet committed
+ * result of an execution (`StateStore.preserve`).
+ */
+
 import { configHashOf, EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
 import type { ExecutionResult, Hash } from '../../model/index.js'
@@ -41,7 +54,7 @@ export async function findUncommittedRun(
     if (outputs === null && !(await needsNoOutputs(ledgers, seq, run.result))) return null
     if ((await examine(state, result.stateRoot)) !== result.stateRoot) return null
     if (hasOtherBase) await state.noteLostCommits(stateRoot)
-    // The journal lacks this state after damage, or if an earlier release has executed the ledger.
+    // The state's journal lacks this state after damage, or if an earlier release executed the ledger.
     await state.preserve()
     return outputs === null ? { ...run, outputs: [], lacksOutputs: true } : { ...run, outputs }
   }
@@ -49,8 +62,9 @@ export async function findUncommittedRun(
 }
 
 /**
- * For an execution that did not run on the committed state. A damaged journal ends at an older root, and the snapshot may
- * lag as far. Going back to that root would destroy the result in the state directory.
+ * Decides whether to keep a recorded execution that did not start from the committed state. If the state's journal is
+ * damaged, the committed root is an older one, and going back to it would destroy the newer result in the state
+ * directory.
  */
 async function isAheadOfCommits(ledgers: LedgerStore, seq: number, result: Hash, committed: Hash): Promise<boolean> {
   if (result === committed) return false

@@ -1,3 +1,9 @@
+/**
+ * A `Run` is this node's local outcome of executing one ledger. These pure functions build the contract's input from a
+ * ledger, build a run from the contract's outcome, decide which ledgers need no execution, and compare a local result
+ * with the agreed one.
+ */
+
 import { configHashOf, EMPTY_OUTPUTS_ROOT, hasWork, outputsRootOf } from '../../codec/index.js'
 import { ledgerSecretOf } from '../../codec/ledger-secret.js'
 import { isOnTrial } from '../../consensus/trial.js'
@@ -41,7 +47,10 @@ function unchanged({ header }: Ledger, status: ExecutionResult['status']): Execu
   return { status, stateRoot, outputsRoot: EMPTY_OUTPUTS_ROOT, configHash }
 }
 
-/** Adds what the program's marks have shown. The other validators need it to find a bad request. */
+/**
+ * Adds the report of which request was running when the execution failed, and of how fast requests ran. Consensus needs
+ * it to isolate a bad request (protocols/retries.md).
+ */
 export function withReport(run: Run, outcome: ExecutionOutcome): Run {
   if (outcome.report === undefined) return run
   return { ...run, result: { ...run.result, report: outcome.report }, costs: outcome.costs }
@@ -62,10 +71,11 @@ export function completedRun(ledger: Ledger, agreed: ConsensusConfig, outcome: E
 }
 
 /**
- * An empty ledger after a ledger with inputs exists only to agree on their result, and starts no `fdlist` contract. A
- * `hotpocket` contract may count ledgers, and runs for each one after the genesis. A program's trial always runs.
+ * Decides whether a ledger is skipped, which means that the contract does not run for it. An empty ledger after a
+ * ledger with inputs exists only to agree on their result, so an `fdlist` contract skips it. A `hotpocket` contract may
+ * count ledgers, and runs for each one after the genesis. The trial ledger of a new program always runs.
  *
- * @returns null if the answer depends on the ledger before, and `headerOf` lacks that
+ * @returns null if the answer depends on the previous ledger, and `headerOf` lacks it
  */
 export async function findSkipped(
   { header, config }: Pick<Ledger, 'header' | 'config'>,
@@ -120,7 +130,8 @@ export function describeResult({ status, stateRoot, outputsRoot }: AgreedResult)
 /** A ledger as the contract sees it: every user, with the inputs in the ledger's order. */
 export function executionOf(ledger: Ledger, config: ConsensusConfig): Execution {
   const { seq, timeMs } = ledger.header
-  const [stopped, order] = [stoppedIn(ledger), orderOf(ledger, config)]
+  const stopped = stoppedIn(ledger)
+  const order = orderOf(ledger, config)
   const secret = ledgerSecretOf(ledger.header)
   const users = usersOf(ledger, config)
   return { seq, lcl: ledger.hash, secret, timeMs, unl: config.unl, users, config, stopped, order }

@@ -1,3 +1,10 @@
+/**
+ * The executor's means of getting back to an agreed state, from the cheapest to the most expensive:
+ * - Roll the state directory back to the snapshot, which is the local copy of the last committed state.
+ * - Verify the blocks of either copy against their hashes, and repair a damaged copy from the other.
+ * - Copy a recent agreed state from peers. The target is always a root that a stored ledger names.
+ */
+
 import type { Logger } from 'pino'
 import { isDiskFull, messageOf } from '../../base/thrown.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
@@ -23,13 +30,15 @@ const COPY_TRIES = 5
 const COPY_RETRY_MS = 50
 /** No state is copied for this long after a state that the file system could not hold. */
 const NOT_KEPT_PAUSE_MS = 30_000
-/** The ledger that agrees on the peers' state arrives here about as soon as there. */
+/**
+ * How long to wait for the ledger that agrees on the state that peers offer. It arrives here about as soon as there.
+ */
 const LEDGER_WAIT_MS = 2000
 const LEDGER_POLL_MS = 25
 /** Peers whose state is older than this many ledgers are behind themselves. */
 const LEDGERS_BACK_MAX = 64
 /** After a full read, none follows for this multiple of its time. A contract may cause differing results in every ledger. */
-const REREAD_REST_FACTOR = 9
+const REREAD_PAUSE_FACTOR = 9
 const REREAD_BLOCKS = 1024
 
 export interface StateRepairOptions {
@@ -40,7 +49,6 @@ export interface StateRepairOptions {
   signal: AbortSignal
 }
 
-/** Brings the state directory back to an agreed state: from the snapshot where possible, else from peers. */
 export class StateRepair {
   /** The copy under way or the last copy, with the time of its last progress in ms since the epoch. */
   copy: { progress: SyncProgress; atMs: number; running: boolean } | null = null
@@ -53,7 +61,7 @@ export class StateRepair {
   #nextRereadMs = 0
   /** The last pass that has met an error. Each pass logs only its first. */
   #failedPass: Verifier | null = null
-  /** The ledgers in a row that this node has settled while it was in step. */
+  /** The number of consecutive ledgers that this node has settled without being behind. */
   #inStep = 0
 
   constructor(options: StateRepairOptions) {
@@ -78,7 +86,10 @@ export class StateRepair {
     }
   }
 
-  /** True once after each repair of the state directory. A resident program may remember damaged data, and must start anew. */
+  /**
+   * Returns true once after each repair of the state directory. A resident program may have cached damaged data, and
+   * must restart.
+   */
   takeRewritten(): boolean {
     const isRewritten = this.#isRewritten
     this.#isRewritten = false
@@ -103,7 +114,10 @@ export class StateRepair {
     this.#isDamaged = true
   }
 
-  /** Verifies the whole state directory at once. Call this when a result has differed, which damage would explain. */
+  /**
+   * Verifies the whole state directory without pauses. Call this when a result has differed, which damage would
+   * explain.
+   */
   async reread(): Promise<void> {
     const { state, signal } = this.#options
     const startMs = performance.now()
@@ -111,10 +125,10 @@ export class StateRepair {
     const verifier = state.beginVerifying('state')
     while (!verifier.isDone && !signal.aborted) await this.verify(verifier, REREAD_BLOCKS)
     const endMs = performance.now()
-    this.#nextRereadMs = endMs + REREAD_REST_FACTOR * (endMs - startMs)
+    this.#nextRereadMs = endMs + REREAD_PAUSE_FACTOR * (endMs - startMs)
   }
 
-  /** A copy that was given up leaves what it has fetched. That is of no use once a replay has caught up. */
+  /** Removes the files of an aborted copy once the replay has caught up, because no later copy will reuse them. */
   async noteSettled(backlog: Backlog): Promise<void> {
     this.#inStep = backlog.size > USUAL_BACKLOG ? 0 : this.#inStep + 1
     if (this.#inStep !== FEW_LEDGERS) return

@@ -1,16 +1,24 @@
+/**
+ * Finds silent disk corruption in the contract's state, before it makes this node's results differ. `StateRepair`
+ * checks and repairs the blocks, and this file only schedules that work.
+ */
+
 import type { Logger } from 'pino'
 import type { StateCopy, StateStore } from '../../state/index.js'
 import { pause } from '../pause.js'
 import type { Executor } from './executor.js'
 import type { StateRepair } from './state-repair.js'
 
-/** The scrub leaves a starting node time to find its place in the chain. */
+/** The delay of the first pass, which lets a starting node resume execution first. */
 const START_MS = 2000
 /** The time between the starts of two passes. */
 const PERIOD_MS = 24 * 60 * 60 * 1000
 /** The usual slice, 1 MiB. A ledger that closes during a slice waits for its end. */
 const SLICE_BLOCKS = 16
-/** Long executions leave few turns. A slice therefore grows by one block for each such wait, up to 64 MiB. */
+/**
+ * Long executions leave few gaps for slices. A slice therefore grows by one block for every 4 ms that it waited, up to
+ * 64 MiB.
+ */
 const WAIT_PER_BLOCK_MS = 4
 const SLICE_BLOCKS_MAX = 1024
 /** A pause takes this multiple of its slice, so a pass costs at most a twentieth of the time. */

@@ -1,4 +1,16 @@
-/** The one rule of all fetches: a source that is slower than another can be is replaced. See protocols/sync.md. */
+/**
+ * Chooses the peer from which to download something: ledgers, proposals, outputs, state or programs. Any peer may be
+ * slow or malicious, and no fixed timeout suits both fast and slow links. So this uses hedged requests: a source is
+ * replaced when another proves quicker. See "Choosing a source" in protocols/sync.md.
+ * - A piece is what one call of `get` fetches, such as a range of ledgers. A `Race` holds its open requests.
+ * - A trial is an additional request for the same piece to another source, the rival.
+ * - A lap is the interval after which the open requests are compared, and those that lag are dropped.
+ * - The leader is the source that last overtook another. It is asked first for the next piece.
+ *
+ * For example, peer A trickles its answer. After 500 ms, B is asked as well and finishes first. B then gets the next
+ * piece, and A is asked last for a minute. Trials become rarer while data flows, since the local link may be the limit.
+ */
+
 import type { Logger } from 'pino'
 import { BoundedMap } from '../../base/collections/index.js'
 import { messageOf } from '../../base/thrown.js'
@@ -9,7 +21,7 @@ import { type Ask, LAP_MS, Race, type Turn } from './race.js'
 
 /** A peer aborts its answer after this long. A shorter limit would only keep a slow link from ever finishing. */
 export const ANSWER_MS_MAX = 180_000
-/** Fewer bytes between two trials strain no link, so the trials need not become rarer. */
+/** Below this many bytes between two trials, the link is not the bottleneck, so trials need not become rarer. */
 const FEW_BYTES = 4096
 const PAUSE_MS_MAX = 30_000
 /** After a rival's bytes were wasted, this many laps pass without a trial. */
@@ -20,7 +32,7 @@ const DEMOTION_MS = 60_000
 /** This bound exceeds the number of connections. */
 const DEMOTED_MAX = 1024
 
-/** The options of a request that is made in a turn. The timeouts say when a source counts as gone. */
+/** Returns the request options for one attempt. The timeouts only decide when a source counts as gone. */
 export function optionsOf(
   { signal, onBytes }: Turn,
   maxResponseBytes: number,
@@ -69,7 +81,10 @@ export class Fetch {
   #requests = 0
   /** The source that has replaced another. */
   #leader: PublicKey | undefined
-  /** A rival whose trial was cut short by the end of a piece. It starts level at the next piece. */
+  /**
+   * A rival whose trial was cut short because the piece was finished. At the next piece it starts together with the
+   * first source.
+   */
   #latecomer: PublicKey | undefined
   /** The time that earlier pieces waited for sources. */
   #waitedMs = 0
@@ -84,7 +99,8 @@ export class Fetch {
   }
 
   /**
-   * Gets the next piece. `ask` may run for several sources at once, and none of them runs on after the return.
+   * Gets the next piece. `ask` may run for several sources concurrently, and all those calls have ended when this
+   * returns.
    *
    * @param what names the piece in the log
    * @returns null when every source has failed, or the signal is aborted
@@ -110,7 +126,10 @@ export class Fetch {
     return race.winner?.value ?? null
   }
 
-  /** Lets a source that has news skip the wait for a trial. A liar can make that wait long with an endless answer. */
+  /**
+   * Lets a source that has just announced the data skip the wait for a trial. A malicious source can make that wait
+   * long with an endless answer.
+   */
   invite(source: PublicKey): void {
     this.#invited.add(source)
   }
@@ -143,7 +162,8 @@ export class Fetch {
     if (this.#latecomer !== undefined && this.#rivals(race).includes(this.#latecomer))
       this.#enter(race, this.#latecomer)
     else this.#tryRival(race)
-    let [failures, isOverdue] = [0, false]
+    let failures = 0
+    let isOverdue = false
     while (!race.isOver && !signal.aborted) {
       if (race.isEmpty) {
         if (!this.#refill(race)) return

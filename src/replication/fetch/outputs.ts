@@ -1,3 +1,8 @@
+/**
+ * The client of the `outputs` request, for a node that needs a ledger's outputs without having computed them. The
+ * answer is verified against the agreed outputs root, so any peer can supply it.
+ */
+
 import type { Logger } from 'pino'
 import { CodecError, decodeOutputList, LIMITS, outputsRootOf } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'

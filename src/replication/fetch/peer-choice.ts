@@ -1,3 +1,8 @@
+/**
+ * A thin facade over `Network` for the replication code. It lists the connected validators and the peers that have a
+ * given ledger, publishes gossip, and updates the network layer after each closed ledger.
+ */
+
 import type { Logger } from 'pino'
 import type { Hash, Ledger, PublicKey, UserOutput } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
@@ -5,7 +10,6 @@ import type { Chain, LedgerListener } from '../driver/chain.js'
 import { Demotions } from './fetch.js'
 import { fetchOutputs } from './outputs.js'
 
-/** Chooses the connected peers to ask, and publishes to all of them. */
 export class PeerChoice implements LedgerListener {
   readonly #network: Network
   readonly #chain: Chain
@@ -58,7 +62,8 @@ export class PeerChoice implements LedgerListener {
 
   ledgerClosed({ config }: Ledger): void {
     if (config !== null) this.#network.setMembers(config.unl)
-    // A peer that missed this ledger fetches it whole. Early messages about the next ledger are resent by their authors.
+    // Queued consensus messages are withdrawn. A peer that missed this ledger fetches it whole, and early messages
+    // about the next ledger are resent by their authors.
     this.#network.withdraw('consensus')
     this.#network.updateSelf()
   }

@@ -1,3 +1,9 @@
+/**
+ * The client of the `proposals` request. `ProposalPool` uses it when a gossiped proposal came without its large parts,
+ * and when a vote's hint names proposals that this node lacks. Each answer must be a requested proposal, correctly
+ * signed and with all its parts.
+ */
+
 import type { Logger } from 'pino'
 import {
   CodecError,
@@ -31,12 +37,14 @@ interface Search {
   isWanted: IsWanted | undefined
 }
 
-/** A request for parts may reach a peer before the proposal does, so it must not hold back the request for a hint. */
+/**
+ * Returns the key by which open requests are deduplicated. A request for parts may reach a peer before the proposal
+ * does, so it must not suppress a later request for a hint.
+ */
 function nameOfRequest({ isWanted }: Search, peer: PublicKey, hash: Hash): string {
   return `${isWanted === undefined ? 'parts' : 'hint'} ${peer} ${hash}`
 }
 
-/** Fetches whole proposals from peers. */
 export class ProposalFetcher {
   readonly #network: Network
   readonly #networkId: Hash

@@ -1,11 +1,19 @@
-/** The open requests for one piece of a fetch. protocols/sync.md states the rule, and fetch.ts decides whom to ask. */
+/**
+ * Runs concurrent requests for the same piece of data to several peers. The first complete answer wins. At the end of
+ * each interval, called a lap, the requests that lag behind are aborted. `fetch.ts` decides whom to ask and when, and
+ * protocols/sync.md states the rule.
+ *
+ * The race has its own clock, which stops while this node does local work such as a disk write, so that no peer is
+ * blamed for that time.
+ */
+
 import type { PublicKey } from '../../model/index.js'
 
 /** The shortest lap, and so the longest that a slow source goes without a rival at the start of a fetch. */
 export const LAP_MS = 500
 /**
- * A lap lasts at least this share of the race so far. Bytes prove nothing until the answer is checked, so a source may
- * lead with rubbish. Growing laps let an honest rival finish all the same.
+ * A lap lasts at least this share of the race so far. Bytes prove nothing until the answer is verified, so a source may
+ * take the lead with garbage. Growing laps let an honest rival finish all the same.
  */
 const LAP_SHARE = 1 / 8
 /** A request that is behind goes on only if it is more than this many times as fast as those ahead. */
@@ -81,7 +89,10 @@ export class Race<T> {
     return this.ageMs >= this.#lapStartMs + this.lapMs
   }
 
-  /** The newest open request, if it began in this lap and behind another. Losing now would say nothing about it. */
+  /**
+   * The source of the newest open request, if that began during this lap and after another. Losing now says nothing
+   * about its speed.
+   */
   get latecomer(): PublicKey | undefined {
     const [source, runner] = [...this.#open].at(-1) ?? []
     return runner !== undefined && runner.startMs > 0 && runner.startMs >= this.#lapStartMs ? source : undefined
@@ -106,12 +117,13 @@ export class Race<T> {
    * @returns the bytes that were received in vain
    */
   endLap(): number {
-    let [paceAhead, wasted] = [-1, 0]
+    let speedAhead = -1
+    let wasted = 0
     const heard = [...this.#open].filter(([, { bytes }]) => bytes > 0)
     for (const [source, runner] of heard.sort(([, a], [, b]) => b.bytes - a.bytes)) {
-      const pace = runner.lapBytes / Math.max(1, this.ageMs - Math.max(this.#lapStartMs, runner.firstByteMs))
+      const speed = runner.lapBytes / Math.max(1, this.ageMs - Math.max(this.#lapStartMs, runner.firstByteMs))
       runner.lapBytes = 0
-      if (pace > FASTER * paceAhead) paceAhead = pace
+      if (speed > FASTER * speedAhead) speedAhead = speed
       else if (runner.startMs <= this.#lapStartMs) {
         wasted += runner.bytes
         this.#close(source)

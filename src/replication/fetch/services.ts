@@ -1,3 +1,8 @@
+/**
+ * The server side of the three basic requests between peers: proposals by hash, ledgers by range, and the outputs of a
+ * ledger. Each has limits on size and concurrency. protocols/sync.md specifies them.
+ */
+
 import {
   bytesToHex,
   decodeCanonical,
@@ -37,7 +42,7 @@ const PROPOSALS_REQUEST_BYTES = LIMITS.validators * 40
 /** An answer that has reached the tip waits this long for the next ledger. */
 const FOLLOW_MS = 250
 
-/** Answers what peers ask for: proposals by hash, ledgers by range, outputs by ledger. */
+/** Registers the three request handlers. */
 export async function serve(network: Network, pool: ProposalPool, ledgers: LedgerStore): Promise<void> {
   await network.handle(
     SERVICES.proposals,
@@ -71,7 +76,7 @@ export async function serve(network: Network, pool: ProposalPool, ledgers: Ledge
   )
 }
 
-/** @param askerWire the newest wire version that the asking peer speaks */
+/** @param askerWire the newest wire version that the asking peer supports */
 async function* serveProposals(
   pool: ProposalPool,
   request: Uint8Array,
@@ -85,7 +90,8 @@ async function* serveProposals(
   for (const hash of new Set(names)) {
     const whole = pool.whole(hash)
     if (whole === undefined) continue
-    // A liar's hint can make an older release ask for a proposal that it cannot read. It would blame this node for it.
+    // A malicious hint can make an older release ask for a proposal that it cannot decode, and it would then penalize
+    // this node.
     const needed = wireNeededFor(pool, hash)
     if (needed <= WIRE.oldestPeer || needed <= (askerWire() ?? WIRE.newest)) yield encodeProposalMessage(whole)
   }

@@ -1,3 +1,9 @@
+/**
+ * State sync over the network: it serves chunks of this node's state to peers, copies a state from peers, and compares
+ * the local state with a peer's. The algorithms are in `src/state`, which verifies each chunk by its hash. This file
+ * connects them to the `state` request, and `state-sources.ts` chooses the peers.
+ */
+
 import type { Logger } from 'pino'
 import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
@@ -18,9 +24,9 @@ import {
 import { ANSWER_MS_MAX } from './fetch.js'
 import { ANSWER_BYTES, askStateRoot, STATE_SERVICE, StateSources } from './state-sources.js'
 
-/** A path in a state, its hash and numbers, for each chunk wanted. */
+/** Allows for a path, a hash and a few numbers for each requested chunk. */
 const REQUEST_BYTES = REQUEST_CHUNKS_MAX * 5000
-/** Requests of one peer: about 2 MiB each, so that a copy runs at some hundred MB/s and no faster. */
+/** The request rate per peer. An answer has about 2 MiB, so a copy runs at no more than a few hundred MB/s. */
 const RATE_LIMIT = { perSecond: 200, burst: 400 }
 const PARALLEL = { perPeer: 8, observers: 16 }
 

@@ -1,4 +1,11 @@
-/** Finds the peers that have a state, spreads requests among them, and has them keep the state during the copy. */
+/**
+ * The client side of a state copy: it finds the peers that have a state, and spreads the chunk requests among them.
+ *
+ * Peers keep executing during a copy, so the wanted state would soon be overwritten. Asking a peer for a state root
+ * therefore pins that state there for a minute. A peer that has pinned it is called a keeper, and this file renews the
+ * pins until the copy has ended. See "Copying the state" in protocols/sync.md.
+ */
+
 import { setTimeout as delay } from 'node:timers/promises'
 import { messageOf } from '../../base/thrown.js'
 import { HASH_BYTES, hexToBytes } from '../../codec/index.js'
@@ -25,7 +32,7 @@ const ASK_INTERVAL_MS = 8
 const CHUNK_TIMEOUTS = { firstByteMs: 5000 }
 /** A root has only 40 bytes. */
 const ROOT_TIMEOUTS = { ...CHUNK_TIMEOUTS, totalMs: 15_000 }
-/** Sources that keep a root for this node. */
+/** The most peers that are asked to pin a root for this node. */
 const KEEPERS_MAX = 8
 /** Sources drop a root after a minute without requests. */
 const KEEP_INTERVAL_MS = 15_000
@@ -46,7 +53,7 @@ export async function findRoots(network: Network, signal: AbortSignal): Promise<
   const ask = async (peer: PublicKey): Promise<void> => {
     const asking = AbortSignal.any([signal, ending.signal])
     const root = await askStateRoot(network, peer, asking)
-    // Earlier versions keep only what they are asked for by name.
+    // Earlier releases pin a root only when a request names it.
     if (!(await keepsRoot(network, peer, root, asking))) return
     votes.set(root, (votes.get(root) ?? 0) + 1)
     hasNamed()

@@ -1,3 +1,11 @@
+/**
+ * Both sides of the `voted-until` request, which helps a validator that has lost its journal to vote again.
+ *
+ * Such a validator abstains until a ledger closes that it cannot have voted on before. Normally the ledger's time shows
+ * that. If ledger time runs ahead of the clocks, it does not, so the validator asks the others for the highest ledger
+ * that they have voted on. See "Without its journal" in protocols/consensus.md.
+ */
+
 import type { Logger } from 'pino'
 import { CodecError, decodeCanonical } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
@@ -29,10 +37,7 @@ export interface VotedUntilPollOptions {
   signal: AbortSignal
 }
 
-/**
- * Asks the other validators how far they have voted. Their answers end the abstention after the loss of a journal,
- * where agreed time is ahead of the clocks and cannot end it.
- */
+/** Polls the other validators while the abstention lasts, and passes their answers to the consensus core. */
 export class VotedUntilPoll {
   readonly #options: VotedUntilPollOptions
   readonly #asking = new Set<PublicKey>()
@@ -44,12 +49,12 @@ export class VotedUntilPoll {
 
   start(): void {
     if (this.#options.driver.abstentionEndedBy !== null) return
-    this.#timer = setInterval(() => this.#look(), ASK_EVERY_MS)
+    this.#timer = setInterval(() => this.#poll(), ASK_EVERY_MS)
     this.#options.signal.addEventListener('abort', () => clearInterval(this.#timer))
-    this.#look()
+    this.#poll()
   }
 
-  #look(): void {
+  #poll(): void {
     const { driver, peers } = this.#options
     if (driver.abstentionEndedBy !== null) clearInterval(this.#timer)
     // No question is needed while agreed time will end the abstention soon.

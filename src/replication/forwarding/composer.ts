@@ -1,3 +1,11 @@
+/**
+ * Fills a validator's proposal from two sources: the inputs of its own users, and the forwards that observers have
+ * sent. Both share the capacity of one ledger, so they alternate in being served first and neither starves.
+ * `ProposalSource` calls it.
+ *
+ * A listener is a connected user without an input, whom a ledger lists so that the contract can send to that user.
+ */
+
 import { PROPOSAL_LIMITS } from '../../codec/index.js'
 import type { ProposalUser } from '../../model/index.js'
 import type { PendingInputs, Selection } from '../../users/index.js'
@@ -11,11 +19,11 @@ export interface Supply {
   /** False while the pending inputs are forwarded instead. Defaults to true. */
   takesOwn?: boolean
   inbox: ForwardInbox
-  /** No ledger has looked at the inputs of the last proposal, so whoever came first there comes first again. */
+  /** True if no ledger drew on the last proposal's inputs. The round-robin order then stays as it was. */
   isSameTurn?: boolean
   /** The connected users of this node. */
   users: ProposalUser[]
-  /** Input bytes of a ledger. */
+  /** The limit on a ledger's input bytes. */
   inputBytes: number
   /** How many users without an input this validator may list. */
   listeners: number
@@ -26,10 +34,6 @@ export function observerPlaces(listeners: number): number {
   return Math.floor(listeners / 2)
 }
 
-/**
- * Fills proposals. Own and forwarded inputs share the capacity of a ledger. They take turns in being served first,
- * so that neither kind starves.
- */
 export class Composer {
   #ownFirst = false
 

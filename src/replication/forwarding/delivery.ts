@@ -1,3 +1,12 @@
+/**
+ * Gets one forward to a validator that will propose it. `Forwarder` creates a delivery for each forward, and stops it
+ * when ledgers have included the inputs or the forward has expired.
+ *
+ * A validator that has accepted the forward is a carrier. It may crash or censor, so if three ledgers close without
+ * progress, the number of carriers is doubled, and so is the wait. Duplicates are safe, because ledgers include each
+ * input only once.
+ */
+
 import type { Logger } from 'pino'
 import { messageOf } from '../../base/thrown.js'
 import type { Hash, PublicKey } from '../../model/index.js'
@@ -29,12 +38,8 @@ export interface DeliveryOptions {
 const RETRY_MS = 250
 const RETRY_MAX_MS = 4000
 /** After this many ledgers without progress, twice as many validators get the forward. The wait then doubles. */
-const PATIENCE_LEDGERS = 3
+const WAIT_LEDGERS = 3
 
-/**
- * Delivers one forward, and retries until a validator holds it. Duplicates are safe, because ledgers take each input only
- * once.
- */
 export class Delivery {
   readonly #options: DeliveryOptions
   readonly #forward: OutgoingForward
@@ -48,8 +53,9 @@ export class Delivery {
   #wanted = 1
   #retryMs = RETRY_MS
   #timer: NodeJS.Timeout | null = null
-  #patience = PATIENCE_LEDGERS
-  #again: number
+  #waitLedgers = WAIT_LEDGERS
+  /** The ledger at which the number of carriers is doubled, unless there is progress before. */
+  #escalateAtSeq: number
   #seq: number
 
   /** @param seq the last ledger */
@@ -57,7 +63,7 @@ export class Delivery {
     this.#forward = forward
     this.#options = options
     this.#seq = seq
-    this.#again = seq + PATIENCE_LEDGERS
+    this.#escalateAtSeq = seq + WAIT_LEDGERS
     this.#push()
   }
 
@@ -83,14 +89,14 @@ export class Delivery {
     for (const [carrier, since] of this.#carriers) {
       if (!unl.includes(carrier)) this.#carriers.delete(carrier)
       else if (isProposed) this.#carriers.set(carrier, seq)
-      else if (seq === since + PATIENCE_LEDGERS) this.#options.onIdle(carrier)
+      else if (seq === since + WAIT_LEDGERS) this.#options.onIdle(carrier)
     }
     // A validator is judged only by the ledgers that closed after it received the forward.
-    if (this.#carriers.size === 0 || isProposed) this.#again = seq + this.#patience
-    else if (seq >= this.#again) {
+    if (this.#carriers.size === 0 || isProposed) this.#escalateAtSeq = seq + this.#waitLedgers
+    else if (seq >= this.#escalateAtSeq) {
       this.#wanted = 2 * this.#carriers.size
-      this.#patience *= 2
-      this.#again = seq + this.#patience
+      this.#waitLedgers *= 2
+      this.#escalateAtSeq = seq + this.#waitLedgers
     }
     this.#push()
   }

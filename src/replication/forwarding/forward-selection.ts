@@ -1,3 +1,8 @@
+/**
+ * Packs forwards into one proposal without exceeding the limits that other validators enforce on it (`checkForwards`).
+ * The inbox offers forwards in its order, and one that does not fit is left for a later proposal.
+ */
+
 import { PROPOSAL_LIMITS } from '../../codec/index.js'
 import type { PublicKey } from '../../model/index.js'
 import { type Forward, isInTime } from '../driver/forward-book.js'
@@ -16,7 +21,6 @@ export function sizeOf(forwards: readonly Forward[]): ForwardRoom {
   }
 }
 
-/** Forwards chosen for one proposal, within what a proposal may hold. */
 export class ForwardSelection {
   readonly forwards: Forward[] = []
   readonly #seq: number

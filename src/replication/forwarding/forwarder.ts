@@ -1,3 +1,15 @@
+/**
+ * The sending side of forwarding. A node that does not propose, such as an observer or an abstaining validator, bundles
+ * its users' inputs into signed forwards. A `Delivery` hands each forward to validators, which propose it.
+ *
+ * A forward names the last ledger that may include it. There are two invariants:
+ * - An input is in at most one unexpired forward. It is sent again only after this node has seen that forward expire
+ *   without it, so it cannot run twice.
+ * - Each user has inputs in only one forward at a time, which keeps them in order whichever validators carry them.
+ *
+ * A forward without inputs is a presence list. It names the connected users, so that the contract can send to them.
+ */
+
 import type { Logger } from 'pino'
 import {
   encodeForwardPayload,
@@ -21,7 +33,7 @@ export interface ForwarderOptions {
   pending: PendingInputs
   /** Returns the connected users. The array stays the same object until the users change. */
   users: () => ProposalUser[]
-  /** Input bytes of a ledger. */
+  /** The limit on a ledger's input bytes. */
   inputBytes: () => number
   /** The number of observers' idle users for which a validator reserves places in a ledger. */
   listeners: () => number
@@ -57,12 +69,6 @@ interface InFlight {
   delivery: Delivery
 }
 
-/**
- * Forwards inputs and the user list to validators in signed forwards, while this node does not propose.
- *
- * An input is in at most one valid forward. It is offered again only after this node has seen that forward expire without
- * it. Each user has inputs in one forward at a time, which keeps them in order whichever validators take them.
- */
 export class Forwarder {
   readonly #options: ForwarderOptions
   readonly #choice: ValidatorChoice
@@ -152,7 +158,7 @@ export class Forwarder {
     await Promise.all(this.#ending)
   }
 
-  /** Own inputs go into own proposals. */
+  /** True while this node puts its users' inputs into its own proposals, and so forwards nothing. */
   get #proposes(): boolean {
     return this.#unl.includes(this.#options.signer.publicKey) && !this.#options.abstains()
   }
@@ -219,7 +225,7 @@ export class Forwarder {
     return this.#seq >= last.seq + PRESENCE_GAP_LEDGERS && nowMs >= last.atMs + PRESENCE_GAP_MS
   }
 
-  /** The ledger names as many users of the last list as one validator can bring into it. */
+  /** True if the ledger lists as many users of the last presence list as one validator can bring into it. */
   #areNamed(named: readonly PublicKey[]): boolean {
     const keys = new Set(named)
     const listed = this.#presence?.users ?? []

@@ -1,3 +1,11 @@
+/**
+ * Only validators propose, but users may connect to any node. A node that does not propose therefore sends its users'
+ * inputs to a validator in signed bundles, called forwards. See "Forwarded inputs" in protocols/consensus.md.
+ *
+ * This file builds the sending side (`Forwarder`) and the receiving side (`ForwardInbox`), and connects both to the
+ * network. Every node has both, because its role changes with the validator list (UNL).
+ */
+
 import type { Logger } from 'pino'
 import { CodecError, PROPOSAL_LIMITS } from '../../codec/index.js'
 import { listenersPerValidator } from '../../consensus/close-ledger.js'
@@ -43,15 +51,11 @@ export interface ForwardingOptions {
   knownFrom: number
 }
 
-/**
- * Connects both ends of forwarding to the network. An observer's forwarder sends its users' inputs to a validator's inbox.
- * Every node has both ends, because its role changes with the UNL.
- */
 export class Forwarding {
   readonly #options: ForwardingOptions
   readonly inbox: ForwardInbox
   readonly forwarder: Forwarder
-  readonly #ends: (() => unknown)[] = []
+  readonly #cleanups: (() => unknown)[] = []
 
   constructor(options: ForwardingOptions) {
     const { networkId, signer, log, forwards, users, chain, driver, knownFrom, network } = options
@@ -93,7 +97,7 @@ export class Forwarding {
   async start(): Promise<void> {
     const { network } = this.#options
     const forward = { maxRequestBytes: wire.FORWARD_REQUEST_BYTES, maxResponseBytes: wire.FORWARD_ANSWER_BYTES }
-    this.#ends.push(
+    this.#cleanups.push(
       await network.handle(FORWARD_SERVICES.forward, 1, { ...forward, rateLimit: RATE }, (request, from) =>
         this.#onForward(request, from)
       ),
@@ -113,11 +117,14 @@ export class Forwarding {
   }
 
   async stop(): Promise<void> {
-    for (const end of this.#ends.splice(0)) await end()
+    for (const cleanup of this.#cleanups.splice(0)) await cleanup()
     await this.forwarder.stop()
   }
 
-  /** Inputs would starve at a validator whose proposals come too late for the ledgers. */
+  /**
+   * Whether this node accepts forwards. It does not if its proposals come too late for the ledgers, because the inputs
+   * would starve.
+   */
   get #proposes(): boolean {
     const { chain, signer, driver } = this.#options
     return chain.agreed.unl.includes(signer.publicKey) && driver.abstention === null && !driver.isLeftOut

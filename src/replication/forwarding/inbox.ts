@@ -1,3 +1,12 @@
+/**
+ * The receiving side of forwarding: a validator's queue of the forwards (signed bundles of inputs) that observers have
+ * sent. A forward stays here, and is offered for every proposal, until ledgers have included all its inputs or it has
+ * expired. A forward without inputs is a presence list of an observer's connected users, and replaces the previous one.
+ *
+ * Anybody can be an observer, so memory is limited per observer and in total. When the inbox is full, the observer with
+ * the largest load loses its newest forwards. Proposals are filled round-robin by observer.
+ */
+
 import type { Logger } from 'pino'
 import { CodecError, LIMITS, PROPOSAL_LIMITS, partHashOf } from '../../codec/index.js'
 import type { LedgerTip } from '../../consensus/close-ledger.js'
@@ -40,13 +49,13 @@ export interface InboxOptions {
   book: ForwardBook
   log: Logger
   limits?: Partial<InboxLimits>
-  /** This node is a validator, and votes. */
+  /** True while this node is a validator whose proposals reach the ledgers. */
   proposes: () => boolean
   /** True while the wire version in force has no signed inputs. */
   refusesSigned?: () => boolean
   /** True while the wire version in force has no batches of requests. */
   refusesBatches?: () => boolean
-  /** True while the wire version in force has no sole batches. */
+  /** True while the wire version in force has no idempotent batches. */
   refusesIdempotent?: () => boolean
   /** True if ledgers take only signed inputs. */
   refusesUnsigned?: () => boolean
@@ -55,13 +64,13 @@ export interface InboxOptions {
    * Forwards that expire before this seq are refused. A ledger that is damaged or missing here may hold their inputs.
    */
   knownFrom: number
-  /** Input bytes of a ledger. */
+  /** The limit on a ledger's input bytes. */
   inputBytes: () => number
   /** Gets a forward that an observer has named; rejects when it does not come. */
   fetch: (observer: PublicKey, hash: Hash, bytes: number) => Promise<Uint8Array>
   /** Returns the observer's network origin. Keys cost an attacker nothing, but origins are scarce. */
   sourceOf: (observer: PublicKey) => string
-  /** There are inputs to propose. */
+  /** Called when there are new inputs to propose. */
   onInputs: () => void
   /** Reports a forward that no honest observer would send. */
   onBadForward: (observer: PublicKey, detail: string) => void
@@ -110,7 +119,6 @@ function isFutile(tip: LedgerTip, input: ProposalInput): boolean {
   return isBatch(input) && findObstacle(tip, Math.max(tip.timeMs + 1, Date.now()), input) !== null
 }
 
-/** The forwards that observers have forwarded to this validator, until a ledger takes them or they expire. */
 export class ForwardInbox {
   readonly #options: InboxOptions
   readonly #limits: InboxLimits
@@ -292,7 +300,10 @@ export class ForwardInbox {
     return this.#planEvictions(observer, load) === null ? 'too much of all observers waits for a ledger here' : null
   }
 
-  /** An input that ledgers leave out would call for new ledgers, and fill proposals, until its forward expires. */
+  /**
+   * Refuses inputs that no ledger would include. They would trigger new ledgers and fill proposals until their forward
+   * expires.
+   */
   #reasonToRefuseInputs({ inputs }: Forward): string | null {
     const { tip, knownFrom, refusesSigned, refusesBatches, refusesIdempotent, refusesUnsigned } = this.#options
     if (refusesSigned?.() && inputs.some(isSigned)) return 'signed inputs must wait until all validators are updated'

@@ -1,3 +1,8 @@
+/**
+ * Decides which validator `Forwarder` tries first. It sticks to a favourite that has accepted a forward, and demotes
+ * two kinds of validators: a silent one did not answer, and an idle one accepted a forward that then reached no ledger.
+ */
+
 import type { PublicKey } from '../../model/index.js'
 
 /** A validator that timed out comes last for this long. */
@@ -5,8 +10,8 @@ const SHUNNED_MS = 10_000
 /** A validator that accepted a forward stays first for this long, unless it stops answering. */
 const FAVOURITE_MS = 60_000
 /**
- * A validator whose forwards reach no ledger is demoted for this long. Detection takes ledgers, so counting in ledgers
- * leaves time to detect all idle validators at any pace.
+ * An idle validator is demoted for this many ledgers. Detection takes ledgers, so counting in ledgers leaves time to
+ * detect all idle validators at any ledger rate.
  */
 const IDLE_LEDGERS = 1024
 

@@ -1,3 +1,9 @@
+/**
+ * Encodes and decodes the messages of protocols/forward.proto, with which an observer hands its users' inputs to a
+ * validator. A small forward travels in the request. A large one is announced by its hash, and the validator fetches
+ * it.
+ */
+
 import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES, hexToBytes } from '../../codec/index.js'
 import * as pb from '../../codec/pb/forward.js'
 import type { Hash } from '../../model/index.js'

@@ -1,3 +1,15 @@
+/**
+ * Block sync: fetches the closed ledgers that this node has missed. Each is verified against the validator list of the
+ * ledger before it (`ledger-stages.ts`), and then handed to consensus as if its votes had arrived.
+ *
+ * A claim is the newest ledger that a peer says is closed. Claims are unverified, so they only trigger fetching, and a
+ * claim is forgotten if its peer delivers nothing. A round is one attempt to get up to 256 ledgers, from as many peers
+ * as it takes. It is unrelated to consensus rounds.
+ *
+ * If the node is only a ledger or two behind, it first waits briefly, since the votes are usually still in flight. A
+ * gap is a next ledger that all peers have pruned. After several such rounds, `onGap` lets the node skip ahead.
+ */
+
 import { pipe } from 'it-pipe'
 import type { Logger } from 'pino'
 import { LIMITS } from '../../codec/index.js'
@@ -10,9 +22,12 @@ import { LEDGERS_PER_REQUEST } from '../fetch/services.js'
 import { pause } from '../pause.js'
 import { BadLedger, type ChainEnd, decodeLedgers, type Stored, storeLedgers, verifyLedgers } from './ledger-stages.js'
 
-/** Messages of the next ledger often come before the last votes of this one: wait this long before asking for it. */
+/**
+ * How long to wait for votes before a ledger is fetched. Messages about the next ledger often overtake the last votes
+ * on this one.
+ */
 const PATIENCE_MS = 300
-/** A node that is further behind has really missed ledgers, and asks at once. */
+/** A node that is further behind has really missed ledgers, and fetches them immediately. */
 const FEW_LEDGERS = 2
 const RETRY_MS = 1000
 /** This many known ledgers in a row show that the node closes ledgers with the others again. */
@@ -32,13 +47,16 @@ const GAP_ROUNDS = 3
 
 export interface CatchUpOptions extends ChainEnd {
   log: Logger
-  /** A liar may send its deciding vote to some validators only. The others need not be patient, and should not be. */
+  /**
+   * Shortens the wait if this node has voted already, because a Byzantine validator may send its deciding vote to some
+   * nodes only.
+   */
   votes?: { readonly graceMs: number; awaitsVotes(seq: number): boolean }
   /** Peers that may have the ledger `seq`, best first. */
   peersAt: (seq: number) => PublicKey[]
   /** Encoded ledger records from a peer, ascending from `from`. */
   fetch: (peer: PublicKey, request: Uint8Array, options: RequestOptions) => AsyncIterable<Uint8Array>
-  /** The peer sent what no honest node sends. */
+  /** Called when a peer has sent an invalid ledger. */
   onBadLedger: (peer: PublicKey, detail: string) => void
   /** Called repeatedly while these peers are ahead, and all of them have pruned the next ledger. */
   onGap: (peers: PublicKey[]) => Promise<void>
@@ -55,17 +73,16 @@ interface Round {
   hasRecords: boolean
   /** The peers that claim later ledgers, and answered that they lack the next one. */
   further: Set<PublicKey>
-  /** No peer has left its request unanswered, or broken off. */
+  /** True while every peer has either answered or refused, and none has timed out or broken off. */
   isSure: boolean
 }
 
-/** How far one answer has come. */
-interface Taken {
+/** How many ledgers of one peer's answer have been processed. */
+interface Progress {
   from: number
   count: number
 }
 
-/** Fetches the ledgers that this node has missed, each checked against the UNL that was agreed before it. */
 export class CatchUp {
   readonly #options: CatchUpOptions
   readonly #stopping = new AbortController()
@@ -76,7 +93,9 @@ export class CatchUp {
   #adoptedSeq = 0
   /** Rounds in a row in which peers were further and nobody had the ledger `next`. */
   #gaps = { next: 0, rounds: 0, sinceMs: 0 }
-  /** The last ledger that those who claim it were asked for in vain. */
+  /**
+   * The ledger that the last round began with. It is not asked for again ahead of time, unless a new peer claims it.
+   */
   #askedSeq = 0
   #running: Promise<void> | null = null
   #fetch: Fetch | null = null
@@ -95,13 +114,13 @@ export class CatchUp {
     return Math.max(0, ...this.#claims.values())
   }
 
-  /** Ledgers that this peer says it has are still to come. */
+  /** True if this peer claims ledgers that this node lacks. */
   isBehind(peer: PublicKey): boolean {
     return (this.#claims.get(peer) ?? 0) > this.#options.tip()
   }
 
   /**
-   * A peer has closed ledger `seq`, as far as it says.
+   * Records a peer's claim that ledger `seq` has closed, and starts fetching if necessary.
    *
    * @param isMissed the votes on that ledger will not arrive, so there is no reason to wait for them
    */
@@ -171,9 +190,10 @@ export class CatchUp {
   }
 
   /**
-   * Liars who take turns with endless answers could keep a round open for ever, and so hide a gap.
+   * Runs a round with a time limit. Malicious peers who take turns with endless answers could otherwise keep it open
+   * forever, and so hide a gap.
    *
-   * @returns true if the round was ended for that reason
+   * @returns true if the time limit ended the round
    */
   async #runRound(fetch: Fetch, round: Round): Promise<boolean> {
     const ending = new AbortController()
@@ -189,7 +209,7 @@ export class CatchUp {
     }
   }
 
-  /** Whether by now nobody keeps the ledger `next` any more. */
+  /** Counts a failed round, and returns true once the ledger `next` can be considered pruned by all peers. */
   #isGap({ next, further, isSure }: Round, isHeld: boolean): boolean {
     const wasGap = further.size > 0
     if (this.#gaps.next !== next || !wasGap) this.#gaps = { next, rounds: 0, sinceMs: performance.now() }
@@ -207,17 +227,18 @@ export class CatchUp {
     const { source } = turn
     const from = tip() + 1
     const request = pb.LedgersRequest.encode({ from, count: LEDGERS_PER_REQUEST })
-    const taken: Taken = { from, count: 0 }
-    let [problem, isGap]: [string | null, boolean] = [null, false]
+    const progress: Progress = { from, count: 0 }
+    let problem: string | null = null
+    let isGap = false
     try {
       await pipe(
         fetch(source, request, optionsOf(turn, LIMITS.recordBytes, TIMEOUTS)),
         decodeLedgers,
         verifyLedgers(this.#options, turn),
         storeLedgers(this.#options, turn),
-        (stored) => this.#drain(stored, taken, turn)
+        (stored) => this.#drain(stored, progress, turn)
       )
-      isGap = taken.count === 0
+      isGap = progress.count === 0
     } catch (error) {
       if (error instanceof BadLedger) problem = error.message
       else if (turn.signal.aborted) return null
@@ -228,26 +249,26 @@ export class CatchUp {
         round.isSure &&= isGap
       }
     } finally {
-      round.hasRecords ||= taken.count > 0
+      round.hasRecords ||= progress.count > 0
     }
     if (problem !== null) onBadLedger(source, problem)
     if (isGap && (this.#claims.get(source) ?? 0) > from) round.further.add(source)
     // An unproven claim is forgotten until the peer repeats it.
-    if (problem !== null || taken.count === 0 || tip() < from) this.#claims.delete(source)
+    if (problem !== null || progress.count === 0 || tip() < from) this.#claims.delete(source)
     const count = tip() + 1 - round.next
     const isLong = performance.now() - round.startMs > ROUND_LONG_MS
     return count > 0 && (count >= LEDGERS_PER_REQUEST || tip() >= this.target || isLong) ? true : null
   }
 
-  /** Draws an answer through the stages, until it is complete or no longer needed. */
-  async #drain(ledgers: AsyncIterable<Stored>, taken: Taken, turn: Turn): Promise<void> {
+  /** Pulls an answer through the pipeline, until it is complete or no longer needed. */
+  async #drain(ledgers: AsyncIterable<Stored>, progress: Progress, turn: Turn): Promise<void> {
     let late = 0
     for await (const { seq, isNew } of ledgers) {
       if (isNew) this.#adoptedSeq = Math.max(this.#adoptedSeq, seq)
       // A ledger that another peer has brought first does not show that this node closes ledgers again.
-      late = taken.from + taken.count > this.#adoptedSeq ? late + 1 : 0
-      taken.count += 1
-      if (taken.count >= LEDGERS_PER_REQUEST || late >= LATE_RECORDS || turn.signal.aborted) break
+      late = progress.from + progress.count > this.#adoptedSeq ? late + 1 : 0
+      progress.count += 1
+      if (progress.count >= LEDGERS_PER_REQUEST || late >= LATE_RECORDS || turn.signal.aborted) break
     }
   }
 }

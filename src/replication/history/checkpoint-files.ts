@@ -1,3 +1,8 @@
+/**
+ * Names and lists the checkpoint directories in `hist/checkpoints`. `checkpoints.ts` writes them, and the `replay`
+ * command starts from them.
+ */
+
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorCodeOf } from '../../base/thrown.js'

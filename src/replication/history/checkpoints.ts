@@ -1,3 +1,11 @@
+/**
+ * Saves occasional full copies of the state, so that the `replay` command can re-execute past ledgers without starting
+ * at the genesis. Consensus and recovery never use them, so a checkpoint that cannot be written is only logged.
+ *
+ * A copy is written in the background from a pinned version of the state, while ledgers go on. All checkpoints together
+ * stay within the `historystate` budget, and are thinned out so that the gaps grow with age.
+ */
+
 import { rename, rm, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
@@ -18,7 +26,10 @@ const INTERVAL_MAX = 1000
 /** A short history gets this many checkpoints, so that most of its ledgers have one before them. */
 const PER_HISTORY = 4
 const COUNT_MAX = 32
-/** After a checkpoint the node rests this many times as long, which holds the cost to 1 % of its time. */
+/**
+ * The next checkpoint waits for this multiple of the time that the last one took, which limits the cost to 1 % of the
+ * time.
+ */
 const REST_FACTOR = 100
 const ENTRY_BYTES = 4096
 /** Checkpoints are a convenience, and must leave this much of the disk to ledgers and state. */
@@ -35,7 +46,6 @@ export interface CheckpointsOptions {
   signal: AbortSignal
 }
 
-/** Keeps copies of earlier states, from which `replay` starts. Ledgers go on while a copy is written. */
 export class Checkpoints {
   readonly #options: CheckpointsOptions
   readonly #budget: number
@@ -43,7 +53,10 @@ export class Checkpoints {
   #nextSeq = 1
   #nextMs = 0
   #period: number | null = null
-  /** A replay of an adapted server can begin only where all nodes start it, so one such checkpoint follows each other one. */
+  /**
+   * True while a checkpoint at a server restart is still wanted. A replay of an adapted server can begin only at a
+   * ledger where all nodes restart it, so one such checkpoint follows each regular one.
+   */
   #lacksStart = true
   #writing: Promise<void> | null = null
   #problem: string | null = null
@@ -89,7 +102,8 @@ export class Checkpoints {
     const bytes = measure(tree, this.#budget)
     // Half of the budget is the limit, so that the oldest checkpoint never has to make room.
     const fits = bytes <= this.#budget / 2
-    // The root must be held before the next commit, which then sets aside what it overwrites.
+    // An empty read pins the root. That must happen before the next commit, which then saves the blocks that it
+    // overwrites.
     if (fits && root !== EMPTY_ROOT) await state.reader.readChunks(root, [], COPIER)
     const kept: Checkpoint[] = []
     for (const old of await listCheckpoints(config.dir)) {

@@ -1,3 +1,13 @@
+/**
+ * Keeps this node's deduplication log complete. The log holds the ids of the request batches that recent ledgers have
+ * included, so that no batch runs twice. On the wire and on disk it is called `taken`.
+ *
+ * A node that has joined, skipped ledgers or lost records lacks part of the log, and cannot accept or vote on batches.
+ * It fetches the missing records from any peer, newest first. They form a hash chain that the tip's header links to, so
+ * they need no trust. This file also serves such requests, and deletes expired records from the store. See
+ * protocols/requests.md.
+ */
+
 import type { Logger } from 'pino'
 import {
   CodecError,
@@ -35,7 +45,6 @@ export interface DedupLogKeeperOptions {
   log: Logger
 }
 
-/** Serves the log of taken batches, fetches the live records that this node lacks, and drops expired ones from the store. */
 export class DedupLogKeeper implements LedgerListener {
   readonly #options: DedupLogKeeperOptions
   readonly #demotions = new Demotions()
@@ -120,7 +129,10 @@ export class DedupLogKeeper implements LedgerListener {
     }
   }
 
-  /** A peer that lacks the missing record, or is on another branch, answers with none or with others. That is no lie. */
+  /**
+   * Asks one peer. If it lacks the missing record or is on another branch, it answers with no records or with others,
+   * and is not penalized.
+   */
   async #ask(turn: Turn): Promise<DedupRecord[] | null> {
     const { network, driver } = this.#options
     const { taken, seq, timeMs } = driver.tip

@@ -59,11 +59,12 @@ export function createCatchUp(parts: Parts & { config: NodeConfig; chain: Chain;
   return catchUp
 }
 
-export function createScrub(parts: Parts & { backlog: Backlog; passedOver: FastForward; knownFrom: number }): Scrub {
-  const { ledgers, network, peers, driver, backlog, passedOver, knownFrom, lifecycle, log } = parts
+export function createScrub(parts: Parts & { backlog: Backlog; fastForward: FastForward; knownFrom: number }): Scrub {
+  const { ledgers, network, peers, driver, backlog, fastForward, knownFrom, lifecycle, log } = parts
   const afterRepair = async (): Promise<void> => {
-    if (backlog.next !== null) passedOver.resume(backlog.next - 1)
-    // A core that started without a damaged ledger's inputs builds other ledgers than its peers, and must start again.
+    if (backlog.next !== null) fastForward.resume(backlog.next - 1)
+    // A core that started without a damaged ledger's inputs would build different ledgers than its peers, so the node
+    // must restart.
     if (driver.seq < knownFrom && (await readTip(ledgers, log)).knownFrom < knownFrom) {
       lifecycle.restart(
         'one of the last ledgers was damaged when the node started, and is now repaired: the node restarts'

@@ -1,3 +1,7 @@
+/**
+ * Repairs the stored ledgers and outputs in which the scrub (`scrub.ts`) has found damage, by fetching them from peers.
+ */
+
 import type { Logger } from 'pino'
 import { CodecError, configHashOf, EMPTY_OUTPUTS_ROOT, LIMITS, parseLedgerRecord } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
@@ -38,8 +42,8 @@ interface Proven {
 }
 
 /**
- * Replaces damaged ledgers with those of peers. The expected hash is known beforehand: the next ledger names it, and
- * the hash of the tip is in memory. Therefore a run of damaged ledgers is repaired from its newest ledger downwards.
+ * No peer is trusted, because the expected hash is known beforehand: the next ledger names it, and the hash of the tip
+ * is in memory. A run of damaged ledgers is therefore repaired from its newest ledger downwards.
  */
 export class LedgerRepair {
   readonly #options: LedgerRepairOptions
@@ -53,12 +57,14 @@ export class LedgerRepair {
    * @param trust the trust chain of the verified ledgers before the damage
    * @returns false if no peer has the missing data now
    */
-  async mend({ seq, part }: LedgerProblem, trust: TrustChain): Promise<boolean> {
-    if (part === 'outputs') return await this.#mendOutputs(seq)
-    return seq < this.#options.ledgers.first() ? await this.#mendStart(seq, trust) : await this.#mendLedgers(seq, trust)
+  async repair({ seq, part }: LedgerProblem, trust: TrustChain): Promise<boolean> {
+    if (part === 'outputs') return await this.#repairOutputs(seq)
+    return seq < this.#options.ledgers.first()
+      ? await this.#repairStart(seq, trust)
+      : await this.#repairLedgers(seq, trust)
   }
 
-  async #mendOutputs(seq: number): Promise<boolean> {
+  async #repairOutputs(seq: number): Promise<boolean> {
     const { ledgers, network, peersAt, log, signal } = this.#options
     const root = (await ledgers.header(seq + 1))?.result.outputsRoot
     if (root === undefined) return false
@@ -70,7 +76,7 @@ export class LedgerRepair {
     return true
   }
 
-  async #mendLedgers(seq: number, trust: TrustChain): Promise<boolean> {
+  async #repairLedgers(seq: number, trust: TrustChain): Promise<boolean> {
     const { ledgers, signal } = this.#options
     let last = seq
     while (last < ledgers.tip().seq && (await this.#readLink(last + 1)) === null) last++
@@ -78,7 +84,7 @@ export class LedgerRepair {
     for (let at = last; at >= ledgers.first() && !signal.aborted; at--) {
       // The ledger below may be intact, and still not be the parent of this ledger.
       if (at < seq && (await this.#readLink(at))?.hash === (await this.#hashAt(at))) return true
-      if (!(await this.#mendLedger(at, trust, fetch))) return false
+      if (!(await this.#repairLedger(at, trust, fetch))) return false
     }
     return !signal.aborted
   }
@@ -93,7 +99,7 @@ export class LedgerRepair {
     })
   }
 
-  async #mendLedger(seq: number, trust: TrustChain, fetch = this.#createFetch(seq)): Promise<boolean> {
+  async #repairLedger(seq: number, trust: TrustChain, fetch = this.#createFetch(seq)): Promise<boolean> {
     const { ledgers, signal } = this.#options
     const hash = await this.#hashAt(seq)
     if (hash === null) return false
@@ -136,7 +142,7 @@ export class LedgerRepair {
     return null
   }
 
-  /** The config with this hash, from where it is still good. */
+  /** Returns the config with this hash from `known` or from the store, or null if no intact copy is here. */
   async #findConfig(hash: Hash, known: (ConsensusConfig | null)[]): Promise<ConsensusConfig | null> {
     const found = known.find((config) => config !== null && configHashOf(config) === hash)
     return found ?? (await orNull(this.#options.ledgers.getConfig(hash)))
@@ -148,12 +154,13 @@ export class LedgerRepair {
   }
 
   /**
-   * Below the first kept ledger, the store has only milestones and the base. No kept successor names their hashes,
-   * so they are proven from the genesis, as in a join.
+   * Repairs a record below the first kept ledger, where the store has only the milestones (ledgers that changed the
+   * config) and the base (the header before that first ledger). No stored successor names their hashes, so they are
+   * verified forwards from the genesis, as in a join.
    */
-  async #mendStart(seq: number, trust: TrustChain): Promise<boolean> {
+  async #repairStart(seq: number, trust: TrustChain): Promise<boolean> {
     const { ledgers, network, log, signal } = this.#options
-    if (seq === ledgers.first() - 1 && (await this.#mendLedger(seq, trust))) return true
+    if (seq === ledgers.first() - 1 && (await this.#repairLedger(seq, trust))) return true
     const restore = async (records: Uint8Array[], peer: PublicKey): Promise<boolean> => {
       try {
         for (const record of records) {

@@ -1,7 +1,9 @@
 /**
- * The stages through which a peer's ledgers pass. Each takes its next record only when the stages after it are done with
- * the last one. So a ledger is verified against its stored predecessor, and a slow disk slows the sender down.
+ * The pipeline through which the catch-up passes a peer's ledgers: decode, verify, store. Each stage is an async
+ * generator that takes its next record only when the later stages are done with the last one. A ledger is thus verified
+ * against its stored predecessor, and a slow disk slows the sender down.
  */
+
 import { CodecError, type ParsedRecord, parseLedgerRecord } from '../../codec/index.js'
 import { type AcceptedRecoveries, checkClosedLedger, type LedgerLink } from '../../ledger/index.js'
 import type { Certificate, ConsensusConfig, Ledger } from '../../model/index.js'
@@ -15,11 +17,14 @@ export interface ChainEnd {
   link: () => Promise<{ link: LedgerLink; config: ConsensusConfig }>
   /** The recoveries that the operator has named. Default: none. */
   recoveries?: AcceptedRecoveries
-  /** Hands a checked ledger to consensus; resolves once it is in place. Two sources may bring the same ledger at once. */
+  /**
+   * Hands a verified ledger to consensus, and resolves once it is stored. Two sources may bring the same ledger
+   * concurrently.
+   */
   adopt: (ledger: Ledger, certificate: Certificate) => Promise<void>
 }
 
-/** The source sent what no honest node sends. */
+/** The source sent a malformed or invalid ledger, which no honest node does. */
 export class BadLedger extends Error {}
 
 /** A ledger that follows the chain's end. Its certificate is null, and unchecked, if the chain has that seq already. */

@@ -1,3 +1,9 @@
+/**
+ * Finds silent disk corruption in the ledger store. Soon after startup and then once a day, it verifies all kept
+ * ledgers in small batches with pauses, and has `LedgerRepair` fetch damaged ones from peers. Ranges that cannot be
+ * repaired yet are retried with a backoff, and the operator is warned.
+ */
+
 import type { Logger } from 'pino'
 import { LIMITS } from '../../codec/index.js'
 import { type LedgerProblem, type LedgerStore, TrustChain, verifyChain } from '../../ledger/index.js'
@@ -21,7 +27,7 @@ const PAUSE_MIN_MS = 5
 const RETRY_MS = 2000
 const RETRY_MAX_MS = 60_000
 /** The operator is warned after this many failed repairs. */
-const TRIES_TOLD = 2
+const TRIES_BEFORE_WARNING = 2
 /** The ranges that wait for a retry are merged beyond this number. */
 const LEFT_MAX = 16
 
@@ -31,7 +37,7 @@ export interface ScrubOptions {
   log: Logger
   /** Peers that may have the ledger `seq`, best first. */
   peersAt: (seq: number) => PublicKey[]
-  /** Damaged ledgers are in order again. */
+  /** Called after damaged ledgers have been repaired. */
   onRepaired: () => void
 }
 
@@ -45,10 +51,6 @@ interface Range {
   tries: number
 }
 
-/**
- * Verifies all kept ledgers in the background, soon after the start and once a day. Damaged ledgers are repaired
- * from peers.
- */
 export class Scrub {
   readonly #options: ScrubOptions
   readonly #repair: LedgerRepair
@@ -56,7 +58,7 @@ export class Scrub {
   #running: Promise<void> | null = null
   /** The ranges that wait for a retry. */
   #left: Range[] = []
-  /** Damage that was mended in this round. */
+  /** The damage that was repaired since the last report. */
   #repaired: { count: number; first: LedgerProblem | null } = { count: 0, first: null }
 
   constructor(options: ScrubOptions) {
@@ -66,7 +68,7 @@ export class Scrub {
 
   /** The first damaged ledger that no peer had when it was asked for, or null. */
   get lost(): number | null {
-    return this.#left.find(({ tries }) => tries >= TRIES_TOLD)?.problem?.seq ?? null
+    return this.#left.find(({ tries }) => tries >= TRIES_BEFORE_WARNING)?.problem?.seq ?? null
   }
 
   start(): void {
@@ -113,10 +115,10 @@ export class Scrub {
       } catch (error) {
         if (this.#stopping.signal.aborted) break
         log.warn(`kept ledgers could not be checked: ${(error as Error).message}`)
-        leave(left, range)
+        keepForRetry(left, range)
       }
     }
-    this.#tell(left)
+    this.#report(left)
     return left
   }
 
@@ -143,27 +145,27 @@ export class Scrub {
       if (problem !== null && !(await this.#repairOnce(problem, trust, tried))) {
         signal.throwIfAborted()
         const { seq } = problem
-        leave(left, { from: seq, to: seq + 1, problem, tries: tries + 1 })
+        keepForRetry(left, { from: seq, to: seq + 1, problem, tries: tries + 1 })
         // The ledgers after a missing milestone cannot be checked.
-        if (seq < next - 1) return leave(left, { from: next, to, problem: null, tries })
+        if (seq < next - 1) return keepForRetry(left, { from: next, to, problem: null, tries })
         next++
       }
       await pause(Math.max(PAUSE_MIN_MS, PAUSE_FACTOR * tookMs), this.#stopping.signal)
     }
     // The outputs of the last ledger can be checked once the next one has agreed on them.
-    if (next <= to) leave(left, { from: next, to: next, problem: null, tries })
+    if (next <= to) keepForRetry(left, { from: next, to: next, problem: null, tries })
   }
 
   async #repairOnce(problem: LedgerProblem, trust: TrustChain, tried: Set<string>): Promise<boolean> {
     const name = `${problem.part} ${problem.seq}`
     if (tried.has(name)) return false
     tried.add(name)
-    if (!(await this.#repair.mend(problem, trust))) return false
+    if (!(await this.#repair.repair(problem, trust))) return false
     this.#repaired = { count: this.#repaired.count + 1, first: this.#repaired.first ?? problem }
     return true
   }
 
-  #tell(left: Range[]): void {
+  #report(left: Range[]): void {
     const { log, onRepaired } = this.#options
     const { count, first } = this.#repaired
     if (first !== null) {
@@ -176,7 +178,7 @@ export class Scrub {
     }
     this.#repaired = { count: 0, first: null }
     for (const { problem, tries } of left) {
-      if (problem === null || tries !== TRIES_TOLD) continue
+      if (problem === null || tries !== TRIES_BEFORE_WARNING) continue
       const name = problem.part === 'outputs' ? `the answers to ledger ${problem.seq}` : `ledger ${problem.seq}`
       log.warn(
         { seq: problem.seq, part: problem.part },
@@ -187,7 +189,7 @@ export class Scrub {
 }
 
 /** Keeps a range for a retry. If the list is full, its last range is extended instead. */
-function leave(left: Range[], range: Range): void {
+function keepForRetry(left: Range[], range: Range): void {
   const last = left.at(-1)
   if (last !== undefined && last.from === range.from && last.to === range.to) return
   if (last === undefined || left.length < LEFT_MAX) left.push(range)

@@ -1,3 +1,9 @@
+/**
+ * The last resort of the catch-up, for a node that was away so long that all peers have pruned its next ledger. The
+ * node continues from a later ledger, which is proven through the config changes as in a join. The caller then restarts
+ * the node, which copies the state from peers.
+ */
+
 import type { Logger } from 'pino'
 import { messageOf } from '../../base/thrown.js'
 import { decodeLinkRecord, KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
@@ -11,7 +17,10 @@ import { type FetchedStart, fetchStart } from './start-records.js'
 /** This count asks for all ledgers that the peer has. */
 const ALL_LEDGERS = 2 ** 32 - 1
 
-/** An archive looks this long for the next ledger before it drops its history, which may be the last copy. */
+/**
+ * A node with full history searches this long for the next ledger before it drops its history, which may be the last
+ * copy.
+ */
 export const ARCHIVE_PATIENCE_MS = 60_000
 
 export interface SkipOptions {
@@ -25,10 +34,10 @@ export interface SkipOptions {
 }
 
 /**
- * Restarts the store from a later ledger that a peer proves, because no peer keeps the next ledger.
- * All validators are asked, but only one observer, because the search ends only when every source has failed.
+ * Moves the store to a later ledger that a peer proves. All validators are asked, but only one observer, because the
+ * search ends only when every source has failed.
  *
- * @returns what has happened, for the operator; null when nothing has
+ * @returns a message for the operator, or null if nothing was skipped
  */
 export async function skipLostLedgers(peers: readonly PublicKey[], options: SkipOptions): Promise<string | null> {
   const { network, ledgers, chain, history, log, signal } = options

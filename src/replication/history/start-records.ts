@@ -1,3 +1,11 @@
+/**
+ * Fetches a "start": the data with which a node can begin at a recent ledger instead of the genesis. Joining, skipping
+ * pruned ledgers and repairing the store all use it. Nothing is verified here.
+ *
+ * A start consists of the milestones (the ledgers that changed the config, which prove the current validators), the
+ * base (the header that the node continues from), and the ledger after the base, which shows that the base was closed.
+ */
+
 import { CodecError, LIMITS } from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
 import { LedgersRequest } from '../../codec/pb/sync.js'

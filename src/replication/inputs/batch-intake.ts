@@ -1,3 +1,18 @@
+/**
+ * Admits batches of signed requests to this node's input queue, and reports what becomes of each. A batch is signed by
+ * its user, has an expiry time, and may be sent to any node any number of times. protocols/requests.md has the rules.
+ *
+ * Ledgers include a batch at most once, by means of the deduplication log. The log knows a plain batch by its id. It
+ * knows an idempotent batch by its deduplication key (`claim`), which several different batches may share, so that only
+ * one of them runs. All ids in this file's results and events are those of the log.
+ * - `offer` reveals a batch's status only after it has verified the signature.
+ * - A batch is queued once, however often it is offered while it waits.
+ * - Each queued batch ends with exactly one event: `taken`, `expired` or `dropped`.
+ *
+ * For example, a client loses its connection and resends a batch to this node. If ledger 7 has included it meanwhile,
+ * `offer` returns `taken` with that number, and `RequestService` looks the answers up. Nothing runs again.
+ */
+
 import type { Logger } from 'pino'
 import { Emitter } from '../../base/collections/index.js'
 import { addressGroupOf } from '../../base/rates/address.js'
@@ -40,10 +55,13 @@ export type BatchStatus =
 
 /** Names an offered batch. */
 interface Offered {
-  /** Its id in the log, which for a sole batch is its claim. Fates and events then tell of any batch with that claim. */
+  /**
+   * The batch's id in the deduplication log. For an idempotent batch, statuses and events apply to any batch with the
+   * same key.
+   */
   id: Hash
-  /** What tells a sole batch from others with its claim. */
-  sole?: IdempotentBatch
+  /** Set for an idempotent batch. It distinguishes the batch from others with the same deduplication key. */
+  idempotent?: IdempotentBatch
 }
 
 export interface IdempotentBatch {
@@ -63,7 +81,7 @@ export interface BatchEvents {
   taken: { id: Hash; seq: number }
   /** No ledger took it, and none will. */
   expired: { id: Hash }
-  /** This node carries it no further. A ledger may still take it from another node. */
+  /** This node has given the batch up. A ledger may still include it through another node. */
   dropped: { id: Hash; reason: string }
 }
 
@@ -74,7 +92,10 @@ export interface BatchIntakeOptions {
   tip: { seq: number; timeMs: number }
   /** Whether the wire version in force has batches. */
   isSupported: () => boolean
-  /** One-time batches that expire after this time must be sole. Infinite while the wire version has no sole batches. */
+  /**
+   * One-time batches that expire after this time must be idempotent. Infinite while the wire version has no idempotent
+   * batches.
+   */
   idempotentAfterMs: () => number
   /** The largest input that this node takes. */
   inputBytes: () => number
@@ -96,7 +117,6 @@ interface Waiting {
   sinceSeq: number
 }
 
-/** Checks and queues batches of signed requests, and words their outcomes as events. */
 export class BatchIntake {
   readonly events = new Emitter<BatchEvents>((err, name) =>
     this.#options.log.error({ err }, `a listener for ${name} batches failed`)
@@ -107,7 +127,7 @@ export class BatchIntake {
   #partners!: BatchPartners
   /** The last stored ledger. */
   #last: { seq: number; timeMs: number }
-  /** The logged ids of its batches, as far as they wait here. */
+  /** The log ids of the batches that wait here and that the last ledger has included. */
   #justTaken: ReadonlySet<Hash> = new Set()
 
   constructor(options: BatchIntakeOptions) {
@@ -130,10 +150,12 @@ export class BatchIntake {
   }
 
   /**
-   * Keeps `content` and `signature` without a copy. Every verdict but a refusal proves that the user signed the batch.
+   * Checks a batch, and queues it if it is new. `content` and `signature` are kept without a copy. Every result other
+   * than a refusal implies that the signature is valid.
    *
-   * @param address where the batch came from
-   * @param isOneTime the batch takes its origin's share of a proposal, because its key cost the caller nothing
+   * @param address the client's network address
+   * @param isOneTime the node signed the batch with a one-time key, for an unsigned HTTP request. Such keys cost the
+   * caller nothing, so the batch counts against its address's share of a proposal.
    */
   offer(user: PublicKey, content: Uint8Array, signature: Uint8Array, address: string, isOneTime = false): OfferResult {
     const origin = addressGroupOf(address)
@@ -146,22 +168,24 @@ export class BatchIntake {
     }
     const { batch } = input
     const id = loggedIdOf(input)
-    const offered = { id, ...(batch.claim !== undefined && { sole: { id: input.id, nonce: batch.nonce } }) }
+    const offered = { id, ...(batch.claim !== undefined && { idempotent: { id: input.id, nonce: batch.nonce } }) }
     const { networkId } = this.#options
     if (batch.networkId !== networkId) {
       return refuse('other_network', `the batch is signed for the network ${batch.networkId}, and this is ${networkId}`)
     }
-    const fate = this.statusOf(id, batch.expiryMs)
-    const isOver = fate.status === 'taken' || batch.expiryMs <= this.#last.timeMs
+    const known = this.statusOf(id, batch.expiryMs)
+    const isOver = known.status === 'taken' || batch.expiryMs <= this.#last.timeMs
     const isNew = !isOver && !this.#waiting.has(id)
-    const refusal = isNew ? this.#findRefusal(input, origin, isOneTime) : null
+    const refusal = isNew ? this.#checkAdmission(input, origin, isOneTime) : null
     if (refusal !== null) return refusal
     if (!this.#partners.proofs.isAuthentic(input)) {
       return refuse('bad_signature', `the signature does not match the user ${user} and these bytes`)
     }
-    if (isNew) this.#options.pending.costs.arrived(user, address)
-    if (isNew) return this.#queue(input, origin, isOneTime) ?? { status: 'queued', ...offered }
-    return fate.status === 'open' ? { status: 'queued', ...offered } : { ...fate, ...offered }
+    if (isNew) {
+      this.#options.pending.costs.arrived(user, address)
+      return this.#queue(input, origin, isOneTime) ?? { status: 'queued', ...offered }
+    }
+    return known.status === 'open' ? { status: 'queued', ...offered } : { ...known, ...offered }
   }
 
   /** Looks a batch up in the stored ledgers. The answer `expired` holds only if `expiryMs` is really the batch's. */
@@ -184,7 +208,7 @@ export class BatchIntake {
     )
   }
 
-  #findRefusal(input: BatchInput, origin: string, isOneTime: boolean): OfferResult | null {
+  #checkAdmission(input: BatchInput, origin: string, isOneTime: boolean): OfferResult | null {
     const { networkId, pending, isSupported, inputBytes } = this.#options
     const { taken } = this.#partners.driver.tip
     const { length } = input.content
@@ -207,7 +231,10 @@ export class BatchIntake {
       : refuse('busy', 'too many requests from this address wait at this node: wait for answers')
   }
 
-  /** Nodes make a sole batch of this one-time request by now, and ledgers would take both. */
+  /**
+   * True for a plain one-time batch whose request nodes now turn into an idempotent batch. Ledgers would include both
+   * forms.
+   */
   #mustBeIdempotent({ batch }: Input<'batch'>): boolean {
     return batch.claim === undefined && batch.expiryMs > this.#options.idempotentAfterMs()
   }
@@ -215,8 +242,8 @@ export class BatchIntake {
   #queue(input: BatchInput, origin: string, isOneTime: boolean): OfferResult | null {
     const { kind, user, id, content, batch } = input
     const pending = { kind, user, ordinal: 0, id, content, batch, ...(isOneTime && { account: origin }) }
-    const verdict = this.#options.pending.addInput(pending, null)
-    if (!verdict.taken) return refuse('busy', verdict.reason)
+    const added = this.#options.pending.addInput(pending, null)
+    if (!added.taken) return refuse('busy', added.reason)
     this.#waiting.set(loggedIdOf(input), { origin, isOneTime, sinceSeq: this.#last.seq })
     this.#shares.count(origin, content.length, 1)
     this.#options.onQueued()
@@ -229,7 +256,7 @@ export class BatchIntake {
     const { seq, timeMs } = this.#last
     const { expiryMs } = input.batch
     if (waiting === undefined) return null
-    // The queue knows a batch by its own id, and so misses a rival with the same claim.
+    // The queue matches batches by their own id, so it would miss another batch with the same deduplication key.
     if (this.#justTaken.has(id)) return { status: 'taken' }
     if (expiryMs <= timeMs) return { status: 'expired', cause: 'life' }
     if (waiting.isOneTime && this.#mustBeIdempotent(input)) return { status: 'dropped', cause: 'updated' }

@@ -20,8 +20,9 @@ export interface DrainParts {
 }
 
 /**
- * The first step of a clean stop: refuses new inputs, and lets the node answer those that it has taken. Without a quorum
- * or after `DRAIN_MS`, it refuses the inputs that have not left the node. Only the others then have an unknown fate.
+ * The first step of a graceful shutdown: refuses new inputs, and waits until the node has answered those that it
+ * accepted. Without a quorum, or after `DRAIN_MS`, it rejects the inputs that have not left the node. Only inputs that
+ * were already proposed or forwarded are then left with an unknown outcome.
  */
 export async function drainInputs({ users, proofs, peers, driver, signal, log }: DrainParts): Promise<void> {
   users.close()

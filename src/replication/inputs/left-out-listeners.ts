@@ -1,3 +1,11 @@
+/**
+ * A contract can only send to the users that a ledger lists, and a ledger lists a limited number of connected users
+ * without an input ("listeners"). Users beyond that limit would silently miss what the contract pushes.
+ *
+ * This file samples the closed ledgers. It sends `not_listening` to a user who is repeatedly left out, sends
+ * `listening` when the user is listed again, and warns the operator.
+ */
+
 import type { Logger } from 'pino'
 import { formatCount } from '../../base/format.js'
 import { listenersPerValidator } from '../../consensus/close-ledger.js'
@@ -6,10 +14,13 @@ import type { UserServer } from '../../users/index.js'
 import type { Chain, LedgerListener } from '../driver/chain.js'
 import { observerPlaces } from '../forwarding/composer.js'
 
-/** Looking through thousands of users in every ledger would slow the ledgers down. */
-const LOOK_MS = 500
-/** A new user needs a second or two to reach the ledgers, and a single ledger may lack this node's proposal. */
-const PATIENCE = { ms: 2500, looks: 3 }
+/** The shortest time between two checks. Checking thousands of users for every ledger would slow the ledgers down. */
+const CHECK_MS = 500
+/**
+ * A user is notified only after this long and this many checks. A new user needs a second or two to reach the ledgers,
+ * and a single ledger may lack this node's proposal.
+ */
+const GRACE = { ms: 2500, checks: 3 }
 /** The notice is repeated for a user's further connections, and the warning for the operator. */
 const REPEAT_MS = 60_000
 
@@ -21,16 +32,15 @@ export interface LeftOutListenersOptions {
 
 interface Absence {
   sinceMs: number
-  looks: number
-  toldMs: number | null
+  checks: number
+  notifiedMs: number | null
 }
 
-/** Tells the connected users whom the ledgers leave out, and who therefore miss what the contract sends unasked. */
 export class LeftOutListeners implements LedgerListener {
   readonly #options: LeftOutListenersOptions
-  /** A user who connects anew has a new entry in the list. */
+  /** Keyed by the entry in the server's user list, so a user who reconnects starts afresh. */
   readonly #absences = new WeakMap<ProposalUser, Absence>()
-  #nextLookMs = 0
+  #nextCheckMs = 0
   #nextWarningMs = 0
 
   constructor(options: LeftOutListenersOptions) {
@@ -40,33 +50,35 @@ export class LeftOutListeners implements LedgerListener {
   ledgerClosed({ header: { seq }, users, inputs }: Ledger): void {
     const { server } = this.#options.users
     const nowMs = performance.now()
-    if (server === null || nowMs < this.#nextLookMs) return
-    this.#nextLookMs = nowMs + LOOK_MS
+    if (server === null || nowMs < this.#nextCheckMs) return
+    this.#nextCheckMs = nowMs + CHECK_MS
     const named = new Set(users)
-    // A ledger names every sender, which says nothing of the next ledger.
+    // A ledger always lists the users who sent an input, which says nothing about their place as listeners.
     const senders = new Set(inputs.map(({ user }) => user))
-    // Old ledgers, which a node fetches when it catches up, leave users out too. But few users never exhaust a share.
+    // Old ledgers that are fetched in a catch-up also lack these users. An absence only counts if the ledger lists
+    // enough users to have reached the limit.
     const isCrowded = users.length >= observerPlaces(this.#share)
-    let told = 0
+    let notified = 0
     for (const user of server.listeners()) {
       if (senders.has(user.key)) continue
-      const absence = this.#absences.get(user) ?? { sinceMs: nowMs, looks: 0, toldMs: null }
+      const absence = this.#absences.get(user) ?? { sinceMs: nowMs, checks: 0, notifiedMs: null }
       if (named.has(user.key)) {
-        if (absence.toldMs !== null) server.notify(user.key, { notice: 'listening', seq, reason: NAMED_AGAIN })
+        if (absence.notifiedMs !== null) server.notify(user.key, { notice: 'listening', seq, reason: NAMED_AGAIN })
         this.#absences.delete(user)
         continue
       }
       if (!isCrowded) continue
       this.#absences.set(user, absence)
-      if (++absence.looks < PATIENCE.looks || nowMs - absence.sinceMs < PATIENCE.ms) continue
-      if (absence.toldMs !== null && nowMs - absence.toldMs < REPEAT_MS) continue
-      absence.toldMs = nowMs
-      told++
+      absence.checks++
+      if (absence.checks < GRACE.checks || nowMs - absence.sinceMs < GRACE.ms) continue
+      if (absence.notifiedMs !== null && nowMs - absence.notifiedMs < REPEAT_MS) continue
+      absence.notifiedMs = nowMs
+      notified++
       server.notify(user.key, { notice: 'not_listening', seq, reason: `the ledgers leave you out: ${this.#explain()}` })
     }
-    if (told === 0 || nowMs < this.#nextWarningMs) return
+    if (notified === 0 || nowMs < this.#nextWarningMs) return
     this.#nextWarningMs = nowMs + REPEAT_MS
-    this.#options.log.warn(`the ledgers leave out ${formatCount(told, 'connected user')}: ${this.#explain()}`)
+    this.#options.log.warn(`the ledgers leave out ${formatCount(notified, 'connected user')}: ${this.#explain()}`)
   }
 
   get #share(): number {

@@ -10,8 +10,9 @@ const ROOM: Load = { batches: 0.75 * DEFAULT_PENDING_LIMITS.inputs, bytes: 0.75 
 const NO_LOAD: Load = { batches: 0, bytes: 0 }
 
 /**
- * Shares the room for waiting batches among origins, because keys cost nothing. An origin may hold as much as is still
- * free. One origin thus gets half of the room, and n origins together leave 1 / (n + 1) of it once their batches flow.
+ * Divides the queue space for batches among origins (client addresses or IPv6 networks). A limit per user would not do,
+ * because keys cost nothing. An origin may hold only as much as is still free. One origin alone thus gets half of the
+ * space, and n busy origins settle at leaving 1 / (n + 1) of it free.
  */
 export class OriginShares {
   readonly #room: Load
@@ -24,7 +25,8 @@ export class OriginShares {
 
   hasRoom(origin: string, bytes: number): boolean {
     const own = this.#loads.get(origin) ?? NO_LOAD
-    const [room, all] = [this.#room, this.#all]
+    const room = this.#room
+    const all = this.#all
     return own.batches < room.batches - all.batches && own.bytes + bytes <= room.bytes - all.bytes
   }
 

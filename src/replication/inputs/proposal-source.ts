@@ -1,3 +1,17 @@
+/**
+ * The only route by which inputs enter consensus. It sits between the input queue (`UserInputs`) and the driver, and
+ * chooses one of two paths for the inputs of this node's users:
+ * - A voting validator proposes them, together with the inputs that observers have forwarded to it.
+ * - Any other node forwards them to a validator. That includes a validator that abstains, and one that is "left out"
+ *   because its proposals come too late for the ledgers.
+ *
+ * An input must not take both paths for the same ledger, or it could run twice. `compose` therefore tells the forwarder
+ * when it proposes this node's inputs, and the forwarder then waits until that ledger has closed.
+ *
+ * For example, an input arrives at an idle validator. `offer` notifies the driver, the core starts a ledger and calls
+ * `compose`, and `ledgerClosed` removes the input from the queue. If the ledger omitted it, it is offered again.
+ */
+
 import { listenersPerValidator } from '../../consensus/close-ledger.js'
 import type { Signer } from '../../crypto/index.js'
 import type { Ledger } from '../../model/index.js'
@@ -21,16 +35,15 @@ export interface ProposalSourceOptions {
 /** A validator starts a ledger when its forwards have waited this long. */
 const NUDGE_MS = 250
 
-/**
- * The one way of inputs into consensus. A validator proposes the inputs of its own users and those that observers have
- * forwarded. An observer forwards its users' inputs instead, and so does a validator that abstains or left out.
- */
 export class ProposalSource implements LedgerListener {
   /** True from this validator's proposal until its ledger closes. No further input can be proposed meanwhile. */
   hasProposed = false
   readonly #options: ProposalSourceOptions
   readonly #composer = new Composer()
-  /** While groups wait, few ledgers look at this validator's inputs. The turns in its proposals move on only with those. */
+  /**
+   * True until a ledger has drawn on our last proposal. While retries are pending, most ledgers ignore our new inputs,
+   * and the round-robin order within our proposals must not advance for those.
+   */
   #isSameTurn = false
   #offerTimer: NodeJS.Timeout | undefined
   #nudgeTimer: NodeJS.Timeout | undefined
@@ -55,13 +68,17 @@ export class ProposalSource implements LedgerListener {
     if (signal.aborted) return
     const waitMs = users.pending.selectableInMs
     if (waitMs > 0) this.#offerTimer = setTimeout(() => this.offer(), waitMs)
-    else if (users.pending.hasSelectable)
-      (driver.mayVote && !driver.isLeftOut ? driver : forwarding.forwarder).inputsWaiting()
+    else if (users.pending.hasSelectable) {
+      const recipient = driver.mayVote && !driver.isLeftOut ? driver : forwarding.forwarder
+      recipient.inputsWaiting()
+    }
     const isForwarding = forwarding.forwarder.size > 0 || (driver.isLeftOut && users.pending.hasSelectable)
     if (driver.mayVote && isForwarding) this.#nudgeTimer ??= setTimeout(() => this.#nudge(), NUDGE_MS)
   }
 
-  /** Only ledgers show that a validator has dropped a forward, and an idle network closes few. */
+  /**
+   * Starts a ledger. Only closed ledgers reveal that a validator has dropped a forward, and an idle network closes few.
+   */
   #nudge(): void {
     const { users, forwarding, driver } = this.#options
     this.#nudgeTimer = undefined
@@ -76,7 +93,8 @@ export class ProposalSource implements LedgerListener {
   compose(seq: number): ProposalContent {
     const { users, forwarding, chain, driver } = this.#options
     const { ledgerInputBytes, listeners, unl } = chain.agreed
-    // Own inputs in this proposal could not be forwarded until its ledger has closed, most likely without them.
+    // A validator that is left out omits its own users' inputs. Once proposed, they could not be forwarded until this
+    // ledger had closed, most likely without them.
     this.hasProposed = !driver.isLeftOut
     if (this.hasProposed) forwarding.forwarder.proposing(seq)
     const isSameTurn = this.#isSameTurn

@@ -1,3 +1,12 @@
+/**
+ * Admits the signed inputs of HotPocket 0.6 clients, which connect on `hpport`. The newer signed requests go through
+ * `batch-intake.ts` instead.
+ *
+ * Such an input has a nonce, which must rise for each user, and the number of the last ledger that may include it. This
+ * file checks both against the recent ledgers and queues the input. It reports one status for it, in HotPocket's terms:
+ * `accepted` when a ledger includes it, or `rejected` with a reason.
+ */
+
 import { BoundedMap } from '../../base/collections/index.js'
 import { CodecError, decodeInputContainer, isForged, LIMITS } from '../../codec/index.js'
 import { advanceNonces, isStale, type NonceWindow } from '../../consensus/nonces.js'
@@ -33,7 +42,10 @@ export interface SubmitLimits {
 }
 
 export interface ChainAtStart extends NonceWindow {
-  /** A damaged ledger may hold an input that expires before this seq. Only a lone validator has nobody to catch that. */
+  /**
+   * Inputs that expire before this seq are rejected, because a damaged ledger may hold them. It is set only for a lone
+   * validator, where no other node would notice the repeat.
+   */
   knownFrom?: number
 }
 
@@ -49,7 +61,6 @@ interface Waiting {
   bytes: number
 }
 
-/** Checks and queues the signed inputs of this node's users, and words their outcomes as HotPocket does. */
 export class SignedInputs {
   readonly #pending: PendingInputs
   readonly #onQueued: () => void
@@ -59,7 +70,7 @@ export class SignedInputs {
   readonly #unreported = new BoundedMap<Hash, InputStatus>(UNREPORTED_MAX)
   readonly #isSupported: () => boolean
   #window: NonceWindow
-  /** That of the last ledger. No input is taken before the first has closed. */
+  /** The hash of the last ledger. It is only read after a ledger has closed and set it. */
   #hash: Hash = ''
 
   /** @param isSupported whether the wire version in force has signed inputs */
@@ -80,7 +91,7 @@ export class SignedInputs {
     })
   }
 
-  /** Keeps `container` and `signature` without a copy. @returns false when the input was rejected at once */
+  /** Keeps `container` and `signature` without a copy. @returns false when the input was rejected immediately */
   submit(
     source: InputSource,
     container: Uint8Array,
@@ -97,7 +108,9 @@ export class SignedInputs {
       return true
     }
     const reason =
-      submission === null ? 'bad_msg_format' : (this.#findReason(submission, limits) ?? this.#queue(source, submission))
+      submission === null
+        ? 'bad_msg_format'
+        : (this.#checkSubmission(submission, limits) ?? this.#queue(source, submission))
     if (reason !== null) onStatus({ status: 'rejected', reason })
     return reason === null
   }
@@ -111,7 +124,7 @@ export class SignedInputs {
   }
 
   /** The order of the checks is part of the protocol. The costly one comes last. */
-  #findReason(submission: Submission, { maxOffset, userBytes }: SubmitLimits): RejectionReason | null {
+  #checkSubmission(submission: Submission, { maxOffset, userBytes }: SubmitLimits): RejectionReason | null {
     const { user, id, signed, bytes } = submission
     const { seq, nonces } = this.#window
     const waiting = this.#waiting.get(user)

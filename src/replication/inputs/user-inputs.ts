@@ -1,3 +1,12 @@
+/**
+ * Connects the user-facing server (`src/users`) to replication. It starts the server, and owns the queue in which the
+ * inputs of this node's users wait for a ledger.
+ *
+ * Three kinds of input share that queue: unsigned inputs from a logged-in connection, HotPocket's signed inputs
+ * (`SignedInputs`), and batches of signed requests (`BatchIntake`). `ProposalSource` draws from it. This file also
+ * tracks which ledgers still owe answers to local users, so that a graceful shutdown can wait for them.
+ */
+
 import type { Logger } from 'pino'
 import { PROPOSAL_LIMITS } from '../../codec/index.js'
 import type { NodeConfig } from '../../config/index.js'
@@ -31,7 +40,7 @@ const AWAITED_LEDGERS = 256
 const SIGNED_ONLY =
   "this network takes only signed inputs: use `request` of a client of release 0.3 or later, or the node's hpport"
 
-/** The next step on the way of an input: the ProposalSource. */
+/** What this class needs of `ProposalSource`, which is built later. */
 interface InputSink {
   readonly hasInputs: boolean
   readonly hasProposed: boolean
@@ -49,7 +58,6 @@ export interface UserInputsOptions {
   log: Logger
 }
 
-/** The users who are connected to this node, and their inputs until a ledger has them. */
 export class UserInputs {
   readonly pending: PendingInputs
   readonly signed: SignedInputs
@@ -61,7 +69,7 @@ export class UserInputs {
   readonly #unanswered = new Set<number>()
   /** The inputs of this node's users that the last ledger has taken or carries. */
   #own: LedgerInput[] = []
-  /** Some of these wait for a later ledger to run them. */
+  /** True if some of `#own` wait for a later ledger to run them. */
   #hasWaiting = false
   #sink: InputSink | null = null
   #busyUntilMs = 0
@@ -107,7 +115,8 @@ export class UserInputs {
     return {
       networkId,
       timeMs: this.batches.nowMs,
-      // A client keeps these terms for its whole connection, and a new network's requests are held until it takes them.
+      // A client keeps these terms for its whole connection. A new network therefore says yes in advance, and holds the
+      // requests until its wire version supports them.
       takesRequests: wireOf(chain.agreed) >= WIRE.requestBatches || wire?.willReachSoon(WIRE.requestBatches) === true,
       signedOnly: chain.agreed.signedOnly === true,
       inputBytes: this.inputBytes,
@@ -148,9 +157,9 @@ export class UserInputs {
       protocol: createPrototypeProtocol(reads, calls),
       onInput: (source, content) => {
         if (this.#options.chain.agreed.signedOnly) return { taken: false, reason: SIGNED_ONLY }
-        const verdict = this.pending.add(source, content)
-        if (verdict.taken) sink.offer()
-        return verdict
+        const added = this.pending.add(source, content)
+        if (added.taken) sink.offer()
+        return added
       },
       isCrowded: (user) => this.pending.isCrowded(user),
       isEarly: (user) => sink.hasProposed && this.pending.hasSeveral(user),
@@ -199,7 +208,9 @@ export class UserInputs {
     await this.server?.stop()
   }
 
-  /** An input that runs again is answered by a later ledger than the one that took it. */
+  /**
+   * Tracks this node's inputs through retries, in which a later ledger answers an input than the one that included it.
+   */
   #followOwn(ledger: Ledger): void {
     const before = new Set(ledger.retry === undefined ? [] : this.#own.map(({ id }) => id))
     const isOwn = ({ id }: LedgerInput): boolean => before.has(id)
@@ -215,7 +226,7 @@ export class UserInputs {
     }, BURST_MS)
   }
 
-  /** The prototype's protocol tells only of a drop. An input that was taken gets its notice after the execution. */
+  /** Notifies a user of a dropped input. An input that a ledger has included gets its notice after the execution. */
   #notify({ user, id, content }: Input, outcome: InputOutcome): void {
     if (outcome.status !== 'dropped') return
     const reason =

@@ -1,4 +1,11 @@
-/** Two nodes talk only if they accept the same recoveries, and neither holds ledgers that a recovery has abandoned. */
+/**
+ * A recovery is a ledger with which operators replace the validators of a network that has lost its quorum. It has no
+ * certificate, so each operator must accept it by its hash, and it may abandon ledgers that some nodes hold.
+ *
+ * Two nodes may talk only if they accept the same recoveries, and neither holds abandoned ledgers. These pure functions
+ * find the recovery that separates two nodes (a "gap"), and tell the operator what to do about it.
+ */
+
 import type { Hash } from '../../model/index.js'
 import type { SelfDescription } from '../../network/index.js'
 
@@ -25,7 +32,10 @@ export function findGap(host: Standing, guest: Standing): RecoveryGap | null {
   return unnamed === undefined ? null : { ...unnamed, isAbandoned: false }
 }
 
-/** Words for the guest's operator. They must fit the 256 characters of a verdict, which older releases show too. */
+/**
+ * Returns a message for the guest's operator. It must fit the 256 characters of a handshake refusal, which older
+ * releases show too.
+ */
 export function describeGap({ hash, seq, isAbandoned }: RecoveryGap, isOutdated = false): string {
   const update = isOutdated ? 'update hp-p2p, ' : ''
   const remedy = `if the operators confirm that, ${update}stop the refused node and run: hp-p2p recover <dir> --accept ${hash}`
@@ -34,7 +44,9 @@ export function describeGap({ hash, seq, isAbandoned }: RecoveryGap, isOutdated 
   return `the network was recovered with new validators at ledger ${seq}; ${remedy}`
 }
 
-/** Words for the operator of `join`, or null if the peer and the joining node accept the same recoveries. */
+/**
+ * Returns a message for the operator of `join`, or null if the peer and the joining node accept the same recoveries.
+ */
 export function describeJoinGap(peer: Standing, accepted: readonly Hash[]): string | null {
   const named = (peer.recoveries ?? []).map(({ hash }) => hash)
   const missing = named.filter((hash) => !accepted.includes(hash))

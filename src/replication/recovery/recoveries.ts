@@ -1,3 +1,11 @@
+/**
+ * Keeps a running node on the branch that its operator has chosen. A recovery is a ledger that replaces the validators
+ * without a quorum, and counts only if hp.cfg names its hash. See "Recovery" in protocols/ledger.md.
+ *
+ * The node refuses to start with a recovery that is not named. It refuses peers that accept other recoveries or hold
+ * abandoned ledgers (`gap.ts`), and warns the operator when peers report a recovery that this node lacks.
+ */
+
 import type { Logger } from 'pino'
 import { BoundedMap } from '../../base/collections/index.js'
 import { abbreviate } from '../../base/format.js'
@@ -28,14 +36,16 @@ export async function listRecoveries(ledgers: LedgerStore): Promise<Recovery[]> 
   return found
 }
 
-/** The recoveries of a running node. It keeps peers of another branch out, and notes what they say of this node. */
 export class Recoveries implements LedgerListener {
   readonly #ledgers: Pick<LedgerStore, 'tip' | 'recoveries'>
   readonly #chain: Pick<Chain, 'isValidator'>
   readonly #log: Logger
   /** The number of each recovery that is in the ledgers. */
   readonly #held: Map<Hash, number>
-  /** Validators have a place of their own, so that a stranger cannot displace their words. */
+  /**
+   * The last recovery that a peer says this node lacks. Validators have their own entry, so that a stranger cannot
+   * displace their report.
+   */
   readonly #reportedGaps = new Map<'validator' | 'peer', { peer: PublicKey; words: string }>()
   /** The hellos of the peers that await a recovery together with this node. They may be on the abandoned branch. */
   readonly #waiting = new BoundedMap<PublicKey, Greeting>(PEERS_MAX)
@@ -113,13 +123,15 @@ export class Recoveries implements LedgerListener {
    */
   warnings(hasQuorum: boolean): string[] {
     const role = this.#reportedGaps.has('validator') || hasQuorum ? 'validator' : 'peer'
-    const told = this.#reportedGaps.get(role)
+    const reported = this.#reportedGaps.get(role)
     const awaited = this.listed
       .filter(({ seq }) => seq === 0)
       .map(
         ({ hash }) =>
           `the recovery ${hash} is accepted, and not in the ledgers yet: it comes from a peer that has it; if the hash is wrong, take it out of \`recoveries\` in hp.cfg`
       )
-    return told === undefined ? awaited : [`${role} ${abbreviate(told.peer)} says: ${told.words}`, ...awaited]
+    return reported === undefined
+      ? awaited
+      : [`${role} ${abbreviate(reported.peer)} says: ${reported.words}`, ...awaited]
   }
 }

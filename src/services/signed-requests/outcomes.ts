@@ -36,8 +36,8 @@ export class Outcomes implements Requests {
     const outcome = await this.service.submit(submission)
     if (outcome.status !== 'unknown' || outcome.code !== 'forgotten' || outcome.seq !== undefined) return outcome
     const { id, batch } = openBatch(submission.user, submission.content, submission.signature)
-    const sole = batch.claim !== undefined && { sole: { id, nonce: batch.nonce } }
-    return await this.#search(submission, { id: loggedIdOf({ id, batch }), ...sole }, batch.expiryMs)
+    const idempotent = batch.claim !== undefined && { idempotent: { id, nonce: batch.nonce } }
+    return await this.#search(submission, { id: loggedIdOf({ id, batch }), ...idempotent }, batch.expiryMs)
   }
 
   /** Queues nothing. Resolves with null while a ledger may still take the batch. */
@@ -57,7 +57,7 @@ export class Outcomes implements Requests {
 
   async #search(
     submission: Submission,
-    names: { id: Hash; sole?: IdempotentBatch },
+    names: { id: Hash; idempotent?: IdempotentBatch },
     expiryMs: number
   ): Promise<Outcome> {
     const fate = await this.old.find(names.id, expiryMs, submission.origin)

@@ -44,7 +44,7 @@ type Ran = Extract<LedgerResult, { status: 'ran' }>
 /** One submission, on its way from the queue through its ledger to its receipts. It does not hold the batch. */
 interface Waiter {
   id: Hash
-  sole: IdempotentBatch | undefined
+  idempotent: IdempotentBatch | undefined
   origin: string
   /** The receipts' ids derive from this. It is null if no receipts are wanted. */
   secret: Uint8Array | null
@@ -106,10 +106,10 @@ export class RequestService implements Requests, LedgerListener {
     if (verdict.status === 'refused') return Promise.resolve(verdict)
     if (verdict.status === 'expired') return Promise.resolve(EXPIRED)
     if (verdict.status === 'unknown') return Promise.resolve(FORGOTTEN)
-    const { id, sole } = verdict
+    const { id, idempotent } = verdict
     const isResend = verdict.status === 'taken' || this.#queued.has(id)
     const secret = wantsReceipts ? answerHashes.secret(Buffer.from(user, 'hex'), content) : null
-    const { waiter, outcome } = this.#admit({ id, sole, origin, secret, isResend }, signal)
+    const { waiter, outcome } = this.#admit({ id, idempotent, origin, secret, isResend }, signal)
     if (signal.aborted) interrupt(waiter, 'cancelled', CANCELLED)
     else if (verdict.status === 'taken') this.#awaitResult(waiter, verdict.seq)
     else this.#awaitLedger(waiter)
@@ -209,7 +209,7 @@ export class RequestService implements Requests, LedgerListener {
       waiter.end(answersMissing(seq))
       return
     }
-    if (place.sole?.nonce !== waiter.sole?.nonce) {
+    if (place.idempotent?.nonce !== waiter.idempotent?.nonce) {
       waiter.end(keyReused(seq))
       return
     }
@@ -220,7 +220,7 @@ export class RequestService implements Requests, LedgerListener {
       waiter.end(answered)
       return
     }
-    if (place.sole?.id !== waiter.sole?.id) {
+    if (place.idempotent?.id !== waiter.idempotent?.id) {
       waiter.end({ ...answered, noProof: 'it ran with other bytes, and only those get a receipt' })
       return
     }

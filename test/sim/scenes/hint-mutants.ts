@@ -23,9 +23,9 @@ export const HINTS_OF_RELEASE_3: Replacement[] = [
     from: 'proposals: missing, from }',
     to: 'proposals: missing, from: [...new Set([from, ...this.#hints.get(ledger).keys()])] }'
   },
-  { file: POOL, from: 'seq, [namer], isWanted', to: 'seq, namer, isWanted' },
-  { file: POOL, from: 'payload, [namer], true', to: 'payload, namer, true' },
-  { file: POOL, from: 'missing.length === 0 || isFalse', to: 'missing.length === 0' }
+  { file: POOL, from: 'seq, [voter], isWanted', to: 'seq, voter, isWanted' },
+  { file: POOL, from: 'payload, [voter], true', to: 'payload, voter, true' },
+  { file: POOL, from: 'missing.length === 0 || isHintFalse', to: 'missing.length === 0' }
 ]
 
 /** Release 0.3 kept every proposal, and took only 2n for each validator that named them. */
@@ -35,7 +35,7 @@ export const QUOTA_OF_RELEASE_3: Replacement[] = [
   {
     file: POOL,
     from: 'this.#named.set(proposalHashOf(message.signed), seq)',
-    to: `const key = [seq, namer].flat().slice(0, 2).join()
+    to: `const key = [seq, voter].flat().slice(0, 2).join()
       const quotas = (this.quotas ??= {})
       if (!this.#checked.has(proposalHashOf(message.signed)) && (quotas[key] = (quotas[key] ?? 0) + 1) > 2 * unl.size) return null`
   }

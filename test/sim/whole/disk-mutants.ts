@@ -93,7 +93,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
       {
         file: 'replication/driver/chain.ts',
         from: 'await this.#ledgers.append(',
-        to: 'for (const early of this.#followers) early.ledgerClosed(ledger, beganMs)\n    await this.#ledgers.append('
+        to: 'for (const early of this.#listeners) early.ledgerClosed(ledger, beganMs)\n    await this.#ledgers.append('
       }
     ],
     expected: ['not-durable', 'fatal']

@@ -21,7 +21,7 @@ export const OUTPUT_MUTANTS: WholeMutant[] = [
   {
     name: 'separate outputs: outvoted outputs are sent',
     replacements: [
-      { file: EXECUTOR, from: 'if (!isSame(result, agreed)) return passedOver', to: 'if (false) return passedOver' }
+      { file: EXECUTOR, from: 'if (!isSame(result, agreed)) return fastForward', to: 'if (false) return fastForward' }
     ],
     expected: ['false-output', 'outputs'],
     override: OWN_OUTPUTS

@@ -217,7 +217,7 @@ describe('a forward', () => {
   })
 })
 
-describe('a sole batch', () => {
+describe('an idempotent batch', () => {
   const [own, rival] = ['a', 'b'].map((text) => sign({ isIdempotent: true, messages: [text] })) as [
     BatchInput,
     BatchInput
@@ -228,7 +228,7 @@ describe('a sole batch', () => {
     expect([node.offer(own).status, node.offer(rival).status, node.pending.size]).toEqual(['queued', 'queued', 1])
     node.close(NOW, rival)
     expect([node.told, node.pending.size]).toEqual([['taken'], 0])
-    expect(node.offer(own)).toMatchObject({ status: 'taken', id: rival.batch.claim, sole: { id: own.id } })
+    expect(node.offer(own)).toMatchObject({ status: 'taken', id: rival.batch.claim, idempotent: { id: own.id } })
   })
 
   it('is refused, also from an observer, before wire version 7', async () => {

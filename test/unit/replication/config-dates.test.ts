@@ -5,7 +5,7 @@ import { hashOf, makeConfig } from '../consensus/helpers.js'
 const at = (wireVersion: number) => ({ ...makeConfig(4), wireVersion })
 const taken = { hash: hashOf('record'), untilMs: 0 }
 
-it('has sole batches only for expiries that no ledger of an older wire version could take', () => {
+it('has idempotent batches only for expiries that no ledger of an older wire version could take', () => {
   const dates = new ConfigDates(at(6))
   expect(dates.idempotentAfterMs).toBe(Number.POSITIVE_INFINITY)
   dates.note({ seq: 5, timeMs: 1000, taken }, at(7))

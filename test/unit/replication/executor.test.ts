@@ -78,7 +78,7 @@ class Rig {
   readonly audiences: unknown[] = []
   readonly options: ExecutorOptions
   readonly executor: Executor
-  readonly passedOver: FastForward
+  readonly fastForward: FastForward
   readonly lifecycle = new Lifecycle(tmpdir(), pino({ level: 'silent' }))
   readonly backlog = new Backlog(this, this.lifecycle.signal)
   readonly #started: Promise<void>
@@ -126,10 +126,10 @@ class Rig {
       signal: lifecycle.signal,
       log: fakes.log
     } as unknown as ExecutorOptions & FastForwardOptions & StateRepairOptions
-    this.passedOver = new FastForward(parts)
-    this.options = { ...parts, passedOver: this.passedOver, stateRepair: new StateRepair(parts) }
+    this.fastForward = new FastForward(parts)
+    this.options = { ...parts, fastForward: this.fastForward, stateRepair: new StateRepair(parts) }
     this.executor = new Executor(this.options)
-    lifecycle.onStop('execution', () => Promise.all([this.executor.stop(), this.passedOver.stop()]))
+    lifecycle.onStop('execution', () => Promise.all([this.executor.stop(), this.fastForward.stop()]))
     this.close(tip, { executed: 0 })
     this.#started = this.executor.start()
   }
@@ -466,7 +466,7 @@ describe('many ledgers that were missed', () => {
     })
     rig.closeTo(300)
     await rig.waitUntilIdle()
-    await vi.waitFor(() => expect(rig.passedOver.waiting).toBe(0), { timeout: 15_000, interval: 5 })
+    await vi.waitFor(() => expect(rig.fastForward.waiting).toBe(0), { timeout: 15_000, interval: 5 })
     expect(rig.late.length).toBeGreaterThan(20)
     const seqs = [...rig.settled, ...rig.late].map(({ ledger }) => ledger.header.seq)
     expect(seqs.sort((a, b) => a - b)).toEqual(Array.from({ length: 299 }, (_, index) => index + 1))
@@ -479,7 +479,7 @@ describe('many ledgers that were missed', () => {
     rig.closeTo(500)
     await rig.waitUntilIdle()
     expect(rig.executed.at(-1)).toBe(500)
-    expect(rig.passedOver.waiting).toBeGreaterThan(400)
+    expect(rig.fastForward.waiting).toBeGreaterThan(400)
   })
 
   it('do not wait for peers that never answer', { timeout: 30_000 }, async () => {
@@ -491,7 +491,7 @@ describe('many ledgers that were missed', () => {
     rig.closeTo(2000)
     await rig.waitUntilIdle()
     expect(rig.executed.at(-1)).toBe(2000)
-    expect(rig.passedOver.waiting).toBe(1024)
+    expect(rig.fastForward.waiting).toBe(1024)
     // Nor does the end of the node.
     await rig.lifecycle.stop()
   })
@@ -501,7 +501,7 @@ describe('many ledgers that were missed', () => {
     rig.closeTo(40)
     await rig.waitUntilIdle()
     for (const seq of [1, 2, 3, 5, 8]) rig.kept.add(seq)
-    rig.passedOver.resume(12)
+    rig.fastForward.resume(12)
     await vi.waitFor(() => expect(rig.asked).toEqual([4, 6, 7, 9, 10, 11]))
     await vi.waitFor(() => expect(rig.late.map(({ ledger }) => ledger.header.seq)).toEqual(rig.asked))
     await rig.lifecycle.stop()
@@ -515,11 +515,11 @@ describe('many ledgers that were missed', () => {
       const rig = new Rig({ fetchOutputs: async () => null, log })
       rig.closeTo(30)
       await vi.advanceTimersByTimeAsync(100)
-      rig.passedOver.resume(20)
+      rig.fastForward.resume(20)
       await vi.advanceTimersByTimeAsync(1000)
-      expect(rig.passedOver.waiting).toBe(19)
+      expect(rig.fastForward.waiting).toBe(19)
       await vi.advanceTimersByTimeAsync(1_200_000)
-      expect(rig.passedOver.waiting).toBe(0)
+      expect(rig.fastForward.waiting).toBe(0)
       expect(warned.join()).toContain('outputs of 19 ledgers from 1 to 19 are at no peer')
       await rig.lifecycle.stop()
     } finally {

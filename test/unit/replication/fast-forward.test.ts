@@ -12,7 +12,7 @@ async function setUp(fetchOutputs: FastForwardOptions['peers']['fetchOutputs'] =
   for (let count = 0; count < 6; count++) await close(resultOf('answer'))
   const told: number[] = []
   const stopping = new AbortController()
-  const passedOver = new FastForward({
+  const fastForward = new FastForward({
     ledgers,
     peers: { fetchOutputs },
     answers: { hasUsers: true, give: async ({ ledger }) => void told.push(ledger.header.seq) },
@@ -21,43 +21,43 @@ async function setUp(fetchOutputs: FastForwardOptions['peers']['fetchOutputs'] =
   })
   onTestFinished(async () => {
     stopping.abort()
-    await passedOver.stop()
+    await fastForward.stop()
   })
   const untilTold = (seqs: number[]) => vi.waitFor(() => expect(told.toSorted()).toEqual(seqs), 30_000)
-  return { ledgers, passedOver, untilTold }
+  return { ledgers, fastForward, untilTold }
 }
 
 it('answers the ledgers around a damaged one', async () => {
-  const { ledgers, passedOver, untilTold } = await setUp()
+  const { ledgers, fastForward, untilTold } = await setUp()
   const get = ledgers.get.bind(ledgers)
   ledgers.get = (seq) => (seq === 3 ? Promise.reject(DAMAGE) : get(seq))
-  await passedOver.settle(1, 6)
+  await fastForward.settle(1, 6)
   await untilTold([1, 2, 4, 5])
 })
 
 it('fetches and keeps after a restart what was missed around a damaged header', async () => {
-  const { ledgers, passedOver, untilTold } = await setUp()
+  const { ledgers, fastForward, untilTold } = await setUp()
   const header = ledgers.header.bind(ledgers)
   ledgers.header = (seq) => (seq === 3 ? Promise.reject(DAMAGE) : header(seq))
-  passedOver.resume(6)
+  fastForward.resume(6)
   // The damaged header agrees on the outputs of ledger 2, and names the UNL of ledger 4.
   await untilTold([1, 3, 5])
   expect(await ledgers.hasOutputs(5)).toBe(true)
 })
 
 it('gives late answers at once, while a peer keeps another ledger waiting', async () => {
-  const { passedOver, untilTold } = await setUp(async (seq, _, signal) =>
+  const { fastForward, untilTold } = await setUp(async (seq, _, signal) =>
     seq === 2 ? new Promise((resolve) => signal.addEventListener('abort', () => resolve(null))) : outputsOf('answer')
   )
-  passedOver.resume(4)
+  fastForward.resume(4)
   await untilTold([1, 3])
 })
 
 it('answers from the record, without a peer, a ledger that was executed just before a kill', async () => {
-  const { ledgers, passedOver, untilTold } = await setUp(async () => null)
+  const { ledgers, fastForward, untilTold } = await setUp(async () => null)
   for (const seq of [1, 2])
     await ledgers.executions.finish((await ledgers.link(seq))!, resultOf('answer'), outputsOf('answer'))
   await ledgers.executions.answerOnce((await ledgers.link(1))!, () => [])
-  passedOver.resume(3)
+  fastForward.resume(3)
   await untilTold([2])
 })

@@ -31,7 +31,7 @@ describe('what other nodes say', () => {
   let events: ConsensusEvent[]
   let behind: [number, string][]
   let isFull: boolean
-  let handsOn: boolean
+  let relaysGossip: boolean
   let fetching: string[]
   let intake: GossipIntake
   let core: Record<string, unknown>
@@ -40,7 +40,7 @@ describe('what other nodes say', () => {
     events = []
     behind = []
     isFull = false
-    handsOn = false
+    relaysGossip = false
     fetching = []
     intake = makeIntake(own)
   })
@@ -57,7 +57,7 @@ describe('what other nodes say', () => {
       core: core as unknown as GossipIntakeOptions['core'],
       push: (event) => events.push(event),
       isFull: () => isFull,
-      handsOn: () => handsOn,
+      relaysGossip: () => relaysGossip,
       onBehind: (seq, from) => behind.push([seq, from]),
       isCatchingUpWith: (validator) => fetching.includes(validator)
     })
@@ -80,7 +80,7 @@ describe('what other nodes say', () => {
   })
 
   it('reaches the core once, when it is an attestation that a validator has signed for this network', () => {
-    handsOn = true
+    relaysGossip = true
     const result = { status: 'ok', stateRoot: VOTE.hash, outputsRoot: VOTE.hash, configHash: VOTE.hash } as const
     const hear = (signer: Signer, changes = {}, key = signer.publicKey) => {
       const payload = encodeAttestationPayload({ networkId, seq: SEQ, lcl: VOTE.hash, result, ...changes })
@@ -102,9 +102,9 @@ describe('what other nodes say', () => {
     const hear = (from: Signer) =>
       intake.receive(encodeConsensusMessage({ type: 'attestation', signed }), from.publicKey)
     expect(hear(bob)).toBe('reject')
-    handsOn = true
+    relaysGossip = true
     expect([hear(ann), events.length]).toEqual(['reject', 0])
-    handsOn = false
+    relaysGossip = false
     expect([hear(ann), events.length]).toEqual(['ignore', 1])
   })
 
@@ -113,7 +113,7 @@ describe('what other nodes say', () => {
     try {
       const hear = (vote = {}) => intake.receive(voteOf(ann, vote), ann.publicKey)
       expect([hear(), hear()]).toEqual(['accept', 'ignore'])
-      handsOn = true
+      relaysGossip = true
       expect(hear()).toBe('ignore')
       vi.advanceTimersByTime(600)
       expect(hear({ hash: '02'.repeat(32) })).toBe('ignore')
@@ -203,7 +203,7 @@ describe('what other nodes say', () => {
   it('is not handed on anew with what its validator has not signed: others would blame this node', async () => {
     vi.useFakeTimers({ toFake: ['performance'] })
     try {
-      handsOn = true
+      relaysGossip = true
       const relay = 'ef'.repeat(32)
       const { other, prevotes, encode, receiver } = makeValidCandidate(SEQ)
       const signed = signPayload(SIGNING_DOMAINS.vote, voteBytes(networkId, VOTE), other)

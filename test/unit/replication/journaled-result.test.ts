@@ -77,7 +77,7 @@ describe('a small result of the last ledger', () => {
     const { journal, finish, sign, restart } = await open()
     await finish('mine')
     await sign()
-    journal.beginAnew()
+    journal.replaceOnNextFlush()
     await sign()
     expect((await restart())?.texts).toEqual(['mine'])
   })

@@ -200,8 +200,8 @@ describe.each(SLOW)('a first source that %s', (_, slow) => {
       replace: async ({ header }: typeof ZERO) => void mended.add(header.seq)
     } as unknown as LedgerStore
     const repair = new LedgerRepair({ ledgers, network: peers.network, log, peersAt: () => peers.names, signal })
-    const damage = { seq: 10, part: 'ledger' } as Parameters<LedgerRepair['mend']>[0]
-    const { value, ms } = await peers.time(repair.mend(damage, { config: GENESIS.config } as TrustChain))
+    const damage = { seq: 10, part: 'ledger' } as Parameters<LedgerRepair['repair']>[0]
+    const { value, ms } = await peers.time(repair.repair(damage, { config: GENESIS.config } as TrustChain))
     expect([value, mended.size]).toEqual([true, 10])
     expect(ms).toBeLessThan(1000)
   })
