@@ -4,8 +4,8 @@ const GOOD_CONNECTION_MS = 5_000
 const DELAY_GROWTH = 1.5
 
 /**
- * Exponential backoff, which adds about a third to a node's downtime. Half of each delay is jitter, so that users do
- * not all return at once.
+ * The delays between a client's attempts to reconnect. They grow exponentially, which adds about a third to a node's
+ * downtime. Half of each delay is jitter, so that users do not all reconnect together.
  */
 export class ReconnectBackoff {
   #attempts = 0

@@ -1,3 +1,4 @@
+/** The events that an application can listen for on a client, and the emitter that filters and decodes them. */
 import { Emitter } from '../base/collections/emitter.js'
 import type { HotPocketClientError } from './errors.js'
 import { decodeAnswer, isFrame, NO_ID, splitFrames } from './frames.js'
@@ -30,7 +31,7 @@ export interface ClientEvents {
 /** Listeners get these notices only if the option `notices` names them. */
 const OPTIONAL_NOTICES = new Set(['input_rate', 'inputs_unread', 'inputs_settled', 'reads', 'calls'])
 
-/** Tells a client's listeners what they have asked for. */
+/** Emits a client's events. It drops duplicate notices, and those that the application has not asked for. */
 export class ClientEmitter extends Emitter<ClientEvents> {
   /** The last ledger that was reported as void or failed. */
   #lostSeq: number | undefined

@@ -1,3 +1,8 @@
+/**
+ * The client library's main class, which applications use in browsers and in Node.js. It is a facade: `Connector` keeps
+ * a connection to one node, `Outbox` signs and retries requests, `Sends` handles the inputs of `send`,
+ * `PendingRequests` matches the answers of unsigned requests, and `Subscriptions` follows events.
+ */
 import type { RequestAnswer } from '../model/index.js'
 import { CallLine, LINES } from './calls/line.js'
 import { ClientEmitter, type ClientEvents, type Output } from './client-events.js'
@@ -62,7 +67,7 @@ export class HotPocketClient {
   readonly #maker: BatchMaker
   readonly #outbox: Outbox
   readonly #sends: Sends
-  readonly #echoes: LegacyEvents
+  readonly #legacyEvents: LegacyEvents
   readonly #subscriptions: Subscriptions
   readonly #readHost: ReadHost
   readonly #connector: Connector
@@ -82,7 +87,7 @@ export class HotPocketClient {
       opened: () => this.#sends.reset(),
       receive: (connection, data) => this.#receive(connection, data),
       lost: (error) => {
-        this.#echoes.flush()
+        this.#legacyEvents.flush()
         this.#requests.lose(error)
       }
     })
@@ -98,16 +103,16 @@ export class HotPocketClient {
       maxUnsentBytes,
       lostLedger: (notice) => this.#emitter.emitNotice(notice)
     })
-    this.#echoes = new LegacyEvents(this.#emitter, this.#options)
+    this.#legacyEvents = new LegacyEvents(this.#emitter, this.#options)
     LINES.set(this, this.#line)
     const listens = () => this.#emitter.hasListeners('message') || this.#emitter.hasListeners('output')
     const otherNodes = reconnect ? urls.length - 1 : 0
     this.#subscriptions = new Subscriptions({ line: this.#line, otherNodes, listens })
     this.#readHost = {
       otherNodes,
-      doubts: this.#outbox.doubts,
+      inDoubt: this.#outbox.inDoubt,
       connect: (signal) => this.#connector.readsOf(signal),
-      // Leaving would cost unsigned requests their answers.
+      // Do not fail over while unsigned requests are pending, because their answers would be lost.
       leave: (reads, reason) =>
         this.#connector.connection?.reads !== reads || (this.#requests.size === 0 && this.#connector.leave(reason)),
       isEnded: () => this.#connector.isEnded
@@ -179,7 +184,7 @@ export class HotPocketClient {
       const unsigned = isSigned ? null : () => this.#sendUnsigned(payload, signal)
       const executed = sign === false ? unsigned?.() : undefined
       return resultOf(
-        await this.#echoes.follow(executed ?? this.#post(payload, false, unsigned, options, signal)),
+        await this.#legacyEvents.follow(executed ?? this.#post(payload, false, unsigned, options, signal)),
         options
       )
     })

@@ -1,3 +1,7 @@
+/**
+ * Manages the WebSocket of a `HotPocketClient`. It connects to the given URLs round-robin, reconnects with backoff
+ * after a loss, and fails over when another part of the client gives up on a node. At most one connection is open.
+ */
 import { ReconnectBackoff } from './backoff.js'
 import type { CallLine } from './calls/line.js'
 import type { ClientEmitter } from './client-events.js'
@@ -138,7 +142,7 @@ export class Connector {
     })
   }
 
-  /** Gives up a node that does not serve. Its answer to the close is not awaited, since it may never come. */
+  /** Drops an unresponsive node, and fails over. It does not wait for the closing handshake, which may never finish. */
   leave(reason: string): boolean {
     const connection = this.connection
     if (connection === null || this.isEnded || !this.#options.reconnect) return false
@@ -164,7 +168,7 @@ export class Connector {
     const report = (failure: HotPocketClientError) => this.#host.emitter.emit('error', failure)
     if (willReconnect) void redial(reopen, this.#backoff, this.#abort.signal, report)
     else if (!isOver) {
-      // The code `closed` means an unknown fate, but the calls that wait for a connection were never sent.
+      // The code `closed` means an unknown outcome, but the calls that wait for a connection were never sent.
       const unsent = new HotPocketClientError('not_connected', error.message, {
         url,
         closeCode: code,

@@ -1,3 +1,6 @@
+/**
+ * The retry loops of `Connector`: one pass over all URLs for the first connection, and endless retries after a loss.
+ */
 import type { ReconnectBackoff } from './backoff.js'
 import { HotPocketClientError } from './errors.js'
 import type { OpenConnection } from './handshake.js'
@@ -5,7 +8,7 @@ import type { OpenConnection } from './handshake.js'
 /** Connects to the client's next address. */
 type Open = () => Promise<OpenConnection>
 
-/** Tries each of `count` addresses once. The error tells all their failures. */
+/** Tries each of `count` addresses once. The error lists all their failures. */
 export async function dialFirst(open: Open, count: number, signal: AbortSignal): Promise<OpenConnection> {
   const failures: HotPocketClientError[] = []
   do {

@@ -1,3 +1,4 @@
+/** The client library's error class. Its code tells an application whether a failed request may still have run. */
 import type { Receipt } from '../model/index.js'
 
 /** Why a call has failed. */
@@ -100,7 +101,7 @@ export class HotPocketClientError extends Error {
   }
 }
 
-/** After these, nothing more can be learnt of a request. */
+/** These codes are final outcomes. After any other, a signed request is in doubt, and its error gets a ticket. */
 const CERTAIN = new Set<ClientErrorCode>(['no_effect', 'wrong_clock', 'input_refused', 'unsupported', 'answer_dropped'])
 
 export const isUncertain = (error: unknown): error is HotPocketClientError =>

@@ -1,4 +1,8 @@
-/** Whole messages within a user's stream of inputs and outputs, as protocols/messages.md specifies them. */
+/**
+ * Encodes and decodes frames. A contract sees a user's inputs and outputs as byte streams, so a frame marks where a
+ * message begins and ends, which request it belongs to, and what kind of payload it has. A frame is the byte 0x1e, an
+ * id, a kind, the escaped payload and a line feed. See protocols/messages.md.
+ */
 import { fitsJsonBounds, type JsonBounds } from '../base/json.js'
 import type { RequestAnswer } from '../model/index.js'
 import { isWellFormed, parseExact, toJson } from '../sdk/node/exact-json.js'
@@ -96,7 +100,9 @@ export function encodeFrame({ id, kind, payload }: Frame): Uint8Array {
   let length = head.length
   for (const byte of payload) {
     if (needsEscape(byte)) frame[length++] = ESCAPE
-    frame[length++] = byte === START ? ESCAPED_START : byte === END ? ESCAPED_END : byte
+    if (byte === START) frame[length++] = ESCAPED_START
+    else if (byte === END) frame[length++] = ESCAPED_END
+    else frame[length++] = byte
   }
   frame[length] = END
   return frame

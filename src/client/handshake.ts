@@ -1,3 +1,7 @@
+/**
+ * Opens one WebSocket to a node and logs in: it waits for the node's challenge, signs it, and replies with the message
+ * `helo`. `Connector` calls it for each attempt to connect. See protocols/users.md, "Messages".
+ */
 import { bytesToHex, randomBytes } from '@noble/hashes/utils.js'
 import { messageOf } from '../base/thrown.js'
 import { CALL_TAG_BYTES, Calls } from './calls/calls.js'
@@ -143,7 +147,9 @@ function receive<Result>(
 
 function describeEarlyClose(url: string, code: number, reason: string, problem: unknown): HotPocketClientError {
   if (code !== 1006 && code !== 1005) return closedError(url, code, reason)
-  const cause = problem instanceof Error ? problem.message : typeof problem === 'string' ? problem : ''
+  let cause = ''
+  if (problem instanceof Error) cause = problem.message
+  else if (typeof problem === 'string') cause = problem
   const why = cause === '' ? '' : `: ${cause}`
   return new HotPocketClientError('connect_failed', `cannot connect to ${url}${why}`, { url, cause: problem })
 }

@@ -1,3 +1,4 @@
+/** Stores a user's key pair in a file, for clients in Node.js. Browsers use stored-key.ts instead. */
 import { randomBytes } from 'node:crypto'
 import { link, open, readFile, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'

@@ -1,3 +1,4 @@
+/** A user's ed25519 keys, and the default way to create and use them in a browser. node.ts has the one for Node.js. */
 import { keygenAsync, signAsync } from '@noble/ed25519'
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import { HotPocketClientError } from './errors.js'

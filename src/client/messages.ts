@@ -1,3 +1,6 @@
+/**
+ * The client's side of the JSON messages in protocols/users.md: the node's challenge, the user's `helo`, and notices.
+ */
 import { type JsonBounds, parseJson, tryParseJson } from '../base/json.js'
 import { HotPocketClientError } from './errors.js'
 

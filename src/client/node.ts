@@ -63,7 +63,7 @@ const CLOSING_SILENT_MS = 20_000
 const NEVER_MS = 2 ** 31 - 1
 
 /** Times out on silence instead of a deadline, because a node that applies backpressure answers a close late. */
-class PatientWebSocket extends WebSocket {
+class IdleTimeoutWebSocket extends WebSocket {
   #socket: Socket | null = null
   #watch: NodeJS.Timeout | undefined
 
@@ -93,7 +93,7 @@ class PatientWebSocket extends WebSocket {
     let before = this.#socket?.bytesRead
     // An idle node still answers pings, unless the connection is closing.
     let isAsked = this.readyState === WebSocket.CLOSING
-    const look = (): void => {
+    const poll = (): void => {
       const isSilent = this.#socket?.bytesRead === before
       before = this.#socket?.bytesRead
       const isOpen = this.readyState === WebSocket.OPEN
@@ -102,7 +102,7 @@ class PatientWebSocket extends WebSocket {
       isAsked = isSilent || !isOpen
     }
     // Data that arrived while this process was busy is read first.
-    this.#watch = setInterval(() => setImmediate(look), silentMs)
+    this.#watch = setInterval(() => setImmediate(poll), silentMs)
   }
 }
 
@@ -117,7 +117,7 @@ export function wsOpener(
   closingMs = CLOSING_SILENT_MS
 ): OpenWebSocket {
   const options = { ...tls, perMessageDeflate: false, maxPayload: OUTPUT_BYTES_MAX }
-  return (url) => new PatientWebSocket(url, options, silentMs, closingMs)
+  return (url) => new IdleTimeoutWebSocket(url, options, silentMs, closingMs)
 }
 
 /** Many clients may listen to one signal, which Node.js would report as a leak. */

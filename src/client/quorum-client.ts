@@ -1,3 +1,7 @@
+/**
+ * A client for users who trust no single node. It connects to several nodes as one user (witnesses.ts), asks them all,
+ * and accepts an answer once enough of them agree. If it knows the network's id, one verified receipt is enough.
+ */
 import type { RequestAnswer } from '../model/index.js'
 import { HotPocketClientError, isUncertain } from './errors.js'
 import { answerOfRead, copyMessage, encodeLine, type Frame, isSameBytes, type Message } from './frames.js'
@@ -162,7 +166,7 @@ export class QuorumClient {
   read<Answer = unknown>(message: Message, options: ReadOptions = {}): Promise<Answer> {
     return withDeadline(options, async (signal) => {
       const line = encodeLine(message)
-      if (!this.signer.doubts.isEmpty) await this.signer.doubts.settle(signal)
+      if (!this.signer.inDoubt.isEmpty) await this.signer.inDoubt.settle(signal)
       const fork = forkSignal(signal)
       const named = afterOf(options)
       const ask = async (witness: Witness) => {

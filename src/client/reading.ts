@@ -1,3 +1,7 @@
+/**
+ * Runs a client's read with retries and failover. A read first waits for the client's in-doubt requests, so that it
+ * does not miss their effects. reads.ts has the wire protocol of reads on one connection.
+ */
 import { HotPocketClientError } from './errors.js'
 import { isUnavailable, type PendingReads } from './reads.js'
 import type { InDoubtBatches } from './signed/in-doubt-batches.js'
@@ -13,7 +17,7 @@ export interface ReadOptions extends CallOptions {
 export interface ReadHost {
   /** How many other nodes the client can move to. */
   otherNodes: number
-  doubts: InDoubtBatches
+  inDoubt: InDoubtBatches
   /** Waits for a connection. */
   connect(ending: Ending): PendingReads | Promise<PendingReads>
   /** Gives up the node of these reads. Returns false if the client stays there. */
@@ -33,18 +37,26 @@ export async function readAnywhere(
   after: number,
   ending: Ending
 ): Promise<Uint8Array> {
-  if (!host.doubts.isEmpty) await host.doubts.settle(ending)
+  if (!host.inDoubt.isEmpty) await host.inDoubt.settle(ending)
   for (let losses = 0, moves = 0; ; ) {
     const connecting = host.connect(ending)
-    // With an open connection the read leaves at once, before its caller can change its bytes.
+    // With an open connection the read is sent immediately, before its caller can change its bytes.
     const reads = connecting instanceof Promise ? await connecting : connecting
     try {
       return await reads.read(content, ending, after)
     } catch (error) {
       if (!(error instanceof HotPocketClientError) || host.isEnded()) throw error
       // A read has no effect, so it is retried after a lost connection, but only once, as it may be the cause.
-      const isLost = error.code === 'closed' && (reads.isLeft || losses++ === 0)
-      const isMoved = isUnavailable(error) && moves++ < host.otherNodes && host.leave(reads, error.message)
+      let isLost = false
+      if (error.code === 'closed') {
+        isLost = reads.isLeft || losses === 0
+        if (!reads.isLeft) losses++
+      }
+      let isMoved = false
+      if (isUnavailable(error) && moves < host.otherNodes) {
+        moves++
+        isMoved = host.leave(reads, error.message)
+      }
       if (!isLost && !isMoved) throw error
     }
   }

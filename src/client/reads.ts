@@ -1,3 +1,8 @@
+/**
+ * The wire protocol of reads on one connection; reading.ts adds retries and failover. A read is a query that one node
+ * answers without consensus. Before a read, the client sends its position, which is the newest ledger that it has seen,
+ * so that the node does not answer from an older state. See protocols/users.md, "Reads".
+ */
 import { parseJson } from '../base/json.js'
 import { isTagged } from './calls/calls.js'
 import { HotPocketClientError } from './errors.js'
@@ -15,7 +20,7 @@ const POSITION_BYTES = HEAD_BYTES + 8
 
 const viewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 
-/** The reads of one connection; see protocols/users.md. Reads beyond the node's limit wait here. */
+/** Matches answers to reads by id. Reads beyond the node's concurrency limit wait here. */
 export class PendingReads {
   /** True once the client itself has given up this node, so that no read was the cause. */
   isLeft = false
@@ -93,13 +98,13 @@ export class PendingReads {
       const id = this.#nextUnsent++ % POSITION_ID
       const read = this.#waiters.get(id)?.data
       if (read === undefined) continue
-      this.#tellPosition(Math.max(read.after, this.seen.seq))
+      this.#sendPosition(Math.max(read.after, this.seen.seq))
       this.#sent.add(id)
       this.#send(id, read.content)
     }
   }
 
-  #tellPosition(after: number): void {
+  #sendPosition(after: number): void {
     if (this.#after === null || this.#after === after) return
     this.#after = after
     const bytes = new Uint8Array(POSITION_BYTES - HEAD_BYTES)
@@ -135,7 +140,9 @@ function joinOutputs(list: Uint8Array): Uint8Array {
 
 function decodeFailure(json: Uint8Array): HotPocketClientError {
   const { code, reason } = parseJson(decodeText(json)) as Record<string, unknown>
-  const own = code === 'busy' || code === 'unavailable' ? 'busy' : code === 'off' ? 'unsupported' : 'read_failed'
+  let own: HotPocketClientError['code'] = 'read_failed'
+  if (code === 'busy' || code === 'unavailable') own = 'busy'
+  else if (code === 'off') own = 'unsupported'
   return new HotPocketClientError(own, String(reason), code === 'unavailable' ? { cause: code } : {})
 }
 

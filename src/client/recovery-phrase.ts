@@ -1,4 +1,6 @@
-/** A key as 24 words: the 32 bytes of its seed and a checksum, in the English words of BIP-39. */
+/**
+ * Converts a user's key to and from a recovery phrase: its 32-byte seed and a checksum, as 24 English words of BIP-39.
+ */
 import { getPublicKey, hashes } from '@noble/ed25519'
 import { sha512 } from '@noble/hashes/sha2.js'
 import { bytesToHex, concatBytes } from '@noble/hashes/utils.js'

@@ -1,3 +1,10 @@
+/**
+ * Unsigned requests, which a client uses if the network or its options rule out signed ones (see signed/outbox.ts).
+ *
+ * Such a request is an ordinary input that holds one frame with a random id, and its answer is the output frame with
+ * the same id. If no answer comes, the node's notices say why. An unsigned request is never resent, because it could
+ * run twice.
+ */
 import { blake3 } from '@noble/hashes/blake3.js'
 import { bytesToHex, concatBytes, hexToBytes, randomBytes, utf8ToBytes } from '@noble/hashes/utils.js'
 import { HotPocketClientError } from './errors.js'
@@ -9,11 +16,11 @@ const LOSSES = ['execution_failed', 'ledger_void', 'outputs_dropped']
 
 const ID_DIGITS = 24
 /** Asking the system for random bytes costs the same for one id as for many. */
-const IDS_AT_ONCE = 256
+const IDS_PER_REFILL = 256
 let spareDigits = ''
 
 function takeId(): string {
-  if (spareDigits === '') spareDigits = bytesToHex(randomBytes((IDS_AT_ONCE * ID_DIGITS) / 2))
+  if (spareDigits === '') spareDigits = bytesToHex(randomBytes((IDS_PER_REFILL * ID_DIGITS) / 2))
   const id = spareDigits.slice(0, ID_DIGITS)
   spareDigits = spareDigits.slice(ID_DIGITS)
   return id
@@ -112,7 +119,7 @@ export class PendingRequests {
       const ids = new Set(notice.ids)
       this.#reject(
         (request) => ids.has(inputIdOf(request)),
-        () => this.#explainAbstention(notice)
+        () => this.#explainMissingAnswer(notice)
       )
     }
   }
@@ -127,7 +134,7 @@ export class PendingRequests {
     for (const waiter of this.#waiters.values()) if (isMeant(waiter.data)) waiter.reject(explain())
   }
 
-  #explainAbstention({ seq, status }: Notice): HotPocketClientError {
+  #explainMissingAnswer({ seq, status }: Notice): HotPocketClientError {
     const loss = this.#lastLoss?.seq === seq ? this.#lastLoss : null
     if (status === 'ok' && loss?.notice === 'outputs_dropped') {
       const cause = 'the nodes did not agree on the outputs'
@@ -144,6 +151,9 @@ export class PendingRequests {
   }
 }
 
+/**
+ * A request of the kind `confirm` makes the contract quote it before the answer, which reveals a node that altered it.
+ */
 function isQuote(frame: Frame | undefined, request: Frame): boolean {
   return frame?.id === request.id && frame.kind === request.kind && isSameBytes(frame.payload, request.payload)
 }

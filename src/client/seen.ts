@@ -1,9 +1,17 @@
-/** Only a liar names so many ledgers in falling order. */
+/**
+ * Tracks the newest ledger that a client has seen in an answer, an output, an event or a state. The client's reads wait
+ * for that ledger, which gives it monotonic reads and read-your-writes across nodes.
+ *
+ * A faulty node could name a ledger that does not exist, and so block all reads. Lower numbers that arrive later are
+ * therefore kept as fallbacks, and `correct` discards the numbers that a later request has disproved.
+ */
+
+/** Only a faulty node names this many ledgers in descending order. */
 const KEPT = 64
 
-/** The newest ledger of which a client has seen an answer, an output, an event or a state. Its reads include that ledger. */
+/** The ledger numbers that one client has seen. */
 export class Seen {
-  /** Falling, and in the order in which they were heard. The later ones count if the first turns out to be false. */
+  /** Descending, and also in order of arrival. The later entries apply if the first turns out to be false. */
   #heard: readonly number[] = []
   #network: unknown
 
@@ -11,27 +19,27 @@ export class Seen {
     return this.#heard[0] ?? 0
   }
 
-  /** What `correct` needs to know of this moment. */
+  /** A snapshot to take before a request is sent, and to pass to `correct` afterwards. */
   get heard(): readonly number[] {
     return this.#heard
   }
 
-  /** Ignores what is no ledger's number. */
+  /** Records a ledger number, and ignores any other value. */
   raise(seq: unknown): void {
     if (typeof seq !== 'number' || !Number.isSafeInteger(seq) || seq <= 0 || seq === this.#heard.at(-1)) return
     this.#heard = [...this.#heard.filter((other) => other > seq).slice(0, KEPT), seq]
   }
 
   /**
-   * Takes the ledger that has run a request. A higher one that was heard before the request was made did not exist,
-   * or a recovery has abandoned it. Reads would wait for it in vain.
+   * Records the ledger that has executed a request. A higher number that was seen before the request was made must be
+   * false, or from a branch that a recovery has abandoned. It is discarded, because reads would wait for it forever.
    */
   correct(heardBefore: readonly number[], seq: number): void {
     this.#heard = this.#heard.filter((other) => other < seq || !heardBefore.includes(other))
     this.raise(seq)
   }
 
-  /** Another network at the same address, as after a restart of `dev`, numbers its ledgers anew. */
+  /** Forgets all numbers if the network has changed, as it does when `hp-p2p dev` restarts at the same address. */
   enter(network: unknown): void {
     if (this.#network !== undefined && network !== this.#network) this.#heard = []
     this.#network = network

@@ -8,9 +8,9 @@ const DEFAULT_NAME = 'hp-p2p-key'
 
 /** A write to `localStorage` reaches the processes of other tabs late, usually by a few milliseconds. */
 const SPREAD_MS = 10_000
-const LOOK_AGAIN_MS = 25
+const POLL_MS = 25
 
-const pause = () => new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS))
+const pause = () => new Promise((resolve) => setTimeout(resolve, POLL_MS))
 const formerPrefix = (name: string) => `${name}/former/`
 const parseKey = (text: string | null): KeyPair | null =>
   text !== null && /^[0-9a-f]{128}$/.test(text) ? { publicKey: text.slice(64), secretKey: hexToBytes(text) } : null
@@ -67,7 +67,8 @@ function storeFirst(name: string, text: string): Promise<boolean> {
  */
 export function storeKey(keyPair: KeyPair, name = DEFAULT_NAME): void {
   checkKeyPair(keyPair)
-  const [before, text] = [storage().getItem(name), bytesToHex(keyPair.secretKey)]
+  const before = storage().getItem(name)
+  const text = bytesToHex(keyPair.secretKey)
   // This comes first, so that a full storage fails before anything is lost. A damaged key is kept too.
   if (before !== null && before !== text) storage().setItem(formerPrefix(name) + before.slice(-64), before)
   storage().setItem(name, text)

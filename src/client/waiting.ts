@@ -1,3 +1,7 @@
+/**
+ * Timeouts and cancellation for the client's calls. `withDeadline` gives each call an `Ending`, which is a lightweight
+ * AbortSignal, and `Waiters` holds the promises that wait for a reply.
+ */
 import { HotPocketClientError } from './errors.js'
 
 /** The options that all calls have. */
@@ -10,7 +14,7 @@ export interface CallOptions {
 
 /** The default exceeds a contract's wall time, so that a failed execution is not reported as a timeout. */
 export const TIMEOUT_MS = 60_000
-/** A longer timer would fire at once. */
+/** A longer timer would fire immediately. */
 export const TIMER_MS_MAX = 2 ** 31 - 1
 
 /** The part of AbortSignal that a wait needs. */

@@ -1,3 +1,7 @@
+/**
+ * The connection pool of a `QuorumClient`. Each node that it is connected to is a witness, whose answer counts as one
+ * vote.
+ */
 import { HotPocketClient } from './client.js'
 import { HotPocketClientError } from './errors.js'
 import { isFrame, splitFrames } from './frames.js'
@@ -88,7 +92,7 @@ export class Witnesses {
     }
   }
 
-  /** A node's first notice shows that it has accepted the user. Before that, an output could pass the user by. */
+  /** A node's first notice shows that it has accepted the user. Before that, the user could miss an output. */
   #admit(witness: Witness, signal: AbortSignal): Promise<void> {
     const { url, client, requests } = witness
     client.on('output', ({ bytes }) => requests.takeFrames(splitFrames(bytes).filter(isFrame)))

@@ -1,3 +1,8 @@
+/**
+ * Tracks the users' WebSocket connections through their stages: pending (the challenge is unanswered), authenticated,
+ * and closing. `UserServer` asks it whether a new connection exceeds a limit, and which connections to evict when
+ * handshakes or buffers pile up. `Listener` limits the raw sockets before that.
+ */
 import { CloseCode } from './close-codes.js'
 import type { Connection } from './connection.js'
 import type { UserLimits } from './limits.js'
@@ -10,7 +15,7 @@ export interface Refusal {
   reason: string
 }
 
-/** Whatever holds memory for a user. */
+/** A connection or an HTTP exchange, which holds buffers for a user. */
 export interface Holder {
   readonly address: string
   readonly heldBytes: number
@@ -92,7 +97,7 @@ export class UserAdmission {
     return oldest ?? null
   }
 
-  /** The challenge is answered. */
+  /** Records that the connection has answered the challenge. */
   confirm(connection: Connection): void {
     this.#pending.delete(connection)
   }
@@ -105,7 +110,7 @@ export class UserAdmission {
     if (left === 0) this.#activeOf.delete(connection.address)
     else this.#activeOf.set(connection.address, left)
     this.#closing.add(connection)
-    // When the node stops, all connections close at once, and each gets its full timeout.
+    // When the node stops, all connections close together, and each gets its full timeout.
     if (this.#closing.size > CLOSING_MAX && !this.#isDraining) {
       const [oldest] = this.#closing
       // The entry stays until its close event. Moving it to the end keeps it from being chosen again.

@@ -1,8 +1,9 @@
+/** Loads the TLS certificate of the users' ports, and picks up a renewed one without a restart. */
 import { readFile } from 'node:fs/promises'
 import type { Logger } from 'pino'
 import type { TlsFiles } from './port.js'
 
-const LOOK_MS = 60_000
+const POLL_MS = 60_000
 
 export interface TlsPaths {
   certPath: string
@@ -18,14 +19,14 @@ export interface FollowOptions {
   /** Throws if certificate and key do not match, which happens while they are being replaced. */
   use: (files: TlsFiles) => void
   log: Logger
-  lookMs?: number
+  pollMs?: number
 }
 
 /** Polls the files for a renewed certificate. Returns a function that stops polling. */
-export function followCertificate({ paths, use, log, lookMs = LOOK_MS }: FollowOptions): () => void {
+export function followCertificate({ paths, use, log, pollMs = POLL_MS }: FollowOptions): () => void {
   let known: string | null = null
   let problem = ''
-  const look = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     const files = await readCertificate(paths)
     const found = `${files.cert}${files.key}`
     if (found === known) return
@@ -34,14 +35,14 @@ export function followCertificate({ paths, use, log, lookMs = LOOK_MS }: FollowO
     known = found
     problem = ''
   }
-  const lookOn = (): void =>
-    void look().catch((error: Error) => {
+  const pollAndWarn = (): void =>
+    void poll().catch((error: Error) => {
       if (error.message !== problem)
         log.warn({ err: error }, 'A new certificate for users is not usable: the old one stays.')
       problem = error.message
     })
-  lookOn()
-  const timer = setInterval(lookOn, lookMs)
+  pollAndWarn()
+  const timer = setInterval(pollAndWarn, pollMs)
   timer.unref()
   return () => clearInterval(timer)
 }

@@ -8,7 +8,7 @@ const ADDRESSES_MAX = 65_536
 const TOLD_OF_ADDRESS = { perSecond: 1, burst: 8 }
 const TOLD_OF_ALL = { perSecond: 50, burst: 200 }
 
-/** A new socket is accepted, told why it is refused, or dropped without a word. */
+/** What happens to a new socket: it is accepted (`in`), refused with a reason (`told`), or silently dropped. */
 export type Arrival = 'in' | 'told' | 'dropped'
 
 interface Buckets {
@@ -16,7 +16,7 @@ interface Buckets {
   told: TokenBucket
 }
 
-/** Limits the rate of new connections, per address and in total. */
+/** Limits the rate of new connections with token buckets, per address and in total. `Listener` consults it. */
 export class ConnectionRates {
   readonly #all: Buckets
   readonly #byAddress = new BoundedMap<string, Buckets>(ADDRESSES_MAX)

@@ -1,3 +1,17 @@
+/**
+ * One user's WebSocket, below the wire protocol. It bounds the memory and time that a slow, dead or hostile client can
+ * take: it counts unsent output and incomplete messages, rate-limits pings, and closes a silent connection.
+ *
+ * Backpressure works by not reading, so that TCP slows the sender down. Reading resumes only when none of these four
+ * independent reasons applies:
+ * - `hold`: the user's input queue is too long. It lasts until `release`.
+ * - `rest`: the user has exceeded a rate limit. It lasts for a given time.
+ * - `holdForBatch`: small inputs are left in the socket, to be read together after the current ledger.
+ * - The client has sent too many pings.
+ *
+ * The first two also stop the parser of the ws library, because one read may contain thousands of messages. A closing
+ * connection is always read, so that the client's close frame arrives.
+ */
 import { setMaxListeners } from 'node:events'
 import type { Socket } from 'node:net'
 import { WebSocket } from 'ws'
@@ -25,7 +39,7 @@ export interface ConnectionEvents {
   closed(): void
 }
 
-/** One user's WebSocket: bounded sending and reading, rate limits, signs of life, one way to close. */
+/** `UserServer` creates one for each upgraded socket. */
 export class Connection {
   readonly address: string
   readonly #ws: UserWebSocket
@@ -47,7 +61,7 @@ export class Connection {
   /** True if output was buffered at the last liveness check. */
   #hadBacklog = false
   #flushed = false
-  #silentSweeps = 0
+  #silentChecks = 0
   #isClosing = false
   #isHeld = false
   #isHeldForBatch = false
@@ -57,7 +71,7 @@ export class Connection {
   /** Resumes parsing the bytes that were read before the hold. */
   #readRest: (() => void) | null = null
   readonly #pinger: NodeJS.Timeout
-  /** Own pings without an answer. */
+  /** The number of this node's pings that have no pong yet. */
   #pinged = 0
   /** Set while excess pings pause reading. Holds the last ping's data and the number of excess pings. */
   #pingPause: { timer: NodeJS.Timeout; data: Buffer | null; count: number } | null = null
@@ -97,7 +111,7 @@ export class Connection {
       this.#hadMessage = true
       this.#receiver._allowSynchronousEvents = false
       this.#countUnfinished()
-      // Messages arrive one per turn, so the connection may have ended before the last message.
+      // Messages are delivered one per turn of the event loop, so the connection may have closed in the meantime.
       if (!this.#isClosing) events.message(data as Buffer, binary)
     })
     ws.on('ping', (data) => this.#countPing(data))
@@ -133,7 +147,9 @@ export class Connection {
     return this.#bufferedBytes + this.#unfinishedBytes
   }
 
-  /** Sends one message; false when it is closed or was closed now because its reader is too slow. */
+  /**
+   * Sends one message. Returns false if the connection is closed, or is closed now because the client reads too slowly.
+   */
   send(data: Uint8Array, binary: boolean, sent?: () => void): boolean {
     if (this.isClosing) return false
     const size = data.length
@@ -202,7 +218,7 @@ export class Connection {
     return this.#isHeld || this.#restTimer !== undefined
   }
 
-  get #isRead(): boolean {
+  get #shouldRead(): boolean {
     // A closing connection must still read the client's close frame.
     return this.isClosing || (!this.#isStopped && this.#pingPause === null)
   }
@@ -227,19 +243,19 @@ export class Connection {
       this.#readRest = null
       readRest?.()
     }
-    if (this.#updateSocket()) this.#silentSweeps = 0
+    if (this.#updateSocket()) this.#silentChecks = 0
   }
 
   /** Returns true if it has paused or resumed the socket. */
   #updateSocket(): boolean {
-    const isPaused = !this.#isRead || (this.#isHeldForBatch && !this.isClosing)
+    const isPaused = !this.#shouldRead || (this.#isHeldForBatch && !this.isClosing)
     if (this.#ws.isPaused === isPaused) return false
     if (isPaused) this.#ws.pause()
     else this.#ws.resume()
     return true
   }
 
-  /** Cuts the connection at once. */
+  /** Destroys the socket immediately, without a closing handshake. */
   terminate(): void {
     this.#ws.terminate()
   }
@@ -247,7 +263,7 @@ export class Connection {
   /** Sends a ping, or closes a connection that was silent for two checks. */
   #checkAlive(): void {
     if (this.isClosing) return
-    if (!this.#isRead) {
+    if (!this.#shouldRead) {
       // A paused socket does not report its end. Writing to it reveals a client that is gone.
       this.#ping()
       return
@@ -255,7 +271,7 @@ export class Connection {
     const { bytesRead } = this.#socket
     const newBytes = bytesRead - this.#bytesReadBefore
     const isStuck = this.#isUnfinished && newBytes < (LEAST_BYTES_PER_SECOND * this.#limits.pingMs) / 1000
-    // A kernel takes bytes for a dead peer as well, so only a backlog that shrinks is a sign of life.
+    // The kernel accepts writes for a dead peer too, so a write is a sign of life only if it has drained a backlog.
     const heard = !isStuck && (newBytes > 0 || this.#hadMessage || (this.#hadBacklog && this.#flushed))
     this.#hadMessage = false
     this.#bytesReadBefore = bytesRead
@@ -263,8 +279,8 @@ export class Connection {
     this.#isUnfinished = this.#unfinishedBytes > 0
     this.#hadBacklog = this.#bufferedBytes > 0
     this.#flushed = false
-    this.#silentSweeps = heard ? 0 : this.#silentSweeps + 1
-    if (this.#silentSweeps < 2) this.#ping()
+    this.#silentChecks = heard ? 0 : this.#silentChecks + 1
+    if (this.#silentChecks < 2) this.#ping()
     else if (!isStuck) this.close(CloseCode.noAnswer, 'no answer to pings')
     else this.close(CloseCode.noAnswer, `a message came with less than ${LEAST_BYTES_PER_SECOND} bytes a second`)
   }

@@ -1,3 +1,11 @@
+/**
+ * Keeps users with slow requests from filling ledgers and delaying everybody else. The node records how long each
+ * user's requests took to execute, and `PendingInputs` uses the estimates to limit what a proposal takes.
+ *
+ * Estimates are kept per account, not per key, because anybody can generate keys. Each address (IPv4, or IPv6 /64) has
+ * two accounts: "known" for the keys whose last requests were quick, and "new" for all others. A fresh key thus
+ * inherits the estimate of the other new keys at its address, and cannot spoil that of the known keys.
+ */
 import { BoundedMap } from '../base/collections/index.js'
 import { addressGroupOf } from '../base/rates/address.js'
 import type { PublicKey } from '../model/index.js'
@@ -5,7 +13,7 @@ import type { PublicKey } from '../model/index.js'
 export const COST_LIMITS = {
   /** A proposal takes requests of one account for about this much time, and always its first input. */
   shareMs: 500,
-  /** A key whose requests take longer than this on average loses its standing. */
+  /** A key whose requests take longer than this on average moves back to the account of new keys. */
   quickMs: 100,
   users: 65_536,
   accounts: 4096
@@ -17,10 +25,7 @@ interface Caller {
   isKnown: boolean
 }
 
-/**
- * Remembers how long requests have taken, by where they came from. Keys are free, so a new key inherits the record of
- * the other new keys at its address. Keys whose requests were quick share a second account, which new keys cannot spoil.
- */
+/** Estimates the execution time of a user's requests. The estimates are local to this node. */
 export class CostBook {
   readonly #callers = new BoundedMap<PublicKey, Caller>(COST_LIMITS.users)
   /** The expected time of one request. Accounts whose requests cost next to nothing are left out. */
@@ -36,7 +41,10 @@ export class CostBook {
     return this.#estimates.size === 0 ? 0 : (this.#estimates.get(this.#accountOf(user)) ?? 0)
   }
 
-  /** Users of other nodes are ignored. An estimate rises at once, and falls by three quarters with each quick turn. */
+  /**
+   * Records the measured times of one execution, and ignores the users of other nodes. An estimate rises immediately,
+   * and falls by at most three quarters with each call.
+   */
   record(turn: Iterable<[user: PublicKey, spent: { requests: number; ms: number }]>): void {
     const totals = new Map<string, { requests: number; ms: number }>()
     for (const [user, { requests, ms }] of turn) {
@@ -45,7 +53,7 @@ export class CostBook {
       const isQuick = ms <= COST_LIMITS.quickMs * requests
       const before = this.#accountOf(user)
       caller.isKnown = isQuick
-      // The key's next requests belong to the new keys, whose account must expect them.
+      // A slow key is demoted to the account of new keys, so that account's estimate must rise too.
       for (const account of isQuick ? [before] : new Set([before, this.#accountOf(user)])) {
         const total = totals.get(account) ?? { requests: 0, ms: 0 }
         totals.set(account, { requests: total.requests + requests, ms: total.ms + ms })
@@ -60,14 +68,14 @@ export class CostBook {
 
   /** Returns a filter for one proposal. It passes each account's first input, and further ones within its share. */
   createFilter(): (user: PublicKey, requests: number) => boolean {
-    const taken = new Map<string, number>()
+    const usedMs = new Map<string, number>()
     return (user, requests) => {
       const ms = requests * this.estimate(user)
       if (ms === 0) return true
       const account = this.#accountOf(user)
-      const before = taken.get(account)
+      const before = usedMs.get(account)
       if (before !== undefined && before + ms > COST_LIMITS.shareMs) return false
-      taken.set(account, (before ?? 0) + ms)
+      usedMs.set(account, (before ?? 0) + ms)
       return true
     }
   }

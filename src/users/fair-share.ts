@@ -1,3 +1,7 @@
+/**
+ * The per-user and total quotas that `PendingInputs` applies when it selects inputs for a proposal. Inputs that expire
+ * within a few ledgers are exempt.
+ */
 import { requestsIn, rulesOf } from '../model/inputs/index.js'
 import type { PendingInput } from './types.js'
 
@@ -21,12 +25,12 @@ export const FAIR_SHARE: Readonly<FairShare> = {
 
 /** Returns a filter that passes each user's first input, and further inputs within `factor` times the share. */
 export function createShareFilter(share: FairShare, factor: number): (input: PendingInput) => boolean {
-  const taken = new Map<string, { inputs: number; bytes: number }>()
+  const usedBy = new Map<string, { inputs: number; bytes: number }>()
   const all = { inputs: 0, bytes: 0 }
   return (input) => {
     if (rulesOf(input).expiresSoon) return true
     const { user, account = user, content } = input
-    const own = taken.get(account)
+    const own = usedBy.get(account)
     const requests = requestsIn(input)
     const inputs = (own?.inputs ?? 0) + requests
     const bytes = (own?.bytes ?? 0) + content.length
@@ -36,7 +40,7 @@ export function createShareFilter(share: FairShare, factor: number): (input: Pen
       all.inputs < factor * share.inputs &&
       all.bytes + content.length <= factor * share.bytes
     if (own !== undefined && !isWithin) return false
-    taken.set(account, { inputs, bytes })
+    usedBy.set(account, { inputs, bytes })
     all.inputs += requests
     all.bytes += content.length
     return true

@@ -1,4 +1,10 @@
 /**
+ * Serves users over WebSocket and HTTP. This folder authenticates them, queues their inputs until a ledger includes
+ * them, and delivers their outputs. Start with user-server.ts and pending-inputs.ts. protocols/users.md and
+ * protocols/http.md specify the wire formats.
+ */
+
+/**
  * Serves users over WebSockets. This part authenticates them, queues their inputs until a ledger takes them, and
  * delivers their outputs. protocols/users.md specifies the wire.
  */

@@ -1,29 +1,32 @@
-/** How the wait of an input in the queue ends. Each users' protocol only words these outcomes. */
+/**
+ * The ways in which an input leaves `PendingInputs`, and the watchers that are notified of it. Each user protocol
+ * registers a watcher, which translates the outcome into that protocol's messages.
+ */
 import type { InputKind } from '../model/index.js'
 import type { PendingInput } from './types.js'
 
 /** Every queued input gets exactly one of these. */
 export type InputOutcome =
-  /** The ledger that has just closed holds it, or a sole batch with its claim. */
+  /** The ledger that has just closed includes it, or an idempotent batch with the same deduplication key. */
   | { status: 'taken' }
-  /** No ledger took it, and none will: its life is over, or a later nonce of its user was taken. */
+  /** No ledger included it, and none will: it has expired, or a ledger has a later nonce of its user. */
   | { status: 'expired'; cause: 'life' | 'nonce' }
-  /** This node carries it no further. A ledger may still take a signed one from another node. */
+  /** This node no longer proposes it. A signed input may still reach a ledger through another node. */
   | { status: 'dropped'; cause: DropCause }
 
-/** The last two befall only batches: a network's update has changed their form, or their life begins too late. */
+/** The last two apply only to batches: a new wire version has changed their form, or their expiry is too far ahead. */
 export type DropCause = 'stopping' | 'too-large' | 'updated' | 'premature'
 
 export const STOPPING = 'the node is stopping: send the input to another node'
 
 export interface InputWatcher<Kind extends InputKind> {
-  /** Asked after each ledger that does not hold the input. With null, the input waits on. */
+  /** Called after each ledger that does not include the input. If it returns null, the input stays queued. */
   findOutcome?(input: PendingInput<Kind>): InputOutcome | null
   /** The input has left the queue. */
   onOutcome(input: PendingInput<Kind>, outcome: InputOutcome): void
 }
 
-/** Those who follow the queue's inputs, by the kind of input. */
+/** The watchers of the queue, by the kind of input. */
 export class InputWatchers {
   readonly #watchers: { [Kind in InputKind]: InputWatcher<Kind>[] } = { unsigned: [], signed: [], batch: [] }
 

@@ -9,9 +9,12 @@ import { createUserRates } from './user-rates.js'
 const LOG_EVERY_MS = 60_000
 
 /**
- * Holds each user to `pubmaxcpm` by reading more slowly. Closing the connection instead would hide from the user which
- * inputs were taken, and lose their outputs. A message beyond the rate is taken on credit, and its connection rests until
- * the user's debt is paid. A user gets ahead of the rate only by the one or two messages that each connection has parsed.
+ * Enforces each user's message rate (`pubmaxcpm`) by reading more slowly. Closing the connection instead would hide
+ * from the user which inputs were accepted, and lose their outputs.
+ *
+ * A message beyond the rate is accepted, and puts the user's token bucket into debt. The connection is then paused
+ * until the bucket has refilled. A user can exceed the rate only by the one or two messages that each connection has
+ * already parsed.
  */
 export class InputPacer {
   readonly raised: RaisedLimits
@@ -36,7 +39,10 @@ export class InputPacer {
     return { perMinute: this.#perMinute, left: this.#rates.leftOf(user) }
   }
 
-  /** For a caller who cannot be slowed. Returns 0, or else counts nothing and returns the time to wait. */
+  /**
+   * For HTTP callers, who cannot be paused. Charges `count` messages and returns 0, or charges nothing and returns the
+   * time to wait.
+   */
   take(account: string, count: number): number {
     if (this.#rates.leftOf(account) === 0) return this.#rates.debtMsOf(account) + 60_000 / this.#perMinute
     for (let left = count; left > 0; left--) {

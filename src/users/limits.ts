@@ -1,3 +1,7 @@
+/**
+ * The limits that protect a node from its users, with their defaults: on connections, on queued inputs and on reads.
+ */
+
 /** What users may ask of one node. Every number is whole, from 1 to 2^31 - 1 (`totalBufferedBytes`: to 2^53 - 1). */
 export interface UserLimits {
   /** Bytes of one input (`pubmaxsize`). */
@@ -8,7 +12,7 @@ export interface UserLimits {
   connections: number
   /** Connections from one IPv4 address or one IPv6 /64 network. */
   connectionsPerAddress: number
-  /** New connections in a second, in all; a burst of `connections`, so that all users may come back at once. */
+  /** New connections in a second, in all; a burst of `connections`, so that all users may reconnect together. */
   connectionsPerSecond: number
   /** New connections in a second from one address, as above; a burst of `connectionsPerAddress`. */
   addressConnectionsPerSecond: number
@@ -68,7 +72,7 @@ export function fragmentsMax(messageBytes: number): number {
   return 1024 + Math.floor(messageBytes / 1024)
 }
 
-/** Files that the node and its contract need when a ledger names the maximum of users. */
+/** File descriptors that the node and its contract need when a ledger lists the maximum number of users. */
 const CROWD_FILES = 10_000
 
 /**
@@ -110,7 +114,7 @@ export const DEFAULT_PENDING_LIMITS: Readonly<PendingLimits> = {
 
 export interface ReadLimits {
   mode: 'auto' | 'on' | 'off'
-  /** Reads that run at once. */
+  /** Reads that run concurrently. */
   concurrency: number
   timeoutMs: number
 }

@@ -1,3 +1,11 @@
+/**
+ * Accepts the sockets of all user ports, before any user protocol runs. It limits sockets per address and in total, and
+ * the rate of new ones. Behind a trusted proxy it counts the client that X-Forwarded-For names. It then hands plain
+ * requests to `HttpFront`, and upgraded WebSockets to `UserServer`.
+ *
+ * Browsers cannot see the HTTP status of a failed upgrade. A bounded number of excess sockets is therefore upgraded
+ * anyway, only to be closed with a code that explains the refusal.
+ */
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Logger } from 'pino'
@@ -39,13 +47,13 @@ const REFUSAL_SOCKETS = 64
 /** Limits new connections while users wait for answers, since each handshake costs about a millisecond. */
 const NEWCOMERS = { perSecond: 100, waitingMax: 512, waitMaxMs: 5000 }
 
-/** The transport below the user protocols: the HTTP upgrade, and the limits on the sockets of all ports together. */
+/** Applies one set of limits to the sockets of all ports. */
 export class Listener {
   readonly #options: ListenerOptions
   readonly #sockets = new Set<Socket>()
   readonly #socketsOf = new Map<string, number>()
   /** The names of the sockets that will be told why they are refused. */
-  readonly #toTell = new Set<string>()
+  readonly #toRefuse = new Set<string>()
   readonly #rates: ConnectionRates
   readonly #proxies: TrustedProxies | undefined
   readonly #acceptQueue: AcceptQueue
@@ -109,7 +117,12 @@ export class Listener {
           request:
             port === http?.port
               ? (request, response) =>
-                  http.front.take(request, response, this.#callerOf(request), this.#toTell.has(nameOf(request.socket)))
+                  http.front.take(
+                    request,
+                    response,
+                    this.#callerOf(request),
+                    this.#toRefuse.has(nameOf(request.socket))
+                  )
               : undefined
         })
       }
@@ -157,10 +170,10 @@ export class Listener {
     const arrival = this.arrive(group)
     if (arrival === 'dropped') return false
     const name = nameOf(socket)
-    if (arrival === 'told') this.#toTell.add(name)
+    if (arrival === 'told') this.#toRefuse.add(name)
     this.#socketsOf.set(group, count + 1)
     socket.once('close', () => {
-      this.#toTell.delete(name)
+      this.#toRefuse.delete(name)
       const left = (this.#socketsOf.get(group) ?? 1) - 1
       if (left === 0) this.#socketsOf.delete(group)
       else this.#socketsOf.set(group, left)
@@ -188,9 +201,9 @@ export class Listener {
 
   #callerOf(request: IncomingMessage): Caller {
     const { socket, headers } = request
-    const told = this.#proxies?.has(socket.remoteAddress ?? '') ? headers['x-forwarded-proto'] : undefined
+    const forwarded = this.#proxies?.has(socket.remoteAddress ?? '') ? headers['x-forwarded-proto'] : undefined
     // In a chain of proxies, the first one has met the caller.
-    const isOverTls = told === undefined ? 'encrypted' in socket : /^https\s*(,|$)/i.test(String(told))
+    const isOverTls = forwarded === undefined ? 'encrypted' in socket : /^https\s*(,|$)/i.test(String(forwarded))
     return { address: this.#groupOf(request), isOverTls }
   }
 
@@ -215,7 +228,7 @@ export class Listener {
       letIn: () => {
         socket.off('error', ignore)
         this.#upgrader.handleUpgrade(request, socket, head, (ws) =>
-          this.#options.onSocket(port, ws as UserWebSocket, socket, group, this.#toTell.has(nameOf(socket)))
+          this.#options.onSocket(port, ws as UserWebSocket, socket, group, this.#toRefuse.has(nameOf(socket)))
         )
       }
     })

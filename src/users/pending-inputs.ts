@@ -1,3 +1,21 @@
+/**
+ * The node's mempool: the inputs that it has accepted from its own users, and that no ledger includes yet. Each user
+ * has a FIFO queue. `select` draws the next proposal from the queues round-robin, and `ledgerClosed` removes what a
+ * ledger has included.
+ *
+ * Terms:
+ * - A closed-loop user waits for each answer before sending again. A pipelining user does not, and is throttled while
+ *   closed-loop users are active (see pipelining-throttle.ts).
+ * - An input is held while it is forwarded to a validator. No input of its user is selected meanwhile.
+ * - A session is the connection on which an input arrived. A proposal carries one session's proof for each user.
+ *
+ * Invariants:
+ * - Selecting removes nothing. An input leaves exactly once, with one outcome, which is reported to `watchers`.
+ * - No queue is empty, and `#free` counts exactly the queues that have no held input.
+ *
+ * Example: A has queued a1, a2 and a3, and B has queued b1. A proposal with room for three inputs gets a1, b1 and a2.
+ * If the ledger includes another validator's proposal instead, all four stay queued and are offered again.
+ */
 import type { Hash, ProposalUser, PublicKey } from '../model/index.js'
 import { hasSession, requestsIn, rulesOf } from '../model/inputs/index.js'
 import { CostBook } from './cost-book.js'
@@ -18,7 +36,7 @@ const LONG_LIST_USERS = 256
 /** Each user's high-water mark once the node's capacity is half used. */
 const CROWDED_INPUTS = 16
 
-/** Inputs taken from the users of this node that are in no ledger yet. Each leaves with one outcome, which `watchers` hear. */
+/** The queues of all users, and the selection of a proposal from them. */
 export class PendingInputs {
   readonly costs = new CostBook()
   readonly watchers = new InputWatchers()
@@ -26,8 +44,8 @@ export class PendingInputs {
   /** The first user has waited longest for a ledger, and is served first. */
   readonly #queues = new Map<PublicKey, UserQueue>()
   readonly #entries = new Map<Hash, Entry>()
-  /** Counts the queues without held inputs. */
-  readonly #free = { patient: 0, pipelined: 0, expiring: 0 }
+  /** Counts the queues without held inputs, by how the throttle treats them. It exempts inputs that expire soon. */
+  readonly #free = { closedLoop: 0, pipelined: 0, expiring: 0 }
   #bytes = 0
   #closedReason: string | null = null
   #deferred: ReadonlySet<PublicKey> = new Set()
@@ -104,7 +122,7 @@ export class PendingInputs {
   /** Queues an input that has its id. A batch of requests has no session. */
   addInput(input: PendingInput, session: Session | null): QueueAdmission {
     const { user, id, content } = input
-    const reason = this.#closedReason ?? this.#reasonToRefuse(this.#queues.get(user), content.length)
+    const reason = this.#closedReason ?? this.#checkRoom(this.#queues.get(user), content.length)
     if (reason !== null) return { taken: false, reason }
     if (this.#entries.has(id)) return { taken: false, reason: 'this input is waiting already' }
     const queue = this.#queues.get(user) ?? this.#createQueue(user, rulesOf(input).expiresSoon)
@@ -135,7 +153,7 @@ export class PendingInputs {
     maxUsers = Number.POSITIVE_INFINITY,
     maxListed = maxUsers
   ): Selection {
-    const chosen = this.#takeTurns(maxBytes, maxInputs, maxUsers)
+    const chosen = this.#selectRoundRobin(maxBytes, maxInputs, maxUsers)
     const isLong = connected.length > Math.min(LONG_LIST_USERS, maxListed)
     const users = isLong ? this.#listUsers(connected, chosen, maxListed) : this.#mergeUsers(connected)
     const inputs: PendingInput[] = []
@@ -158,7 +176,7 @@ export class PendingInputs {
     this.#deferred = users
   }
 
-  /** Drops, for a stop, the inputs that have never left this node, and returns them. */
+  /** Called when the node stops. Drops the inputs that have never left this node, and returns them. */
   dropUnselected(): PendingInput[] {
     const entries = [...this.#entries.values()].filter(({ wasSelected }) => !wasSelected)
     for (const entry of entries) this.#end(entry, { status: 'dropped', cause: 'stopping' })
@@ -176,7 +194,7 @@ export class PendingInputs {
   }
 
   /**
-   * Removes the inputs that a closed ledger holds, and those whose watchers find that they wait in vain.
+   * Removes the inputs that a closed ledger holds, and those for which a watcher reports an outcome, such as expiry.
    *
    * @param inputs all inputs of the ledger, including those from other nodes
    * @param beganMs when the ledger was first proposed, by the constructor's clock
@@ -197,7 +215,8 @@ export class PendingInputs {
       if (queue === undefined) continue
       this.#queues.delete(user)
       this.#queues.set(user, queue)
-      // Other nodes now take this user for patient, and hold back their own inputs. The next ledger corrects them.
+      // Other nodes now believe that this user is closed-loop, and throttle their own pipelined inputs. Leave the user
+      // unthrottled for one more ledger, whose several inputs correct that belief.
       if (queue.entries.size > 1 && this.#throttle.seemsClosedLoop(user)) continue
       this.#countFree(queue, -1)
       queue.isPipelined = true
@@ -262,7 +281,7 @@ export class PendingInputs {
     })
   }
 
-  #reasonToRefuse(queue: UserQueue | undefined, size: number): string | null {
+  #checkRoom(queue: UserQueue | undefined, size: number): string | null {
     const { inputBytes, userInputs, userBytes, inputs, bytes } = this.#limits
     if (size > inputBytes) return `an input may have at most ${inputBytes} bytes`
     if ((queue?.entries.size ?? 0) >= userInputs) return `${userInputs} inputs of this user wait for a ledger already`
@@ -273,11 +292,11 @@ export class PendingInputs {
   }
 
   get #hasUnthrottled(): boolean {
-    return this.#free.patient > 0 || this.#free.expiring > 0
+    return this.#free.closedLoop > 0 || this.#free.expiring > 0
   }
 
   get #factor(): number {
-    return this.#free.patient > 0 || this.#throttle.hasClosedLoopUser(this.#isPipelining) ? 1 : PIPELINED_FACTOR
+    return this.#free.closedLoop > 0 || this.#throttle.hasClosedLoopUser(this.#isPipelining) ? 1 : PIPELINED_FACTOR
   }
 
   #pipelinedWaitMs(): number {
@@ -285,7 +304,10 @@ export class PendingInputs {
   }
 
   #countFree({ held, isPipelined, expires }: UserQueue, change: 1 | -1): void {
-    if (held === 0) this.#free[!isPipelined ? 'patient' : expires ? 'expiring' : 'pipelined'] += change
+    if (held !== 0) return
+    if (!isPipelined) this.#free.closedLoop += change
+    else if (expires) this.#free.expiring += change
+    else this.#free.pipelined += change
   }
 
   #highWaterMark(): number {
@@ -294,7 +316,7 @@ export class PendingInputs {
     return isFilling ? Math.min(CROWDED_INPUTS, userInputs / 2) : userInputs / 2
   }
 
-  #takeTurns(maxBytes: number, maxInputs: number, maxUsers: number): Map<PublicKey, PendingInput[]> {
+  #selectRoundRobin(maxBytes: number, maxInputs: number, maxUsers: number): Map<PublicKey, PendingInput[]> {
     const chosen = new Map<PublicKey, PendingInput[]>()
     const fits =
       this.#throttle.hasSeveralSenders || this.#queues.size > 1

@@ -4,8 +4,8 @@ import type { PublicKey } from '../model/index.js'
 /** A user counts as a sender for this many ledgers after their last input. */
 const REMEMBERED_LEDGERS = 64
 /**
- * Patient users are remembered for `CLOSED_LOOP_MS` or `CLOSED_LOOP_LEDGERS`, whichever lasts longer. A user who pauses for
- * longer will not notice a delay of half a ledger.
+ * At most this many closed-loop users are remembered, each for `CLOSED_LOOP_MS` or `CLOSED_LOOP_LEDGERS`, whichever
+ * lasts longer. A user who pauses for longer will not notice a delay of half a ledger.
  */
 const CLOSED_LOOP_MAX = 64
 const CLOSED_LOOP_MS = 2000
@@ -17,13 +17,15 @@ const PIPELINED_BURST_MS = 300
 const PIPELINED_WAIT_MS = 1000
 
 /**
- * Keeps pipelining users from delaying patient users, at this node or another.
+ * Keeps pipelining users from delaying closed-loop users, at this node or another. `PendingInputs` asks it how long
+ * pipelined inputs must wait before they are proposed.
  *
- * A patient user sends an input and waits for the answer. A pipelining user sends the next input earlier, which keeps
- * ledgers running back to back. Everybody else's input then waits half a ledger on average.
+ * A closed-loop user sends an input and waits for the answer. A pipelining user sends the next input earlier, which
+ * keeps ledgers running back to back. Everybody else's input then waits half a ledger on average.
  *
- * While a patient user is active, pipelined inputs get at most a third of the time. For the rest of the time, a patient
- * user's input starts a ledger at once.
+ * While a closed-loop user is active, pipelined inputs get at most a third of the time. For the rest of the time, a
+ * closed-loop user's input starts a ledger immediately. Users of other nodes are classified by the pattern of their
+ * inputs in the ledgers.
  */
 export class PipeliningThrottle {
   readonly #now: () => number
@@ -32,7 +34,7 @@ export class PipeliningThrottle {
   #newest: { user: PublicKey | null; ledger: number } = { user: null, ledger: Number.NEGATIVE_INFINITY }
   #otherLedger = Number.NEGATIVE_INFINITY
   /** Users with exactly one input in a ledger and none unanswered before it, oldest first. */
-  readonly #patient = new Map<PublicKey, { ledger: number; atMs: number }>()
+  readonly #closedLoop = new Map<PublicKey, { ledger: number; atMs: number }>()
   #ledgers = 0
   /** The users with inputs in the last ledger. */
   #authors: ReadonlySet<PublicKey> = new Set()
@@ -70,19 +72,19 @@ export class PipeliningThrottle {
    * @param isPipelining identifies this node's pipelining users, who do not wait for each other
    */
   waitMs(isPipelining: (user: PublicKey) => boolean): number {
-    if (this.#patient.size === 0) return 0
+    if (this.#closedLoop.size === 0) return 0
     const waitMs = Math.min(this.#pipelined.spend(0), this.#servedMs + PIPELINED_WAIT_MS - this.#now())
     return waitMs > 0 && this.hasClosedLoopUser(isPipelining) ? waitMs : 0
   }
 
-  /** True if the ledgers so far show this user as patient. */
+  /** True if the ledgers so far show this user as closed-loop. */
   seemsClosedLoop(user: PublicKey): boolean {
-    return this.#patient.has(user)
+    return this.#closedLoop.has(user)
   }
 
-  /** True while a patient user is active. */
+  /** True while a closed-loop user is active. */
   hasClosedLoopUser(isPipelining: (user: PublicKey) => boolean): boolean {
-    for (const [user, last] of this.#patient) if (this.#isThere(last) && !isPipelining(user)) return true
+    for (const [user, last] of this.#closedLoop) if (this.#isActive(last) && !isPipelining(user)) return true
     return false
   }
 
@@ -99,28 +101,28 @@ export class PipeliningThrottle {
     for (const [user, count] of counts) {
       if (user !== this.#newest.user) this.#otherLedger = this.#newest.ledger
       this.#newest = { user, ledger: this.#ledgers }
-      this.#patient.delete(user)
+      this.#closedLoop.delete(user)
       if (isPipelining(user)) this.#servedMs = this.#now()
       if (count > 1 || isPipelining(user)) hasPipelined = true
       else if (followsAnswers || !this.#authors.has(user))
-        this.#patient.set(user, { ledger: this.#ledgers, atMs: this.#now() })
+        this.#closedLoop.set(user, { ledger: this.#ledgers, atMs: this.#now() })
     }
-    for (const [user, last] of this.#patient) {
-      if (this.#patient.size <= CLOSED_LOOP_MAX && this.#isThere(last)) break
-      this.#patient.delete(user)
+    for (const [user, last] of this.#closedLoop) {
+      if (this.#closedLoop.size <= CLOSED_LOOP_MAX && this.#isActive(last)) break
+      this.#closedLoop.delete(user)
     }
     this.#authors = new Set(counts.keys())
     this.#answeredMs = null
     this.#pipelinedSinceMs = hasPipelined ? beganMs : null
   }
 
-  #isThere({ ledger, atMs }: { ledger: number; atMs: number }): boolean {
+  #isActive({ ledger, atMs }: { ledger: number; atMs: number }): boolean {
     return ledger > this.#ledgers - CLOSED_LOOP_LEDGERS || atMs > this.#now() - CLOSED_LOOP_MS
   }
 
   /** Charges the last ledger's duration to the pipelined share, if its pipelined inputs may have delayed anybody. */
   ledgerExecuted(): void {
-    if (this.#pipelinedSinceMs !== null && this.#patient.size > 0)
+    if (this.#pipelinedSinceMs !== null && this.#closedLoop.size > 0)
       this.#pipelined.spend(this.#now() - this.#pipelinedSinceMs)
     this.#pipelinedSinceMs = null
   }

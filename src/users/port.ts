@@ -1,3 +1,8 @@
+/**
+ * One listening TCP port for users. It sets up Node.js's HTTP and TLS servers with timeouts and header limits, and
+ * emits sockets, requests and upgrades to `Listener`. A port can accept both TLS and plain connections, which it
+ * distinguishes by their first byte.
+ */
 import { createServer, type Server as HttpServer, type IncomingMessage, type RequestListener } from 'node:http'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:https'
 import { type AddressInfo, createServer as createTcpServer, type Server, type Socket } from 'node:net'
@@ -49,7 +54,7 @@ const HEADER_BYTES = 32 * 1024
 /** Every TLS connection begins with this record type, and no HTTP request does. */
 const TLS_HANDSHAKE = 0x16
 
-/** One TCP port, which takes its sockets through TLS and HTTP up to a request. */
+/** Owns the servers of one port. */
 export class Port {
   readonly #options: PortOptions
   readonly #handshakeMs: number
@@ -189,8 +194,9 @@ export function nameOf({ remoteAddress, remotePort, localAddress, localPort }: S
 }
 
 /**
- * Java's client and `curl --http2` offer an upgrade to HTTP/2, and Node.js takes every offer. The server therefore gets
- * the socket back, with the same request but for the offer.
+ * Java's client and `curl --http2` offer an upgrade to HTTP/2, and Node.js treats every such offer as an upgrade. To
+ * decline it, this pushes the request back into the socket without its `Upgrade` header, and has the server parse it
+ * again.
  */
 function declineUpgrade(server: HttpServer | TlsServer, request: IncomingMessage, socket: Socket, head: Buffer): void {
   const lines = Object.entries(request.headersDistinct)

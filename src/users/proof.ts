@@ -1,3 +1,8 @@
+/**
+ * The challenge with which a user logs in, and the ids of unsigned inputs. The signed challenge is the user's proof. It
+ * travels in proposals, so that other nodes can verify that the user really connected to the proposer, and can compute
+ * the same input ids. See protocols/users.md, "The proof of a user".
+ */
 import { isPublicKey, PUBLIC_KEY_BYTES, SIGNATURE_BYTES, taggedHash, verifySignature } from '../crypto/index.js'
 import type { Hash, PublicKey, UserProof } from '../model/index.js'
 
@@ -33,7 +38,7 @@ export function challengeOf(networkId: Hash, nodeKey: PublicKey, expiryMs: numbe
 
 /**
  * True if `proof` shows that the user connected to `nodeKey` in this network. Malformed input gives false. The expiry
- * is ignored, because the node enforced it at the handshake and the verdict must not depend on the time.
+ * is ignored, because the node enforced it at the handshake and the result must not depend on the time.
  */
 export function verifyUserProof(networkId: Hash, nodeKey: PublicKey, userKey: PublicKey, proof: UserProof): boolean {
   if (!HEX_32_BYTES.test(networkId) || !isPublicKey(nodeKey) || !isPublicKey(userKey)) return false

@@ -17,25 +17,25 @@ const EFFECTS = {
  */
 export class RaisedLimits {
   readonly #log: Logger
-  readonly #untold = new Set<keyof typeof EFFECTS>(['pubmaxsize'])
+  readonly #unreported = new Set<keyof typeof EFFECTS>(['pubmaxsize'])
   readonly #defaultRates: PeerRates
 
   constructor(limits: UserLimits, log: Logger, now: () => number) {
     this.#log = log
     this.#defaultRates = createUserRates(messagesPerMinute, now)
-    if (limits.messagesPerMinute > messagesPerMinute) this.#untold.add('pubmaxcpm')
+    if (limits.messagesPerMinute > messagesPerMinute) this.#unreported.add('pubmaxcpm')
   }
 
   noteCounted(user: PublicKey): void {
-    if (this.#untold.has('pubmaxcpm') && !this.#defaultRates.take(user)) this.#tell('pubmaxcpm')
+    if (this.#unreported.has('pubmaxcpm') && !this.#defaultRates.take(user)) this.#reportOnce('pubmaxcpm')
   }
 
   /** Such a message arrives only where the limit is raised. */
   noteMessage(bytes: number): void {
-    if (bytes > NEW_MESSAGE_BYTES) this.#tell('pubmaxsize')
+    if (bytes > NEW_MESSAGE_BYTES) this.#reportOnce('pubmaxsize')
   }
 
-  #tell(raised: keyof typeof EFFECTS): void {
-    if (this.#untold.delete(raised)) this.#log.info({ raised }, EFFECTS[raised])
+  #reportOnce(raised: keyof typeof EFFECTS): void {
+    if (this.#unreported.delete(raised)) this.#log.info({ raised }, EFFECTS[raised])
   }
 }

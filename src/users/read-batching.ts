@@ -6,8 +6,9 @@ const HOLD_MAX_MS = 100
 const SMALL_BYTES = 1024
 
 /**
- * The connections whose inputs cannot be proposed before the next ledger closes. They are paused until then, because one
- * read of many small inputs costs little more than a read of one.
+ * Batches socket reads, to save system calls under a stream of small inputs. If a connection's next inputs cannot be
+ * proposed before the current ledger closes anyway, `UserServer` pauses it here until then. One read of many small
+ * inputs costs little more than a read of one.
  */
 export class ReadBatching {
   readonly #connections = new Set<Connection>()

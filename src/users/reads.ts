@@ -1,3 +1,7 @@
+/**
+ * The interface through which the user protocols run reads. A read is a query that runs the contract on this node
+ * alone, without consensus and without changing the state. `src/services/reads` implements it.
+ */
 import type { PublicKey } from '../model/index.js'
 
 /**
@@ -43,7 +47,9 @@ export interface ReadAnswer {
   seq: number
 }
 
-/** Reads for the protocols in which a user carries its place in the chain from node to node. */
+/**
+ * Monotonic reads: the user passes on the newest ledger that it has seen, so that no node answers from an older state.
+ */
 export interface OrderedReads extends Pick<Reads, 'arrived'> {
   readonly isEnabled: boolean
   /** All that this node has told its users comes from this ledger or earlier ones. */
@@ -51,7 +57,7 @@ export interface OrderedReads extends Pick<Reads, 'arrived'> {
   /**
    * Like `Reads.read`. The read waits until the state includes the ledger `after`, and is `unavailable` if that takes too long.
    *
-   * @param payer whose turns and places the read takes, if not the user's
+   * @param payer the user whose quota the read is charged to, if not `user`
    */
   readWithSeq(
     user: PublicKey,

@@ -1,10 +1,14 @@
+/**
+ * Maps each connected user to their connections. `UserServer` uses it to deliver outputs, and to supply the sorted list
+ * of users that goes into a proposal.
+ */
 import type { ProposalUser, PublicKey } from '../model/index.js'
 import type { Connection } from './connection.js'
 
-/** Which connections belong to which user; gives the sorted user list of the next proposal. */
+/** The connections of each user, and the users sorted by key. */
 export class SessionTable<T extends { connection: Connection }> {
   readonly #sessions = new Map<PublicKey, Set<T>>()
-  /** Kept sorted by key, because sorting anew for each of thousands of arrivals would be slow. */
+  /** Kept sorted by key, because sorting again for each of thousands of arrivals would be slow. */
   readonly #sorted: ProposalUser[] = []
   #list: ProposalUser[] | null = []
   #version = 0
@@ -60,7 +64,8 @@ export class SessionTable<T extends { connection: Connection }> {
 
   /** Returns the user's index in the list, or the index at which to insert them. */
   #placeOf(user: PublicKey): number {
-    let [low, high] = [0, this.#sorted.length]
+    let low = 0
+    let high = this.#sorted.length
     while (low < high) {
       const middle = (low + high) >>> 1
       if ((this.#sorted[middle] as ProposalUser).key < user) low = middle + 1
@@ -81,7 +86,10 @@ function entryOf(key: PublicKey, { connection }: { connection: Connection }): Pr
   return { key, proof: connection.proof! }
 }
 
-/** All users, and among them the listeners: those whom the ledgers should name even when they send nothing. */
+/**
+ * Also tracks the listeners: users whom ledgers should list even without an input, so that the contract can send to
+ * them.
+ */
 export class UserTable<T extends { connection: Connection }> extends SessionTable<T> {
   readonly #listening = new SessionTable<T>()
 

@@ -4,8 +4,9 @@ import type { ProposalUser, PublicKey } from '../model/index.js'
 const REFRESH_MS = 1000
 
 /**
- * A long user list for proposals that changes as rarely as possible. After each change, every validator has to fetch
- * the list, check it and open descriptors for its users.
+ * A proposal lists the connected users, so that the contract can send to them. After each change of that list, every
+ * validator has to fetch it, verify it and open descriptors for its users. When many users are connected,
+ * `PendingInputs` therefore uses this bounded list, which changes as rarely as possible.
  */
 export class StableUserList {
   readonly #now: () => number

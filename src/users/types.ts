@@ -1,3 +1,4 @@
+/** The options and the status of `UserServer`, and the types of the inputs that wait in `PendingInputs`. */
 import type { Logger } from 'pino'
 import type { Hash, Input, InputKind, ProposalUser, PublicKey } from '../model/index.js'
 import type { HttpService, HttpStatus } from './http/types.js'
@@ -44,7 +45,7 @@ export interface UserServerOptions {
   onUsersChanged?: () => void
   /** Clock, ms since the epoch. */
   now?: () => number
-  /** Default: the prototype's. */
+  /** The wire protocol of `port`. It defaults to the main protocol in websocket/protocol.ts. */
   protocol?: UserProtocol
 }
 
@@ -77,7 +78,7 @@ export interface UserServerStatus {
 /** One input as it goes into a proposal; the same object until it is in a ledger. */
 export type PendingInput<Kind extends InputKind = InputKind> = Readonly<Input<Kind>> & {
   readonly ordinal: number
-  /** Whose share of a proposal it takes, if not its user's. This never leaves the node. */
+  /** The account whose quota in a proposal it uses, if not its user's. This is local to the node. */
   readonly account?: string
 }
 

@@ -1,8 +1,13 @@
+/**
+ * The interface between `UserServer` and its two wire protocols, in `websocket/` and `hotpocket/`. The server gives a
+ * protocol a `ProtocolLink` for each connection, and the protocol returns a `ProtocolSession` that parses and encodes
+ * its messages.
+ */
 import type { PublicKey, UserProof } from '../model/index.js'
 
 /** Where an input comes from. */
 export interface InputSource {
-  /** Where the input came from. */
+  /** The user's IPv4 address or IPv6 /64. */
   address?: string
   user: PublicKey
   proof: UserProof
@@ -42,7 +47,7 @@ export interface ProtocolLink {
   count(): void
   /** Reads nothing from the user for this long. */
   rest(ms: number): void
-  /** Lets the user's next message follow at once. It would otherwise wait for the next turn of the event loop. */
+  /** Lets the user's next message follow immediately. It would otherwise wait for the next turn of the event loop. */
   hurry(): void
   /** Says whether the ledgers should name the user even without an input, as they do for a new connection. */
   setListening(isListening: boolean): void
@@ -57,7 +62,7 @@ export interface ProtocolLink {
 
 /** One connection as its wire protocol sees it. */
 export interface ProtocolSession {
-  /** The connection is open: the node speaks first. */
+  /** The connection is open: the node sends the first message. */
   start(): void
   /** A message before the user is known. */
   receiveHandshake(data: Buffer, binary: boolean): void

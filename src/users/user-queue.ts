@@ -1,4 +1,4 @@
-/** The waiting inputs of one user. */
+/** The queue of one user's inputs within `PendingInputs`, whose opening comment defines the terms. */
 
 import type { UserProof } from '../model/index.js'
 import { rulesOf } from '../model/inputs/index.js'
@@ -37,7 +37,10 @@ export function oldestSessionOf(queue: UserQueue): Session | null {
   return null
 }
 
-/** Signed inputs of any session come along, because their ids do not depend on the proof. */
+/**
+ * Yields the inputs that may share a proposal, which carries only one session's proof for the user: those of the oldest
+ * session, and all signed inputs, whose ids do not depend on a session.
+ */
 export function* inputsOfOldestSession(queue: UserQueue): Generator<PendingInput, undefined> {
   const sessionId = oldestSessionOf(queue)?.sessionId
   for (const { session, input } of queue.entries) {

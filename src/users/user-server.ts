@@ -1,3 +1,11 @@
+/**
+ * The server that users connect to, and the root of this folder. It listens on `pubport` and optionally on `hpport`,
+ * authenticates each WebSocket by a signed challenge, passes inputs to the node, and delivers outputs and notices.
+ *
+ * Everything that the wire protocols have in common is here: connection limits, rate limits, backpressure, the memory
+ * limit, and the table of connected users. A `UserProtocol` only parses and encodes messages. Plain HTTP requests go to
+ * `HttpFront`, under the same limits.
+ */
 import { isUtf8 } from 'node:buffer'
 import { randomBytes } from 'node:crypto'
 import type { AddressInfo, Socket } from 'node:net'
@@ -251,7 +259,7 @@ export class UserServer {
     session.protocol.start()
   }
 
-  /** Applies the limits on connections; false when it was refused. */
+  /** Applies the connection limits. Returns false if the connection was refused. */
   #admit(connection: Connection, isOneTooMany: boolean): boolean {
     const refusal = this.#admission.enter(connection)
     if (this.#stopping !== null) return this.#close(connection, CloseCode.goingAway, 'the node stops')
@@ -328,10 +336,10 @@ export class UserServer {
     this.#pacer.count(connection)
     const ordinal = connection.inputs
     connection.inputs += 1
-    let verdict: InputAdmission
+    let admission: InputAdmission
     try {
       const source = { user: connection.user, proof: connection.proof, sessionId, ordinal, address: connection.address }
-      verdict = handler(source, ownBytes(content))
+      admission = handler(source, ownBytes(content))
     } catch (error) {
       this.#log.error({ err: error }, 'An input could not be handled.')
       this.#close(connection, CloseCode.internalError, `the node failed to take input ${ordinal}`)
@@ -339,12 +347,12 @@ export class UserServer {
     }
     if (this.#options.isCrowded?.(connection.user) === true) this.#hold(connection.user)
     else if (this.#options.isEarly?.(connection.user) === true) this.#readBatching.add(connection, content.length)
-    if (verdict.taken) {
+    if (admission.taken) {
       this.#counts.inputsTaken += 1
       return
     }
     this.#counts.inputsRefused += 1
-    session.protocol.sendNotice({ notice: 'input_refused', input: ordinal, reason: verdict.reason })
+    session.protocol.sendNotice({ notice: 'input_refused', input: ordinal, reason: admission.reason })
   }
 
   #hold(user: PublicKey): void {

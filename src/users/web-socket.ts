@@ -1,3 +1,7 @@
+/**
+ * Adapts the ws library for `Connection`. It exposes the library's private receive buffers, so that incomplete messages
+ * count against the memory limit, and it explains the close codes that the library sends by itself.
+ */
 import { WebSocket } from 'ws'
 import { internalsOf } from '../base/internals.js'
 import { CloseCode } from './close-codes.js'

@@ -1,4 +1,8 @@
-/** The tagged calls of one connection; see protocols/users.md, "Calls". */
+/**
+ * The client's side of the RPC layer on one WebSocket, which carries signed requests, subscriptions and proofs of the
+ * time. Calls and replies begin with the connection's random tag, which distinguishes them from ordinary inputs and
+ * outputs, and with an id that matches them up. See protocols/users.md, "Calls".
+ */
 import { type JsonBounds, tryParseJson } from '../../base/json.js'
 import type { HotPocketClientError } from '../errors.js'
 import { decodeText } from '../frames.js'
@@ -48,7 +52,9 @@ export class Calls {
     return this.socket.readyState === OPEN
   }
 
-  /** An older node would execute a call as an input, so nobody calls without asking this first. */
+  /**
+   * True if the node offers this kind of call. Check it first, because an older node would execute a call as an input.
+   */
   serves(name: string): boolean {
     const kinds = this.offer?.kinds
     return Array.isArray(kinds) && kinds.includes(name)
@@ -66,7 +72,7 @@ export class Calls {
     }
   }
 
-  /** Returns true for the notice that settles which calls the node serves. */
+  /** Returns true for the last notice of the handshake, after which it is known which calls the node serves. */
   takeNotice(notice: Notice): boolean {
     // Later notices of these names are outputs of a contract.
     if (this.rate !== null) return false

@@ -1,9 +1,14 @@
+/**
+ * A client's connections come and go, but its signed requests and subscriptions outlive them. The line is their stable
+ * handle: it holds the `Calls` of the current connection, and notifies its listeners when a new connection is ready or
+ * the client has ended.
+ */
 import type { HotPocketClientError } from '../errors.js'
 import { Seen } from '../seen.js'
 import type { Calls } from './calls.js'
 
 /** A part of the client whose work outlives connections. */
-export interface LineFollower {
+export interface LineListener {
   /** A node has said which calls it serves, which may be none. */
   up(calls: Calls): void
   /** No further connection will come. */
@@ -18,23 +23,28 @@ export class CallLine {
   /** Null while there is no connection, or its node has not yet said what it serves. */
   calls: Calls | null = null
   readonly seen = new Seen()
-  readonly #followers = new Set<LineFollower>()
+  readonly #listeners = new Set<LineListener>()
   #ending: HotPocketClientError | null = null
 
-  /** @param leave gives the present node up, so that the client connects to the next. It returns false if it did not. */
+  /**
+   * @param leave drops the current connection, so that the client fails over to the next node. It returns false if it
+   * did not.
+   */
   constructor(readonly leave: (reason: string) => boolean) {}
 
-  /** The follower hears at once if the line is up or has ended. Returns the function that stops following. */
-  follow(follower: LineFollower): () => void {
-    this.#followers.add(follower)
-    if (this.#ending !== null) follower.ended(this.#ending)
-    else if (this.calls !== null) follower.up(this.calls)
-    return () => void this.#followers.delete(follower)
+  /**
+   * Adds a listener, and notifies it immediately if the line is up or has ended. Returns a function that removes it.
+   */
+  follow(listener: LineListener): () => void {
+    this.#listeners.add(listener)
+    if (this.#ending !== null) listener.ended(this.#ending)
+    else if (this.calls !== null) listener.up(this.calls)
+    return () => void this.#listeners.delete(listener)
   }
 
   raise(calls: Calls): void {
     this.calls = calls
-    for (const follower of [...this.#followers]) follower.up(calls)
+    for (const listener of [...this.#listeners]) listener.up(calls)
   }
 
   lose(error: HotPocketClientError): void {
@@ -46,6 +56,6 @@ export class CallLine {
   end(error: HotPocketClientError): void {
     if (this.#ending !== null) return
     this.#ending = error
-    for (const follower of [...this.#followers]) follower.ended(error)
+    for (const listener of [...this.#listeners]) listener.ended(error)
   }
 }

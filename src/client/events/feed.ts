@@ -1,3 +1,8 @@
+/**
+ * The transport below a `Subscription`. It keeps the subscription open across reconnects by subscribing again from its
+ * last cursor, and drops duplicate events. If a node reports a gap, lags or falls silent, the feed tries the other
+ * nodes before it passes the problem on.
+ */
 import { type Cursor, isBefore, parseCursor } from '../../codec/events/cursor.js'
 import type { Refusal } from '../calls/calls.js'
 import type { CallLine } from '../calls/line.js'
@@ -6,7 +11,7 @@ import { encodeMessage } from '../frames.js'
 import { decodeMessages, type StreamMessage } from './messages.js'
 
 const SUBSCRIBE = 2
-/** A node speaks every 15 seconds. Browsers hide pings, and would otherwise need minutes to notice a frozen node. */
+/** A node sends a heartbeat every 15 seconds. Browsers hide pings, and would otherwise need minutes to notice a frozen node. */
 const SILENCE_MS = 45_000
 const RETRY_MS = { least: 500, spread: 1500 }
 
@@ -38,15 +43,15 @@ export interface FeedOptions {
 export class Feed {
   readonly #host: FeedHost
   readonly #options: FeedOptions
-  /** The place after the last message that was passed on. */
+  /** The cursor after the last message that was delivered. */
   #cursor: string | null
   #cancel: (() => void) | null = null
   #unfollow = (): void => {}
   #timer: ReturnType<typeof setTimeout> | undefined
   #isPaused = false
   #isEnded = false
-  /** The nodes that were left since the subscription was last up to date. */
-  #nodesLeft = 0
+  /** The number of failovers since the subscription was last up to date. */
+  #failovers = 0
 
   constructor(host: FeedHost, options: FeedOptions) {
     this.#host = host
@@ -72,7 +77,7 @@ export class Feed {
     this.#close()
   }
 
-  /** Subscribes anew from the cursor. */
+  /** Subscribes again from the cursor. */
   reopen(): void {
     this.#close()
     const { calls } = this.#host.line
@@ -103,7 +108,7 @@ export class Feed {
     let leaving: string | null = null
     for (const message of messages) {
       // Another node may have what this one lacks.
-      if ((message.type === 'gap' || message.type === 'behind') && this.#nodesLeft < this.#host.otherNodes) {
+      if ((message.type === 'gap' || message.type === 'behind') && this.#failovers < this.#host.otherNodes) {
         leaving = message.reason
         break
       }
@@ -120,7 +125,7 @@ export class Feed {
       if (!isBefore(parseCursor(this.#cursor) as Cursor, parseCursor(cursor) as Cursor)) return false
     }
     if (type === 'event' || type === 'state') this.#host.line.seen.raise(parseCursor(cursor)?.seq)
-    if (type === 'progress' && message.isLive) this.#nodesLeft = 0
+    if (type === 'progress' && message.isLive) this.#failovers = 0
     // After a gap without a cursor comes a state. A subscription without a cursor begins with one too.
     this.#cursor = cursor ?? (type === 'gap' ? null : this.#cursor)
     return true
@@ -128,7 +133,7 @@ export class Feed {
 
   #refused({ code, reason, isFinal }: Refusal): void {
     // A node that serves no reads or events will not change its mind.
-    const isHopeless = isFinal === true || (code === 'off' && this.#nodesLeft >= this.#host.otherNodes)
+    const isHopeless = isFinal === true || (code === 'off' && this.#failovers >= this.#host.otherNodes)
     if (isHopeless) this.#options.fail(new HotPocketClientError(ERROR_CODES.get(code) ?? 'refused', reason))
     else this.#retry(reason)
   }
@@ -137,8 +142,8 @@ export class Feed {
   #retry(reason: string): void {
     this.#close()
     this.#timer = setTimeout(() => this.reopen(), RETRY_MS.least + Math.random() * RETRY_MS.spread)
-    if (this.#nodesLeft >= this.#host.otherNodes) return
-    this.#nodesLeft++
+    if (this.#failovers >= this.#host.otherNodes) return
+    this.#failovers++
     this.#host.line.leave(reason)
   }
 

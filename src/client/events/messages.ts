@@ -1,4 +1,4 @@
-/** The messages of a subscription; see protocols/events.md. */
+/** Decodes and validates the JSON lines that a node sends to a subscriber. See protocols/events.md. */
 import { fitsJsonBounds, type JsonBounds } from '../../base/json.js'
 import { parseCursor } from '../../codec/events/cursor.js'
 import { parseExact } from '../../sdk/node/exact-json.js'

@@ -1,3 +1,7 @@
+/**
+ * The async iterator that `client.subscribe` gives to an application. It buffers the messages of its `Feed`, pauses the
+ * feed while the application falls behind, and runs the callbacks in order with the events.
+ */
 import { BAD_CURSOR, parseCursor } from '../../codec/events/cursor.js'
 import { checkPatterns } from '../../codec/events/topics.js'
 import { HotPocketClientError } from '../errors.js'
@@ -52,7 +56,9 @@ export class Subscription<Value = unknown> implements AsyncIterable<ContractEven
     this.#cursor = cursor === null ? null : String(cursor)
     const fault = checkPatterns(topics) ?? (parseCursor(this.#cursor ?? '0') === null ? BAD_CURSOR : null)
     if (fault !== null) throw new TypeError(fault)
-    if ((read === undefined) !== (onState === undefined)) throw new TypeError('give both read and onState, or neither')
+    const hasRead = read !== undefined
+    const hasOnState = onState !== undefined
+    if (hasRead !== hasOnState) throw new TypeError('give both read and onState, or neither')
     this.#options = options
     this.#onEnd = onEnd
     this.#feed = new Feed(host, {
@@ -77,7 +83,7 @@ export class Subscription<Value = unknown> implements AsyncIterable<ContractEven
   /** Ends the loop. Leaving the loop, or closing the client, does the same. */
   readonly close = (): void => this.#end(null)
 
-  /** @internal Resolves at the node's first word, from which on nothing is missed. */
+  /** @internal Resolves at the node's first message. From then on, no event is missed. */
   async open(): Promise<void> {
     const { signal, timeoutMs } = this.#options
     signal?.addEventListener('abort', this.close)

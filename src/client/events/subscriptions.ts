@@ -22,7 +22,10 @@ export class Subscriptions {
     return subscription
   }
 
-  /** A subscriber is in no ledger unless it listens. Any of its subscriptions tells the node that it does now. */
+  /**
+   * Called when the application adds a listener. Ledgers do not list a user who only subscribes, so the contract cannot
+   * send to that user. If the client now listens for outputs, reopening any one subscription informs the node.
+   */
   listenerAdded(): void {
     if (this.#listens !== false || !this.host.listens()) return
     this.#listens = true

@@ -1,4 +1,7 @@
-/** Makes the address of a signed read, as protocols/http.md specifies. */
+/**
+ * Implements `client.link`: it signs a read, and puts the signature into an HTTP URL. Whoever has the URL can run that
+ * one read as the user until it expires, for example in an `img` element. See protocols/http.md, "Reads".
+ */
 import { bytesToHex, concatBytes, hexToBytes } from '@noble/hashes/utils.js'
 import type { Calls } from '../calls/calls.js'
 import type { CallLine } from '../calls/line.js'

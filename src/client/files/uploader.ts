@@ -1,4 +1,9 @@
-/** Sends a file as a series of requests, as protocols/files.md specifies. */
+/**
+ * Implements `client.upload`. A file travels as a series of ordinary requests: `begin`, any number of `piece`, and
+ * `end`, which runs the contract's handler. The first two are idempotent, so they are retried even if their outcome is
+ * unknown. `end` is retried only if it certainly had no effect. The size of the pieces adapts to the speed of the
+ * connection. See protocols/files.md.
+ */
 import { bytesToHex, concatBytes, randomBytes } from '@noble/hashes/utils.js'
 import type { CallLine } from '../calls/line.js'
 import { HotPocketClientError, isUncertain } from '../errors.js'
@@ -30,13 +35,16 @@ interface UploadHost {
 const PIECE_BYTES = { least: 16 * 1024, first: 128 * 1024, most: 1024 * 1024 }
 /** Room for the heads of a step and its batch. */
 const HEAD_BYTES = 512
-/** A piece should travel well within the time after which the client gives a node up. */
+/**
+ * Pieces double while they take less than `short`, and halve above `long`. That keeps them well below the client's
+ * failover timeout.
+ */
 const TRAVEL_MS = { short: 2000, long: 5000 }
 const TIMEOUT_MS = 600_000
 const LIFE_MS = 60_000
 const ATTEMPTS = 5
 const PAUSE_MS = 250
-const PASSING = ['no_effect', 'input_refused', 'too_much_unsent']
+const NOT_EXECUTED = ['no_effect', 'input_refused', 'too_much_unsent']
 const NO_UPLOADS =
   'the contract takes no uploads: it needs the option `mayUpload`, and a library for Node.js or Python that is newer than release 0.3'
 
@@ -86,7 +94,7 @@ class Upload {
         throw asUnfinished(error)
       })
       // This is the only step that must not run twice. It is one request, and is renewed only if it had no effect.
-      return await this.#send('end 0', () => this.message, PASSING)
+      return await this.#send('end 0', () => this.message, NOT_EXECUTED)
     } catch (error) {
       const mayStillEnd = error instanceof HotPocketClientError && error.ticket !== undefined
       if (this.#mayHaveBegun && !mayStillEnd) this.host.request(this.#encode('cancel 0'), {}).catch(() => {})
@@ -115,7 +123,7 @@ class Upload {
 
   /** Returns the number of bytes that the contract has now. */
   async #sendPiece(offset: number, length: number): Promise<number> {
-    // Each attempt is cut anew, because the client may have moved to a node that takes less.
+    // Each attempt slices the file again, because the client may have moved to a node with a lower limit.
     const cut = async (): Promise<Uint8Array> => {
       const { calls } = this.host.line
       const batchBytes = (calls && Terms.of(calls)?.batchBytes) ?? PIECE_BYTES.least
@@ -125,7 +133,7 @@ class Upload {
       return bytes
     }
     // A piece does not reach the contract's own code, so even its refusal may only come from a ledger that was too full.
-    const retried = [...PASSING, 'closed', 'unknown_outcome', 'contract_error']
+    const retried = [...NOT_EXECUTED, 'closed', 'unknown_outcome', 'contract_error']
     const { received } = Object(await this.#send(`piece ${offset}`, cut, retried))
     // An earlier attempt of another length may be the one that was stored.
     if (Number.isInteger(received) && received > offset && received <= this.#sentBytes) return received
@@ -135,7 +143,7 @@ class Upload {
   async #begin(): Promise<void> {
     const { name = this.blob.name ?? 'file', type = this.blob.type } = this.options
     const about = new TextEncoder().encode(`${name.replace(/\n/g, ' ')}\n${type.replace(/\n/g, ' ')}\n`)
-    const retried = [...PASSING, 'closed', 'unknown_outcome']
+    const retried = [...NOT_EXECUTED, 'closed', 'unknown_outcome']
     const body = concatBytes(about, this.message)
     const answer = await this.#send(`begin ${this.blob.size}`, () => body, retried).catch((error: unknown) => {
       if (!(error instanceof HotPocketClientError)) throw error

@@ -1,4 +1,9 @@
-/** Follows a receipt's ledgers from the genesis to the one that agrees on the answers. protocols/receipts.md has the argument. */
+/**
+ * The light client within the verification of a receipt. It starts from the genesis, whose hash is the network's id,
+ * and follows the milestones: the ledgers that changed the config, which holds the validator set (UNL). Each must be
+ * signed by a quorum of the validators before it, or be a recovery that the verifier has accepted. Last, it checks the
+ * signatures of the ledger whose header commits to the answers. protocols/receipts.md explains why this is sound.
+ */
 import { hashes, verify } from '@noble/ed25519'
 import { sha512 } from '@noble/hashes/sha2.js'
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
@@ -31,8 +36,11 @@ export interface ProvenLedger extends Omit<Lineage, 'seq'> {
   signers: PublicKey[]
 }
 
-/** Signatures are slow to check. The keys hold all that a result depends on, and a failure is never remembered. */
-class Memory<Value> {
+/**
+ * Caches successful verifications, because signatures are slow to check. A key holds everything that the result depends
+ * on.
+ */
+class ProofCache<Value> {
   readonly #values = new BoundedMap<string, { size: number; value: Value }>(32, {
     max: 2 ** 23,
     of: ({ size }) => size
@@ -44,8 +52,8 @@ class Memory<Value> {
   }
 }
 
-const lineages = /* @__PURE__ */ new Memory<Lineage>()
-const ledgers = /* @__PURE__ */ new Memory<ProvenLedger>()
+const lineages = /* @__PURE__ */ new ProofCache<Lineage>()
+const ledgers = /* @__PURE__ */ new ProofCache<ProvenLedger>()
 
 /**
  * The result holds only together with a check that `outputsRoot` is a root of answers under `config`.
@@ -96,7 +104,7 @@ function proveNext(proof: LedgerProof, lineage: Lineage, network: Hash, recoveri
   if (header.seq <= lineage.seq) throw malformed('the ledgers in its "milestones" are not in order')
   const config = proof.config === undefined ? lineage.config : readConfig(proof.config)
   const proven = { ...lineage, config, outputsRoot: bytesToHex(header.outputsRoot) }
-  // A liar could leave milestones out, and so pass off a few of today's validators as the quorum of an earlier UNL.
+  // A forger could omit milestones, and so present a few of today's validators as the quorum of an earlier UNL.
   if (quorumRuleOf(config) !== quorumRuleOf(lineage.config))
     throw new ReceiptError('unsigned', `it does not prove who the validators were at ledger ${header.seq}`)
   if (proof.next.signatures.length === 0)

@@ -1,6 +1,7 @@
 /**
- * Reads the few fields of protocols/ledger.proto that a receipt needs. The node's codec would be too large for browsers.
- * Each message here counts only if its hash is agreed, so no other encoding of it can pass.
+ * A minimal protobuf reader for the genesis, configs and headers in a receipt, and the encoding of the votes that sign
+ * them. The node's own codec would be too large for browsers. Lenient parsing is safe here, because each message counts
+ * only if the hash of its exact bytes is agreed. See protocols/ledger.proto.
  */
 import { blake3 } from '@noble/hashes/blake3.js'
 import { bytesToHex, concatBytes, hexToBytes } from '@noble/hashes/utils.js'
@@ -38,7 +39,8 @@ class Fields {
       throw malformed(`"${name}" is damaged`)
     }
     while (at < bytes.length) {
-      const [tag, value] = [readNumber(), readNumber()]
+      const tag = readNumber()
+      const value = readNumber()
       const field = Math.floor(tag / 8)
       if (tag % 8 === 0) this.#numbers.set(field, value)
       else if (tag % 8 !== 2 || value > bytes.length - at) throw malformed(`"${name}" is damaged`)

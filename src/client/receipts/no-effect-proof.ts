@@ -1,4 +1,8 @@
-/** Checks the validators' word that a batch had no effect, or that a time has come. protocols/outcomes.md has the argument. */
+/**
+ * Verifies two statements that validators sign. A no-effect proof (`verdict` on the wire) says that a batch has had no
+ * effect and never will, so that its requests may be signed again. A time proof has the same form, and says that the
+ * validators' clocks have reached a time. protocols/outcomes.md explains why they are sound.
+ */
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import { scanRequestBatch } from '../../codec/request-batch.js'
 import { quorumOf, safeFaults } from '../../consensus/quorum.js'
@@ -13,17 +17,18 @@ import { checkSigners, recoveryOption, type VerifyOptions } from './verify.js'
 
 /** @throws ReceiptError unless an honest validator must be among the signers */
 export function checkNoEffectProof(
-  verdict: unknown,
+  proof: unknown,
   { user, content }: { user: string; content: Uint8Array },
   options: Omit<VerifyOptions, 'expect'>
 ): void {
   const { networkId, expiryMs, isIdempotent } = scanRequestBatch(content)
-  // The log knows a sole batch by another name, so validators would call its id expired even after it has run.
+  // The deduplication log records an idempotent ("sole") batch by its deduplication key and not by its id, so
+  // validators would report the id as expired even after the batch has run.
   if (isIdempotent) throw new ReceiptError('other_request', 'a sole batch gets no verdict')
   if (bareIdOf(options.network) !== networkId)
     throw new ReceiptError('other_network', 'the request is signed for another network')
   const id = bytesToHex(taggedHash('hp-p2p/request-id/1', hexToBytes(user), content))
-  checkClaim(verdict, { id, expiryMs }, options)
+  checkClaim(proof, { id, expiryMs }, options)
 }
 
 /** Returns a time that the clocks of a quorum of validators have reached. @throws ReceiptError */
@@ -35,7 +40,7 @@ export function checkTimeProof(proof: unknown, options: Omit<VerifyOptions, 'exp
 }
 
 function checkClaim(
-  verdict: unknown,
+  proof: unknown,
   { id, expiryMs }: Omit<Claim, 'recoveredAt'>,
   options: Omit<VerifyOptions, 'expect'>
 ): void {
@@ -43,7 +48,7 @@ function checkClaim(
   if (trusted === null) throw new ReceiptError('other_network', "the network's id is malformed")
   const networkId = trusted.bare
   const recoveries = (options.recoveries ?? []).map(recoveryOption)
-  const { signatures, ...lineage } = parseNoEffectProof(verdict)
+  const { signatures, ...lineage } = parseNoEffectProof(proof)
   const hashes = recoveries.map(({ hash }) => hash)
   const { config, recovery, steps } = proveValidators(lineage, networkId, hashes)
   if (recoveries.some(({ seq }) => recovery === null || seq > recovery.seq))

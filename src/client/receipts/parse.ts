@@ -1,4 +1,7 @@
-/** Checks the form of a receipt. Each value has one spelling, and no field is ignored, so nothing unproven can ride along. */
+/**
+ * Parses a receipt or a no-effect proof, before anything in it is verified. The parser is strict: each value has one
+ * valid encoding and unknown fields are refused, so that a valid receipt cannot carry unproven data.
+ */
 import { tryParseJson } from '../../base/json.js'
 import { ANSWER_KINDS } from '../../codec/receipts/answer-hashes.js'
 import { RECEIPT_FORMAT, RECEIPT_LIMITS, toReceiptBytes } from '../../codec/receipts/receipt.js'

@@ -1,4 +1,8 @@
-/** Decides on whose keys a proof rests. protocols/receipts.md has the argument. */
+/**
+ * Determines whose keys a verified proof depends on. A chain of validator sets is only as trustworthy as its smallest
+ * group of signers, and former validators could forge one (a long-range attack). A full network id therefore names
+ * recent validators as a checkpoint, and the proof must lead through them. See protocols/receipts.md.
+ */
 
 import type { PublicKey } from '../../model/index.js'
 import { type NamedValidators, prefixOf } from '../../model/network-id.js'

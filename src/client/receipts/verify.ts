@@ -1,3 +1,8 @@
+/**
+ * Verifies a receipt offline. A receipt proves that a request got a certain answer: a Merkle path leads from the
+ * request and its answer to the outputs root in a ledger's header, and validators have signed that header. parse.ts
+ * checks the format, ledgers.ts the signatures, and trust.ts who made them. See protocols/receipts.md.
+ */
 import { bytesToHex, hexToBytes } from '@noble/hashes/utils.js'
 import { AnswerHashes, formOf, NO_PAYLOAD } from '../../codec/receipts/answer-hashes.js'
 import { toReceiptBytes } from '../../codec/receipts/receipt.js'
@@ -124,7 +129,10 @@ export function verifyReceipt(receipt: unknown, options: VerifyOptions): Proven 
   }
 }
 
-/** More of these keys must have signed than a UNL of them tolerates liars. A forger could choose a UNL of fewer. */
+/**
+ * Requires more signers among the trusted keys than a UNL of those keys tolerates faulty validators, so that one signer
+ * is honest. The receipt's own UNL does not count, because a forger could choose it.
+ */
 export function checkSigners(signers: PublicKey[], trusted: Set<PublicKey>): PublicKey[] {
   const needed = Math.max(0, safeFaults(trusted.size, quorumOf(trusted.size, USUAL_THRESHOLD))) + 1
   const known = signers.filter((key) => trusted.has(key))

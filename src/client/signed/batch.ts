@@ -1,3 +1,11 @@
+/**
+ * A batch is a list of requests under one signature, with a network id, a nonce and an expiry. Ledgers deduplicate
+ * batches, so the same bytes run at most once, however many nodes receive them.
+ *
+ * `BatchMaker` builds and signs batches, or restores one from a ticket. `SignedBatch` submits a batch to a node and
+ * interprets the reply. If the client knows the network's id, it believes an answer only with a valid receipt, and "no
+ * effect" only with a valid no-effect proof. See protocols/requests.md.
+ */
 import { concatBytes, hexToBytes, randomBytes } from '@noble/hashes/utils.js'
 import { messageOf } from '../../base/thrown.js'
 import { buildReceipts } from '../../codec/receipts/receipt.js'
@@ -30,7 +38,7 @@ export interface Executed {
 }
 
 export interface BatchParts {
-  /** The node's word. It counts only for a client that was given no network. */
+  /** The network that the node claims. It is used only if the client's options name none. */
   network: string
   /** The time of the node that will get the batch. */
   nodeMs: number
@@ -61,7 +69,8 @@ export class BatchMaker {
     const { settings } = this
     // A node may name one network when the client connects, and then another.
     const networkId = bareIdOf(settings.network ?? network)
-    // Programs that do not insist on signatures worked with any clock before requests were signed, and must go on.
+    // Unless the application demands signatures, the node's clock is used. Such applications worked with a wrong local
+    // clock before requests were signed, and must keep working.
     const ownMs = settings.sign === true ? this.clock.nowMs(networkId) : nodeMs
     // The earlier clock counts: a node cannot lengthen the life, and a machine whose clock is ahead still works.
     const expiryMs = Math.min(ownMs, nodeMs) + lifeMs
@@ -112,14 +121,14 @@ interface BatchFacts {
   isForeign: boolean
 }
 
-/** The bytes of a batch never change, so it runs once however many nodes get it. It is never signed anew. */
+/** The bytes of a batch never change, so it runs once however many nodes get it. It is never signed again. */
 export class SignedBatch {
   readonly content: Uint8Array
   readonly #call: Uint8Array
-  /** On the steady clock. */
+  /** On the monotonic clock. */
   readonly #madeMs = performance.now()
   #submissions = 0
-  /** True once it may leave. */
+  /** True once the batch may be sent. */
   isSigned = false
 
   constructor(
@@ -151,8 +160,11 @@ export class SignedBatch {
     return this.#madeMs + this.facts.lifeMs - performance.now()
   }
 
-  /** A node that is not trusted can refuse a batch, and still have it run. */
-  get doubtsRefusals(): boolean {
+  /**
+   * True if a refusal does not prove that the batch had no effect: an untrusted node can refuse a batch and still
+   * submit it.
+   */
+  get distrustsRefusals(): boolean {
     return this.isResumed || (this.trust.network !== undefined && this.#submissions > 0)
   }
 
@@ -168,7 +180,7 @@ export class SignedBatch {
     return withTicket(error, () => this.ticketOf(index))
   }
 
-  /** Gives the batch to a node. Returns the function that ends the wait. */
+  /** Submits the batch to a node. Returns a function that cancels the call. */
   submit(calls: Calls, take: (reply: Reply) => void, loss: (error: HotPocketClientError) => void): () => void {
     this.#submissions++
     return calls.open(REQUEST_CALL, this.#call, {
@@ -176,14 +188,16 @@ export class SignedBatch {
       refusal: (refusal) => {
         Terms.of(calls)?.hearTime(refusal.timeMs)
         const reply = readRefusal(refusal)
-        take(this.#weigh(this.#cameTooLate(reply) ? { ...reply, status: 'not_executed', code: 'expired' } : reply))
+        take(
+          this.#verifyNoEffect(this.#cameTooLate(reply) ? { ...reply, status: 'not_executed', code: 'expired' } : reply)
+        )
       },
       loss
     })
   }
 
   /** A client that knows its network believes "no effect" only from the validators. */
-  #weigh(reply: NoAnswers): NoAnswers {
+  #verifyNoEffect(reply: NoAnswers): NoAnswers {
     const { network, recoveries, validators } = this.trust
     if (network === undefined || reply.status !== 'not_executed') return reply
     try {
@@ -198,8 +212,8 @@ export class SignedBatch {
   }
 
   /**
-   * A node may have forgotten the time in which a batch from a very slow clock would have lived. That is as good as
-   * `expired`, but only if nobody has had the batch before.
+   * A batch from a very slow clock may expire before the oldest ledger that the node remembers, and is then reported as
+   * `forgotten`. That is equivalent to `expired`, but only on the batch's first submission.
    */
   #cameTooLate({ code, seq }: NoAnswers): boolean {
     return code === 'forgotten' && seq === null && this.#submissions === 1 && this.facts.lagMs > this.facts.lifeMs
@@ -230,7 +244,7 @@ export class SignedBatch {
 
   /** The error for a reply that ends the batch without answers. */
   explain({ code, reason, seq, ...reply }: NoAnswers, url: string): HotPocketClientError {
-    const status = reply.status === 'refused' && this.doubtsRefusals ? 'unknown' : reply.status
+    const status = reply.status === 'refused' && this.distrustsRefusals ? 'unknown' : reply.status
     const fail = (own: HotPocketClientError['code'], message: string) =>
       new HotPocketClientError(own, message, { url, seq: seq ?? undefined })
     const isLagging = this.facts.lagMs > this.facts.lifeMs / 2
@@ -248,11 +262,9 @@ export class SignedBatch {
     }
     if (code === 'answers_dropped') return fail('answer_dropped', `in ledger ${seq}, ${reason}`)
     const needsKey = code === 'malformed' && this.facts.isForeign
-    const hint = needsKey
-      ? '; a node of release 0.3 must be asked with the key that made the request'
-      : isLagging
-        ? `; ${lag}`
-        : ''
+    let hint = ''
+    if (needsKey) hint = '; a node of release 0.3 must be asked with the key that made the request'
+    else if (isLagging) hint = `; ${lag}`
     const message = `the request may or may not be executed; ${url} could not show its outcome: ${reason}${hint}`
     return fail(code === 'bad_answer' ? code : 'unknown_outcome', message)
   }

@@ -1,3 +1,20 @@
+/**
+ * Retries a client's signed batches until each has an outcome, and keeps them in order. `Outbox` drives it.
+ *
+ * A flight is a batch between its signing and its outcome. Resending is safe, because ledgers execute the same bytes at
+ * most once. Order is the hard part: a node handles a connection's batches in order, but may reject one, for example as
+ * `busy`, and accept the next. Such a rejection is called a setback here.
+ *
+ * Invariants:
+ * - Nothing is sent after a resent batch until that batch has an outcome, or is set aside. A batch is set aside once it
+ *   cannot be reordered any more: a ledger has it, or it is sent only to ask for its outcome.
+ * - A batch with a setback is resent only if no later batch is still at a node.
+ * - A caller is told "refused" only if no node can have accepted the batch (`mayRun` is false).
+ *
+ * Example: batches 1 and 2 are sent, and the node rejects 1 as busy. If it rejects 2 as well, 1 is resent, and 2
+ * follows after 1's outcome. If 2 runs instead, 1 must not run after it, so 1 fails. If another node may still have 1,
+ * the client waits until 1 has expired, and then asks for its outcome.
+ */
 import type { Calls } from '../calls/calls.js'
 import type { CallLine } from '../calls/line.js'
 import { HotPocketClientError, isUncertain } from '../errors.js'
@@ -8,7 +25,7 @@ import type { Caller } from './request-queue.js'
 import { Terms } from './terms.js'
 
 /** After these codes the same node may do better a moment later. */
-const PASSING = new Set(['busy', 'stopping', 'dropped', 'cancelled', 'catching_up'])
+const TRANSIENT_CODES = new Set(['busy', 'stopping', 'dropped', 'cancelled', 'catching_up'])
 const RETRY_MS = { first: 100, most: 2000 }
 
 /** A batch from its signing until its outcome. */
@@ -27,10 +44,10 @@ export interface Flight {
   setback: NoAnswers | null
   /** True if later batches need not wait: a ledger has this one, or it is only asked about after its expiry. */
   isAside: boolean
-  /** On the steady clock. */
+  /** The earliest time for the next send, on the monotonic clock. */
   notBeforeMs: number
   /** How often a node was unable to tell the outcome. */
-  deadEnds: number
+  inconclusiveReplies: number
 }
 
 export interface FlightEvents {
@@ -39,16 +56,10 @@ export interface FlightEvents {
   /** A ledger with a batch was void or failed. */
   lostLedger(notice: Notice): void
   /** A caller has got a ticket in place of an outcome. */
-  doubted(batch: SignedBatch): void
+  leftInDoubt(batch: SignedBatch): void
 }
 
-/**
- * The batches under way, oldest first. Each is sent again until its outcome is known.
- *
- * A node takes a connection's batches in order, but may turn one away and take the next. Two rules keep the order all
- * the same. Nothing follows a batch that is sent again, until it has an outcome. A batch that was turned away goes
- * again only if all later ones were turned away too.
- */
+/** The batches in flight, oldest first. */
 export class Flights {
   readonly #flights = new Set<Flight>()
 
@@ -78,7 +89,7 @@ export class Flights {
       setback: null,
       isAside: batch.isResumed,
       notBeforeMs: 0,
-      deadEnds: 0
+      inconclusiveReplies: 0
     }
     this.#flights.add(flight)
     return flight
@@ -99,7 +110,7 @@ export class Flights {
     return { isClear: true, waitMs }
   }
 
-  /** Another node need not wait for the pause that the last one has caused. */
+  /** Called after a reconnect. Cancels the retry delays that the previous node's rejections have caused. */
   hurry(): void {
     for (const flight of this.#flights) if (flight.setback !== null) flight.notBeforeMs = 0
   }
@@ -127,7 +138,7 @@ export class Flights {
     if (!flight.batch.isSigned || !isUncertain(error)) return error
     // The ticket can make the whole batch run, so no other caller may hear that it was refused.
     flight.mayRun = true
-    this.events.doubted(flight.batch)
+    this.events.leftInDoubt(flight.batch)
     return flight.batch.withTicket(error, flight.callers.indexOf(caller))
   }
 
@@ -188,7 +199,7 @@ export class Flights {
       return
     }
     if (results.code === 'answers_dropped') this.line.seen.raise(results.seq)
-    if (results.status !== 'refused' || flight.batch.doubtsRefusals) flight.mayRun = true
+    if (results.status !== 'refused' || flight.batch.distrustsRefusals) flight.mayRun = true
     if (results.seq !== null) this.#overtake(flight, url)
     if (results.status === 'not_executed' && results.seq !== null && !flight.batch.isResumed) {
       const { code, seq, reason } = results
@@ -200,15 +211,17 @@ export class Flights {
 
   #isFinal(flight: Flight, { status, code }: NoAnswers): boolean {
     if (status === 'not_executed' || code === 'answers_dropped') return true
-    if (PASSING.has(code)) return false
-    return !flight.mayRun || ++flight.deadEnds > this.nodes
+    if (TRANSIENT_CODES.has(code)) return false
+    if (!flight.mayRun) return true
+    flight.inconclusiveReplies++
+    return flight.inconclusiveReplies > this.nodes
   }
 
   #retry(flight: Flight, reply: NoAnswers): void {
     if (reply.seq !== null) flight.isAside = true
     else if (!flight.isAside) flight.setback = reply
     flight.notBeforeMs = performance.now() + Math.min(RETRY_MS.first * 2 ** (flight.sends - 1), RETRY_MS.most)
-    const isOtherBetter = !PASSING.has(reply.code) || reply.code === 'catching_up'
+    const isOtherBetter = !TRANSIENT_CODES.has(reply.code) || reply.code === 'catching_up'
     if (isOtherBetter && this.nodes > 1) this.line.leave(`it could not say what became of a request: ${reply.reason}`)
   }
 
@@ -218,7 +231,7 @@ export class Flights {
     this.fail(flight, flight.batch.explain({ ...reply, status }, url))
   }
 
-  /** A batch may have run, so earlier ones that were turned away must not run any more. */
+  /** The batch `later` may have run, so earlier batches with a setback must not run any more. */
   #overtake(later: Flight, url: string): void {
     for (const flight of this.#flights) {
       if (flight === later) return

@@ -2,17 +2,18 @@ import { HotPocketClientError } from '../errors.js'
 import { type Ending, withDeadline } from '../waiting.js'
 import type { SignedBatch } from './batch.js'
 
-/** As long as a node holds a read back. */
+/** As long as a node lets a read wait for a ledger. */
 const WAIT_MS = 10_000
 /** An outage can leave any number of batches in doubt. The newest ones are the last to get an outcome. */
 const KEPT = 64
 
 /**
- * The batches whose callers were left in doubt. Such a batch can still run, even after its expiry, if the network has
- * halted. A read that did not wait for it would look like proof that it had no effect.
+ * The signed batches whose callers got an error without a definite outcome, such as a timeout. Such a batch can still
+ * run, even after its expiry if the network has halted. A read that missed its effect would look like proof that it had
+ * none, so the client's reads first call `settle`, which asks the nodes for these outcomes.
  */
 export class InDoubtBatches {
-  /** Each with the question for it that is under way. */
+  /** Each batch, with the pending query for its outcome, if there is one. */
   readonly #batches = new Map<SignedBatch, Promise<void> | null>()
 
   constructor(private readonly ask: (batch: SignedBatch, ending: Ending) => Promise<unknown>) {}

@@ -8,8 +8,9 @@ import type { Executed } from './batch.js'
 const randomHex = (bytes: number): string => bytesToHex(randomBytes(bytes))
 
 /**
- * A node tells the outcome of a signed request only to its caller. This raises the events that an unsigned request
- * causes, for the programs that ask for them.
+ * Keeps applications working that were written for unsigned requests. An unsigned request causes an `output` event and
+ * an `inputs_settled` notice, while a signed request only resolves its promise. This class synthesises those events for
+ * signed requests, if the client's options ask for them.
  */
 export class LegacyEvents {
   /** The ledgers whose notice is due, each with the number of its requests. */
@@ -23,8 +24,8 @@ export class LegacyEvents {
   follow(outcome: Promise<Executed>): Promise<Executed> {
     if (this.settings.answersAsOutput || this.settings.notices.includes('inputs_settled')) {
       outcome.then(
-        (executed) => this.#echoAnswer(executed),
-        (error: unknown) => this.#echoError(error)
+        (executed) => this.#emitForAnswer(executed),
+        (error: unknown) => this.#emitForError(error)
       )
     }
     return outcome
@@ -40,7 +41,7 @@ export class LegacyEvents {
     }
   }
 
-  #echoAnswer({ answer, seq }: Executed): void {
+  #emitForAnswer({ answer, seq }: Executed): void {
     // The request went unsigned, and the node has told the listeners.
     if (seq === undefined) return
     if (answer !== null && this.settings.answersAsOutput) {
@@ -50,7 +51,7 @@ export class LegacyEvents {
     this.#settle(seq, 'ok')
   }
 
-  #echoError(error: unknown): void {
+  #emitForError(error: unknown): void {
     if (!(error instanceof HotPocketClientError) || error.seq === undefined) return
     if (error.code === 'answer_dropped') this.#settle(error.seq, 'ok')
     if (error.code === 'no_effect') this.#settle(error.seq, this.emitter.wasVoid(error.seq) ? 'void' : 'failed')

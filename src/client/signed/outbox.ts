@@ -1,3 +1,14 @@
+/**
+ * Carries the requests of a `HotPocketClient` from the call to the outcome.
+ *
+ * A request waits in the `RequestQueue`, is signed in a batch with its neighbours, and then belongs to `Flights`, which
+ * resends the batch until its outcome is known. If the node accepts no signed requests, a request that allows it is
+ * sent unsigned instead. Every event leads to `#pump`, which does whatever has become possible. A watchdog fails over
+ * to the next node if the oldest batch gets no outcome in time.
+ *
+ * Invariants: requests are sent in the order of their calls, and a request whose batch may have been sent is never
+ * signed again, because both batches could run.
+ */
 import { Changes } from '../../base/collections/changes.js'
 import type { Calls } from '../calls/calls.js'
 import type { CallLine } from '../calls/line.js'
@@ -13,10 +24,13 @@ import { cannotSign, Terms } from './terms.js'
 
 /** Further requests wait, and then share a batch. */
 const FLIGHTS_MAX = 64
-/** Each batch under way holds the next one back by this long, so a lone request leaves at once and a stream gathers. */
+/**
+ * Each batch in flight delays the next by this long. A single request is thus sent immediately, and a stream is
+ * batched.
+ */
 const GATHER_MS = 2
 /** With one address, a new connection helps only if the old one is dead. That is rarer than a slow ledger. */
-const LONE_PATIENCE_FACTOR = 2
+const SINGLE_NODE_TIMEOUT_FACTOR = 2
 
 export interface OutboxOptions {
   maker: BatchMaker
@@ -27,9 +41,9 @@ export interface OutboxOptions {
   lostLedger(notice: Notice): void
 }
 
-/** A client's requests, from the call until the outcome. It signs them in batches, wherever the node takes those. */
+/** The unsent requests and the batches in flight of one client. */
 export class Outbox {
-  readonly doubts = new InDoubtBatches((batch, ending) =>
+  readonly inDoubt = new InDoubtBatches((batch, ending) =>
     this.#ask(this.options.maker.resume(batch.ticketOf(0), false), ending)
   )
   readonly #queue = new RequestQueue()
@@ -46,10 +60,10 @@ export class Outbox {
   #signing = 0
   #sealedMs = 0
   #timer: ReturnType<typeof setTimeout> | undefined
-  #patience: ReturnType<typeof setTimeout> | undefined
-  /** The oldest batch under way, and how many nodes were left on its account. */
+  #failoverTimer: ReturnType<typeof setTimeout> | undefined
+  /** The oldest batch in flight, and the number of failovers that it has caused. */
   #watched: Flight | undefined
-  #leaves = 0
+  #failovers = 0
 
   constructor(
     private readonly line: CallLine,
@@ -57,7 +71,9 @@ export class Outbox {
   ) {
     this.#flights = new Flights(line, options.nodes, {
       lostLedger: options.lostLedger,
-      doubted: (batch) => batch.isResumed || this.doubts.add(batch),
+      leftInDoubt: (batch) => {
+        if (!batch.isResumed) this.inDoubt.add(batch)
+      },
       changed: () => this.#pumpSoon()
     })
     line.follow({
@@ -65,7 +81,7 @@ export class Outbox {
         Terms.of(calls)
         this.#queue.setRate(this.#isFlushing ? null : calls.rate)
         this.#flights.hurry()
-        this.#renewPatience(this.#leaves)
+        this.#resetFailoverTimer(this.#failovers)
         this.#pump()
       },
       ended: (error) => {
@@ -201,7 +217,10 @@ export class Outbox {
     return Number.POSITIVE_INFINITY
   }
 
-  /** A batch is never signed anew, so a clock that is behind must be put right first. */
+  /**
+   * True while the client fetches a proof of the time. A batch is signed only once, so a slow clock must be corrected
+   * first.
+   */
   #awaitsTime(calls: Calls, terms: Terms, lifeMs: number): boolean {
     if (this.#isAskingTime) return true
     const proof = this.options.maker.clock.catchUp([calls], terms, lifeMs)
@@ -239,29 +258,32 @@ export class Outbox {
     this.#pump()
   }
 
-  /** Leaves a node that owes an outcome for too long. The patience doubles each time, as the network may just be slow. */
+  /**
+   * Fails over if a node takes too long for an outcome. The timeout doubles after each round of all nodes, because the
+   * network may just be slow.
+   */
   #watchNode(): void {
     const isOwed = this.#flights.size > 0 || (this.line.calls === null && this.hasUnsent)
-    if (!isOwed || this.#ending !== null) return void this.#renewPatience(0)
-    if (this.#watched !== this.#flights.oldest) this.#renewPatience(0)
+    if (!isOwed || this.#ending !== null) return void this.#resetFailoverTimer(0)
+    if (this.#watched !== this.#flights.oldest) this.#resetFailoverTimer(0)
     this.#watched = this.#flights.oldest
-    if (this.#patience !== undefined) return
+    if (this.#failoverTimer !== undefined) return
     const { patienceMs, nodes } = this.options
-    const waitMs = patienceMs * (nodes > 1 ? 1 : LONE_PATIENCE_FACTOR) * 2 ** Math.floor(this.#leaves / nodes)
-    this.#patience = setTimeout(
+    const waitMs = patienceMs * (nodes > 1 ? 1 : SINGLE_NODE_TIMEOUT_FACTOR) * 2 ** Math.floor(this.#failovers / nodes)
+    this.#failoverTimer = setTimeout(
       () => {
         const hasLeft = this.line.leave(`it did not answer a request within ${waitMs} ms`)
-        this.#renewPatience(this.#leaves + Number(hasLeft))
+        this.#resetFailoverTimer(this.#failovers + Number(hasLeft))
         this.#watchNode()
       },
       Math.min(waitMs, TIMER_MS_MAX)
     )
   }
 
-  #renewPatience(leaves: number): void {
-    clearTimeout(this.#patience)
-    this.#patience = undefined
-    this.#leaves = leaves
+  #resetFailoverTimer(failovers: number): void {
+    clearTimeout(this.#failoverTimer)
+    this.#failoverTimer = undefined
+    this.#failovers = failovers
   }
 }
 

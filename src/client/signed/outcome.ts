@@ -1,4 +1,7 @@
-/** What a node replies to a batch; see protocols/users.md, "Signed requests". */
+/**
+ * Decodes a node's reply to a signed batch: the answers, or the reason why there are none. batch.ts verifies it. See
+ * protocols/users.md, "Signed requests".
+ */
 import { type JsonBounds, parseJson } from '../../base/json.js'
 import type { AnswerKind, BatchProof, RequestAnswer } from '../../model/index.js'
 import type { Refusal } from '../calls/calls.js'
@@ -23,7 +26,7 @@ export interface NoAnswers {
   reason: string
   /** The ledger that took the batch, if the node names one. */
   seq: number | null
-  /** The validators' word for `not_executed`, unchecked. */
+  /** The no-effect proof for `not_executed`, not yet verified. */
   verdict?: unknown
 }
 

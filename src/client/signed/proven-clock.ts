@@ -1,4 +1,9 @@
-/** This machine's clock, put forward by what validators have signed. protocols/outcomes.md has the argument. */
+/**
+ * The clock from which a client computes the expiry of its requests. If the local clock is behind, requests expire
+ * before they arrive. The client cannot simply adopt a node's time, because a faulty node could then obtain requests
+ * that stay valid for far too long. So this clock moves forward only to a time that a quorum of validators has signed.
+ * See protocols/outcomes.md, "Proving the time".
+ */
 import { parseJson } from '../../base/json.js'
 import { bareIdOf } from '../../model/network-id.js'
 import { type Calls, REFUSAL_BOUNDS } from '../calls/calls.js'
@@ -13,17 +18,17 @@ export const CLOCK_LIMITS = {
   toleratedMs: 5000,
   /** Even a forged proof moves the clock no further. It covers a clock that has missed summer time. */
   correctionMs: 2 * 3_600_000,
-  /** A proof is given up before the steady clock can drift. */
+  /** A proof is given up before the monotonic clock can drift. */
   keptMs: 600_000,
   /** A node waits 5 s for the validators. */
   waitMs: 6000,
-  /** Requests leave for this long before the same node is asked again. */
+  /** The minimum time between two queries to one node. Requests are sent without a proof meanwhile. */
   pauseMs: 2000
 }
 
 export class ProvenClock {
   #proven = { networkId: '', timeMs: 0, steadyMs: 0 }
-  /** For each connection, the question that is under way, or the steady time of its end. */
+  /** For each connection, the question that is under way, or the monotonic time of its end. */
   readonly #asked = new WeakMap<Calls, Promise<void> | number>()
 
   constructor(private readonly settings: Pick<Settings, 'sign' | 'network' | 'recoveries' | 'validators'>) {}
@@ -31,7 +36,7 @@ export class ProvenClock {
   /** The time from which a batch of this network may count its life. A proof says nothing about another network. */
   nowMs(networkId: string): number {
     const ownMs = Date.now()
-    // The wall clock may be set at any moment. The steady one can only fall behind, while the machine sleeps.
+    // The wall clock may be set at any moment. The monotonic one can only fall behind, while the machine sleeps.
     const ageMs = performance.now() - this.#proven.steadyMs
     const provenMs = Math.floor(this.#proven.timeMs + ageMs)
     const counts = networkId === this.#proven.networkId && ageMs < CLOCK_LIMITS.keptMs

@@ -1,3 +1,8 @@
+/**
+ * Sends the signed requests of a `QuorumClient`. It is the counterpart of `Outbox` for a client with several
+ * connections: each request is one batch, which goes to all nodes concurrently instead of being retried. It returns one
+ * outcome for each node, and `QuorumClient` counts them.
+ */
 import type { Calls } from '../calls/calls.js'
 import { LINES } from '../calls/line.js'
 import { HotPocketClientError, isUncertain } from '../errors.js'
@@ -20,7 +25,7 @@ const OPEN_MAX = 128
 
 /** Signs a QuorumClient's request once, and gives it to every node. No single node can then drop or deny it. */
 export class QuorumSigner {
-  readonly doubts: InDoubtBatches
+  readonly inDoubt: InDoubtBatches
   readonly #maker: BatchMaker
   /** The batch of each call that has sent one. */
   readonly #sent = new WeakMap<Ending, SignedBatch>()
@@ -36,7 +41,7 @@ export class QuorumSigner {
     ask: (ticket: string, ending: Ending) => Promise<unknown>
   ) {
     this.#maker = new BatchMaker(keyPair, settings)
-    this.doubts = new InDoubtBatches((batch, ending) => ask(batch.ticketOf(0), ending))
+    this.inDoubt = new InDoubtBatches((batch, ending) => ask(batch.ticketOf(0), ending))
   }
 
   get knowsNetwork(): boolean {
@@ -79,7 +84,7 @@ export class QuorumSigner {
       return batch
     })
     this.#last = signed.catch(() => {})
-    return doubtRefusals(carriers.map((carrier) => signed.then((batch) => carry(batch, carrier, ending))))
+    return requireUnanimousRefusal(carriers.map((carrier) => signed.then((batch) => carry(batch, carrier, ending))))
   }
 
   /** Reads a ticket. `send` gives its batch to the nodes, and returns each node's outcome. */
@@ -97,7 +102,7 @@ export class QuorumSigner {
   explain(error: unknown, ending: Ending): unknown {
     const batch = this.#sent.get(ending)
     if (batch === undefined || !isUncertain(error)) return error
-    this.doubts.add(batch)
+    this.inDoubt.add(batch)
     return batch.withTicket(error, 0)
   }
 
@@ -129,7 +134,7 @@ export class QuorumSigner {
 }
 
 /** A refusal shows that the request had no effect only if no node at all has taken it. */
-function doubtRefusals(outcomes: Promise<Executed>[]): Promise<Executed>[] {
+function requireUnanimousRefusal(outcomes: Promise<Executed>[]): Promise<Executed>[] {
   const isRefusal = (error: unknown): error is HotPocketClientError =>
     error instanceof HotPocketClientError && (error.code === 'input_refused' || error.code === 'unsupported')
   return outcomes.map((outcome) =>

@@ -1,3 +1,6 @@
+/**
+ * The queue in which `Outbox` keeps requests until it signs them, and the rules for which requests may share a batch.
+ */
 import { TokenBucket } from '../../base/rates/token-bucket.js'
 import { REQUEST_BATCH } from '../../codec/request-batch.js'
 import type { Notice } from '../messages.js'
@@ -6,7 +9,7 @@ import type { Terms } from './terms.js'
 
 /** Requests share a batch only up to this size, so that a large one does not hold up many small ones. */
 const SHARED_BYTES = 64 * 1024
-/** The node's clock may be a little slower. */
+/** Stay slightly below the node's rate, because its clock may run a little slower. */
 const RATE_SHARE = 0.99
 
 export interface Outgoing {
@@ -33,7 +36,10 @@ export interface Sender extends Caller {
   readonly request: Outgoing
 }
 
-/** The requests that are not signed yet. They leave at the node's rate, since a signed request ages while it waits. */
+/**
+ * Releases requests at the node's rate limit. A request that was signed earlier could expire while the node throttles
+ * it.
+ */
 export class RequestQueue {
   bytes = 0
   #callers: Sender[] = []
@@ -54,7 +60,8 @@ export class RequestQueue {
 
   /** Takes a node's `input_rate`. With null, requests leave at any rate. */
   setRate(notice: Notice | null): void {
-    const [perMinute, left] = [Number(notice?.perMinute), Number(notice?.left)]
+    const perMinute = Number(notice?.perMinute)
+    const left = Number(notice?.left)
     this.#rate = perMinute >= 1 && left >= 0 ? new TokenBucket((perMinute * RATE_SHARE) / 60, perMinute) : null
     this.#rate?.take(Math.max(0, perMinute - left))
     this.#turnMs = 60_000 / perMinute
@@ -83,7 +90,7 @@ export class RequestQueue {
     return caller
   }
 
-  /** Takes the head, and as many of its followers as may share its signature. */
+  /** Takes the head, and as many of the next requests as may share its signature. */
   takeBatch(terms: Terms): Sender[] {
     const taken = [this.shift()]
     const { payload, isRaw, lifeMs, wantsReceipt, onTicket } = (taken[0] as Sender).request

@@ -1,3 +1,4 @@
+/** The options and results of `request`, `requestRaw` and `outcome`, which both client classes share. */
 import type { Receipt } from '../../model/index.js'
 import type { Output } from '../client-events.js'
 import { HotPocketClientError } from '../errors.js'
@@ -41,13 +42,13 @@ export interface RawAnswer extends Output {
 }
 
 /** By default a request expires before its call times out, so that the caller hears a certain outcome. */
-const VERDICT_MS = 15_000
-/** The most leaves a minute of what a ledger allows to clocks that differ. */
-const LIFE_MS = { usual: TIMEOUT_MS - VERDICT_MS, most: 240_000 }
+const OUTCOME_MARGIN_MS = 15_000
+/** The maximum is a minute less than ledgers allow, which leaves room for clock skew. */
+const LIFE_MS = { usual: TIMEOUT_MS - OUTCOME_MARGIN_MS, most: 240_000 }
 
 export function lifeOf({ lifeMs, timeoutMs = TIMEOUT_MS }: RequestOptions): number {
   if (lifeMs === undefined)
-    return Math.min(Math.max(Math.floor(timeoutMs - VERDICT_MS) || 0, LIFE_MS.usual), LIFE_MS.most)
+    return Math.min(Math.max(Math.floor(timeoutMs - OUTCOME_MARGIN_MS) || 0, LIFE_MS.usual), LIFE_MS.most)
   if (Number.isInteger(lifeMs) && lifeMs >= 1 && lifeMs <= LIFE_MS.most) return lifeMs
   throw new RangeError(`lifeMs must be a whole number from 1 to ${LIFE_MS.most}`)
 }

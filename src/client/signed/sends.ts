@@ -1,3 +1,15 @@
+/**
+ * Implements `client.send`, which sends an input without waiting for an answer, and returns its ordinal: its number on
+ * the connection, by which the node's notices name it. An input takes one of three paths:
+ * - Usually it is written to the socket immediately, unsigned.
+ * - If earlier requests are pending, it waits behind them in the outbox. A ledger runs a user's unsigned inputs before
+ *   the signed ones, so it would otherwise overtake them.
+ * - If the network accepts only signed inputs, it becomes a raw signed request. The client learns that just after the
+ *   handshake, so inputs sent before then are kept, and sent again with a signature.
+ *
+ * A waiting input may end up with another ordinal than `send` has returned. `rename` translates the node's notices back
+ * to the ordinals and ids that the caller knows.
+ */
 import { messageOf } from '../../base/thrown.js'
 import type { CallLine } from '../calls/line.js'
 import type { ClientEmitter } from '../client-events.js'
@@ -15,7 +27,7 @@ import { lifeOf, rawResultOf } from './request.js'
 import type { Outgoing } from './request-queue.js'
 import { Terms } from './terms.js'
 
-/** A node of the prototype never says its terms, so only the first inputs of a connection are kept. */
+/** A node of the prototype never announces whether it needs signatures, so only the first inputs of a connection are kept. */
 const EARLY = { inputs: 1024, bytes: 1024 * 1024 }
 const NOT_RUN = new Set(['input_refused', 'too_much_unsent', 'not_connected', 'unsupported', 'wrong_clock'])
 
@@ -26,12 +38,7 @@ export interface SendsOptions extends Pick<Settings, 'sign' | 'keepOrder' | 'net
   connection(): OpenConnection | null
 }
 
-/**
- * The inputs of `send`, and the numbers of all unsigned inputs.
- *
- * A ledger runs a user's unsigned inputs before the signed ones, so an input waits in the outbox until the requests
- * before it have their outcomes. In a network that takes no unsigned inputs, each becomes a raw signed request.
- */
+/** Sends the inputs of `send`, and assigns the ordinals of all unsigned inputs. */
 export class Sends {
   /** How many numbers this connection has used up, and how many more are promised to inputs that wait. */
   #used = 0
@@ -59,7 +66,7 @@ export class Sends {
     const { sign, keepOrder, outbox } = this.options
     this.checkSocket()
     if (sign === false) return this.write(input)
-    if (this.#isNeeded) {
+    if (this.#needsSignature) {
       void this.#post({ payload: copyMessage(input), sendUnsigned: null }, this.#used + this.#waiting)
       return this.#used++ + this.#waiting
     }
@@ -82,7 +89,7 @@ export class Sends {
     }
   }
 
-  /** Hands an unsigned input to the connection at once. Returns the number that the node gives it. */
+  /** Hands an unsigned input to the connection immediately. Returns the number that the node gives it. */
   write(input: string | Uint8Array): number {
     this.#connection.socket.send(input as string | Uint8Array<ArrayBuffer>)
     return this.#used++
@@ -106,7 +113,7 @@ export class Sends {
     }
   }
 
-  /** A new connection numbers its inputs anew. Inputs that still wait were never sent, and go out on it. */
+  /** A new connection numbers its inputs from 0 again. Inputs that still wait were never sent, and go out on it. */
   reset(): void {
     this.#used = 0
     this.#early = []
@@ -120,7 +127,7 @@ export class Sends {
     return this.options.connection() as OpenConnection
   }
 
-  get #isNeeded(): boolean {
+  get #needsSignature(): boolean {
     const terms = this.line.calls && Terms.of(this.line.calls)
     return terms?.signedOnly === true && terms.takesRequests
   }
@@ -147,14 +154,14 @@ export class Sends {
     void this.#post({ payload, sendUnsigned }, promised.ordinal).then(() => {
       if (isWritten) return
       this.#waiting--
-      if (this.#isNeeded) this.#used++
+      if (this.#needsSignature) this.#used++
     })
     return promised.ordinal
   }
 
   #repeatEarly(): void {
     const early = this.#early.splice(0)
-    if (!this.#isNeeded || early.length === 0) return
+    if (!this.#needsSignature || early.length === 0) return
     this.#repeated = early.length
     for (const [ordinal, payload] of [...early.entries()].reverse()) {
       void this.#post({ payload, sendUnsigned: null, goesFirst: true }, ordinal)

@@ -1,3 +1,7 @@
+/**
+ * A node's terms for signed requests, as it announces them in the notice `calls` after the handshake: its network, its
+ * time, and the largest batch that it accepts. The client needs them to build a batch.
+ */
 import { REQUEST_BATCH } from '../../codec/request-batch.js'
 import { bareIdOf } from '../../model/network-id.js'
 import type { Calls } from '../calls/calls.js'
@@ -12,7 +16,7 @@ const CALL_BYTES = 86
 
 const isWhole = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0
 
-/** What one node has said about signed requests on one connection. All of it is that node's word. */
+/** The terms of one connection. They are the node's own claims, and nothing proves them. */
 export class Terms {
   static readonly #known = new WeakMap<Calls, Terms | null>()
   readonly network: string
@@ -32,7 +36,7 @@ export class Terms {
     this.hearTime(timeMs)
   }
 
-  /** Null for a node that knows no signed requests. The first call must follow the node's notice at once. */
+  /** Null for a node that knows no signed requests. The first call must follow the node's notice immediately. */
   static of(calls: Calls): Terms | null {
     if (!Terms.#known.has(calls)) Terms.#known.set(calls, Terms.#read(calls))
     return Terms.#known.get(calls) ?? null
@@ -48,7 +52,7 @@ export class Terms {
   /** The node's time now. */
   get nodeMs(): number {
     const { nodeMs, wallMs, steadyMs } = this.#heard
-    // The steady clock stands still while the machine sleeps, and the wall clock may be set back.
+    // The monotonic clock stands still while the machine sleeps, and the wall clock may be set back.
     return Math.floor(nodeMs + Math.max(Date.now() - wallMs, performance.now() - steadyMs))
   }
 

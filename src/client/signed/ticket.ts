@@ -1,4 +1,7 @@
-/** A ticket holds a signed batch, so that anybody can ask for its outcome later. See protocols/outcomes.md. */
+/**
+ * Encodes and decodes tickets. A ticket is a string that holds a signed batch and the index of one request in it.
+ * Whoever has it can resubmit the batch to learn that request's outcome, also after a crash. See protocols/outcomes.md.
+ */
 import { bytesToHex, concatBytes, hexToBytes } from '@noble/hashes/utils.js'
 import { toBase64 } from '../../codec/receipts/receipt.js'
 import { decodeRequestBatch, type RequestBatch } from '../../codec/request-batch.js'

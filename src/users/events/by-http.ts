@@ -1,4 +1,7 @@
-/** Subscriptions as server-sent events. See protocols/events.md. */
+/**
+ * The route `/v1/events`, which serves a subscription to contract events as a stream of server-sent events. It parses
+ * the request and writes the stream; `EventHub` decides what to send. See protocols/events.md.
+ */
 import { afterOf } from '../http/api/after.js'
 import type { HttpCalls } from '../http/api/calls.js'
 import { badRequest, HttpError } from '../http/errors.js'
@@ -12,10 +15,10 @@ import type { EventService, Refusal, StreamFormat } from './types.js'
 const CONTENT_TYPE = 'text/event-stream'
 /** The second header keeps nginx from collecting events in its buffer. */
 const HEADERS = { 'Content-Type': `${CONTENT_TYPE}; charset=utf-8`, 'X-Accel-Buffering': 'no' }
-/** Browsers return after a time in this range, so that they do not all come at once. */
+/** Browsers reconnect after a random delay in this range, so that they do not all reconnect together. */
 const RETRY_MS = { least: 1000, spread: 3000 }
-/** The stream has these codes beside `busy`, which stands for all limits. */
-const PASSING_CODES = ['off', 'unavailable', 'stopping', 'internal'] as const
+/** The transient errors that keep their code within a stream. All others are reported as `busy`. */
+const TRANSIENT_CODES = ['off', 'unavailable', 'stopping', 'internal'] as const
 const PROBES_MS = [0, 20, 200, 1000, 5000]
 
 /** Events have no name, so that `onmessage` gets them and nothing else. */
@@ -28,7 +31,7 @@ export const SERVER_SENT: StreamFormat = {
 /** Returns the request, or what is wrong with it. */
 export function parseParameters(parameters: Exchange['parameters'], lastEventId = ''): SubscriptionRequest | string {
   const topics = (parameters.get('topics')?.toString() ?? '*').split(',')
-  // A browser returns to the same URL, with the cursor that it has reached since.
+  // A browser reconnects to the same URL, and sends its latest cursor in Last-Event-ID. That header therefore wins.
   const cursor = lastEventId || parameters.get('cursor')?.toString()
   return checkRequest(topics, cursor, parameters.get('read') ?? null)
 }
@@ -39,9 +42,9 @@ export function createEventsRoute(events: EventService, calls: Pick<HttpCalls, '
     methods: ['GET'],
     parameters: ['topics', 'cursor', 'read'],
     refuse: (exchange, error) => {
-      const isPassing = error.status === 429 || error.status >= 500
-      if (!isPassing || !isEventSource(exchange)) return sendError(exchange, error)
-      const code = PASSING_CODES.find((each) => each === error.code) ?? 'busy'
+      const isTransient = error.status === 429 || error.status >= 500
+      if (!isTransient || !isEventSource(exchange)) return sendError(exchange, error)
+      const code = TRANSIENT_CODES.find((each) => each === error.code) ?? 'busy'
       return refuseInStream(exchange, { code, reason: error.message, isFinal: false })
     },
     handle: async (exchange) => {
@@ -76,7 +79,7 @@ export function createEventsRoute(events: EventService, calls: Pick<HttpCalls, '
         })
         if (refused !== null || signal.aborted) end(refused)
       }).finally(stopProbing)
-      // A large message leaves in pieces, and a refusal between them would take over its id.
+      // A large message is written in pieces. A refusal between two pieces would become part of it, and inherit its id.
       await written
       if (refusal !== null && exchange.status === null) throw errorOfRefusal(refusal)
       if (refusal !== null) await refuseInStream(exchange, refusal)
@@ -96,7 +99,7 @@ export function errorOfRefusal({ code, reason, isFinal }: Refusal): HttpError {
   return isFinal ? new HttpError(422, code, reason) : new HttpError(503, code, reason, { retryAfterMs: 1000 })
 }
 
-/** A browser gives up for good at any other status than 200, so it must hear of a passing trouble within the stream. */
+/** An EventSource never reconnects after a status other than 200, so transient errors must go inside the stream. */
 const isEventSource = (exchange: Exchange): boolean =>
   exchange.method === 'GET' && exchange.header('accept')?.includes(CONTENT_TYPE) === true
 
@@ -105,8 +108,8 @@ async function refuseInStream(exchange: Exchange, refusal: Refusal): Promise<voi
 }
 
 /**
- * A subscriber who has left looks like one who has only closed its sending side, until a write fails. A few comments find
- * that out long before the stream's next message would. Returns the function that stops them.
+ * A subscriber who has disconnected looks like one who has only half-closed the socket, until a write fails. Writing a
+ * few SSE comments reveals that long before the next message would. Returns a function that stops the probes.
  */
 function probeHalfClosed(exchange: Exchange, isWriting: () => boolean): () => void {
   const { socket } = exchange.request

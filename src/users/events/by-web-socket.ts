@@ -1,4 +1,7 @@
-/** Subscriptions as calls on a user's WebSocket. See protocols/events.md. */
+/**
+ * Serves a subscription to contract events as a streaming call on a user's WebSocket. It parses the call and sends the
+ * messages as its parts; `EventHub` decides what to send. See protocols/events.md.
+ */
 import { tryParseJson } from '../../base/json.js'
 import type { Call, CallService } from '../websocket/calls.js'
 import { checkRequest, type SubscriptionRequest } from './request.js'

@@ -1,3 +1,7 @@
+/**
+ * Encodes a ledger's events into chunks of wire messages. Many subscribers usually want the same topics, so each chunk
+ * is encoded once and cached. The text is handled as latin1, which passes the contract's UTF-8 through unchanged.
+ */
 import { BoundedMap } from '../../base/collections/bounded-map.js'
 import { type Cursor, formatCursor } from '../../codec/events/cursor.js'
 import type { LedgerEvents } from './ledger-events.js'
@@ -10,15 +14,15 @@ const SHARED_BYTES = 8 * 1024 * 1024
 
 export interface Chunk {
   bytes: Buffer
-  /** Where its reader stands afterwards. */
+  /** The subscriber's cursor after this chunk. */
   cursor: Cursor
 }
 
-/** What decides the bytes that a subscriber gets. */
+/** A subscriber's topic patterns and wire format, which together determine the bytes of its chunks. */
 export interface Choice {
   patterns: readonly string[]
   format: StreamFormat
-  /** Equal for equal choices. */
+  /** The cache key, which is equal for equal patterns and formats. */
   key: string
 }
 
@@ -42,7 +46,8 @@ export class Chunks {
 
 function encodeChunk(ledger: LedgerEvents, from: number, { patterns, format }: Choice): Chunk {
   const { seq, timeMs, lines } = ledger
-  let [text, count]: [string, number | null] = ['', null]
+  let text = ''
+  let count: number | null = null
   for (const index of ledger.select(patterns, from)) {
     const line = lines[index] as string
     const space = line.indexOf(' ')

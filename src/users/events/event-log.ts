@@ -1,3 +1,10 @@
+/**
+ * The source from which subscriptions read contract events, ledger by ledger.
+ *
+ * The head is the newest ledger whose events are final. The events of recent ledgers are cached in memory. For an older
+ * ledger, `find` returns undefined, and the subscriber awaits `load`, which reads the store or fetches the ledger's
+ * outputs from peers. Loads are queued and throttled, so that subscribers who catch up cannot slow consensus down.
+ */
 import { BoundedMap } from '../../base/collections/bounded-map.js'
 import { JobLine } from './job-line.js'
 import { LedgerEvents } from './ledger-events.js'
@@ -8,7 +15,7 @@ const CACHED_LEDGERS = 1024
 const CACHED_BYTES = 32 * 1024 * 1024
 /** Ledgers without outputs are known before the executor reaches them. This many wait for the ledgers before them. */
 const EARLY_MAX = 1024
-/** One turn at the store ends after any of these. */
+/** One job that reads from the store ends when it reaches any of these limits. */
 const TURN = { ms: 10, ledgers: 256, bytes: 1024 * 1024 }
 /** Peers are asked this often for a ledger's outputs, since a node that has just started may have no peers yet. */
 const FETCH_TRIES = 10
@@ -16,14 +23,14 @@ const FETCH_RETRY_MS = 1000
 /** Outputs that no peer has count as missing for this long. Meanwhile, those of other ledgers get only one try. */
 const MISSING_MS = 60_000
 
-/** Somebody who waits for the store. */
+/** A subscriber that waits for a load. `masks` are its patterns as Bloom filter bits; see summaries.ts. */
 export interface Reader {
   address: string
   masks: readonly number[]
   signal: AbortSignal
 }
 
-/** The events of the ledgers with a final result: the newest from memory, and older ones from the store or from peers. */
+/** Holds the events of the ledgers whose result is final. */
 export class EventLog {
   readonly summaries = new Summaries()
   onAdvance = (): void => {}
@@ -38,7 +45,8 @@ export class EventLog {
   readonly #store: JobLine
   readonly #peers: JobLine
   #head: Head
-  #pipeliningUntilMs = 0
+  /** A fetch has failed recently, so until this time each fetch from peers gets only one try. */
+  #noRetriesUntilMs = 0
 
   /** @param isBusy true while users wait for answers. Reads of old events then get a quarter of the time, else half. */
   constructor(archive: EventArchive, head: Head, isBusy: () => boolean) {
@@ -58,7 +66,10 @@ export class EventLog {
     return Math.max(this.#archive.first(), this.#head.seq - HORIZON_LEDGERS + 1)
   }
 
-  /** Takes the final events of a ledger that the executor has reached. It has passed over any earlier ledger that lacks. */
+  /**
+   * Adds the final events of a ledger that the executor has reached. If earlier ledgers were not reported, the executor
+   * has fast-forwarded past them, and the head skips them too.
+   */
   settled(seq: number, timeMs: number, list: Uint8Array): void {
     if (this.summaries.timeOf(seq) !== null) return
     const ledger = new LedgerEvents(seq, timeMs, list)
@@ -66,7 +77,7 @@ export class EventLog {
     this.#advance(ledger)
   }
 
-  /** The next ledger has agreed that this one has no outputs. */
+  /** Records a ledger that has no outputs, as the next ledger's header has confirmed. */
   foundEmpty(seq: number, timeMs: number): void {
     if (seq <= this.#head.seq) return
     const ledger = new LedgerEvents(seq, timeMs, new Uint8Array())
@@ -90,7 +101,7 @@ export class EventLog {
     if (!isHere) await this.#peers.run(reader.address, () => this.#fetch(seq, reader))
   }
 
-  /** Null for a ledger that is gone. */
+  /** Reads a ledger's time from the store. Resolves with null if the ledger is pruned. */
   readTime(seq: number, { address, signal }: Reader): Promise<number | null> {
     return this.#store.run(address, async () => (signal.aborted ? null : await this.#archive.timeOf(seq)))
   }
@@ -139,9 +150,9 @@ export class EventLog {
       if (this.summaries.rulesOut(seq, masks) || this.find(seq) !== undefined) return
       const found = (await this.#archive.fetch(seq)) ? await this.#archive.read(seq) : null
       if (found !== null) return this.#remember(new LedgerEvents(seq, found.timeMs, found.list))
-      if (tries === FETCH_TRIES || performance.now() < this.#pipeliningUntilMs) {
-        this.#pipeliningUntilMs = performance.now() + MISSING_MS
-        return void this.#missing.set(seq, this.#pipeliningUntilMs)
+      if (tries === FETCH_TRIES || performance.now() < this.#noRetriesUntilMs) {
+        this.#noRetriesUntilMs = performance.now() + MISSING_MS
+        return void this.#missing.set(seq, this.#noRetriesUntilMs)
       }
       await sleep(FETCH_RETRY_MS)
     }

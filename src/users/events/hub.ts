@@ -1,18 +1,26 @@
+/**
+ * Schedules all event subscriptions of a node, whether they come by WebSocket or by HTTP.
+ *
+ * A subscription that is up to date sleeps, and costs nothing until a ledger has one of its topics. The hub then wakes
+ * it and calls its `step`. Steps run in short time slices outside the handling of ledgers, round-robin by address, so
+ * that thousands of subscribers cannot delay consensus or each other. The hub also limits the subscriptions per address
+ * and in total, and drives their heartbeats.
+ */
 import type { Logger } from 'pino'
 import { FairQueue } from '../../base/collections/fair-queue.js'
 import type { UserLimits } from '../limits.js'
 import { Chunks } from './chunks.js'
 import type { EventLog } from './event-log.js'
-import { ServedSubscription, type Surroundings } from './subscription.js'
+import { ServedSubscription, type SubscriptionHost } from './subscription.js'
 import { TopicIndex } from './topic-index.js'
 import type { Head, Refusal, Subscriber } from './types.js'
 
-/** Subscribers are served for this long at a time. While the node is busy, a rest of equal length follows. */
+/** Subscribers are served for this long at a time. While the node is busy, a pause of equal length follows. */
 const SLICE_MS = 2
 const TICK_MS = 1000
-/** A subscription takes a place for each of this many topics. There are this many places for each allowed connection. */
-const TOPICS_PER_PLACE = 4
-const PLACES_PER_CONNECTION = 4
+/** A subscription takes one slot for every four topics. Each allowed connection adds four slots to the limit. */
+const TOPICS_PER_SLOT = 4
+const SLOTS_PER_CONNECTION = 4
 
 const STOPPING: Refusal = { code: 'stopping', reason: 'the node is stopping: ask another node', isFinal: false }
 
@@ -26,8 +34,8 @@ export interface EventHubOptions {
   log: Logger
 }
 
-/** Admits subscriptions, wakes them for their topics, and gives them turns. It never runs within a ledger's own work. */
-export class EventHub implements Surroundings {
+/** Admits subscriptions, wakes them for their topics, and schedules their steps. */
+export class EventHub implements SubscriptionHost {
   readonly log: EventLog
   readonly chunks = new Chunks()
   head: Head
@@ -40,8 +48,8 @@ export class EventHub implements Surroundings {
   readonly #ahead = new Map<number, Set<ServedSubscription>>()
   readonly #turns = new FairQueue<string, ServedSubscription>()
   readonly #scheduled = new Set<ServedSubscription>()
-  readonly #placesOf = new Map<string, number>()
-  #places = 0
+  readonly #slotsOf = new Map<string, number>()
+  #slots = 0
   #isWorking = false
   #isStopped = false
   #ticker: NodeJS.Timeout | undefined
@@ -63,8 +71,8 @@ export class EventHub implements Surroundings {
   /** Returns a refusal, or null if the subscription is open. */
   subscribe(subscriber: Subscriber): Refusal | null {
     const { address, patterns, signal } = subscriber
-    const places = Math.ceil(patterns.length / TOPICS_PER_PLACE)
-    const refusal = this.#findRefusal(address, places)
+    const slots = Math.ceil(patterns.length / TOPICS_PER_SLOT)
+    const refusal = this.#findRefusal(address, slots)
     if (refusal !== null || signal.aborted) return refusal
     if (this.#open.size === 0) {
       this.lag = this.#options.findLag(this.head)
@@ -76,10 +84,10 @@ export class EventHub implements Surroundings {
       signal.removeEventListener('abort', forget)
       ending.abort(null)
       this.#forget(subscription)
-      this.#countPlaces(address, -places)
+      this.#countSlots(address, -slots)
     }
     signal.addEventListener('abort', forget)
-    this.#countPlaces(address, places)
+    this.#countSlots(address, slots)
     this.#open.set(subscription, forget)
     this.#index.add(patterns, subscription)
     this.schedule(subscription)
@@ -116,22 +124,22 @@ export class EventHub implements Surroundings {
     this.end(subscription, { code: 'internal', reason, isFinal: false })
   }
 
-  #findRefusal(address: string, places: number): Refusal | null {
+  #findRefusal(address: string, slots: number): Refusal | null {
     const { connections, connectionsPerAddress } = this.#options.limits
     const busy = (reason: string): Refusal => ({ code: 'busy', reason, isFinal: false })
     if (this.#isStopped) return STOPPING
-    if ((this.#placesOf.get(address) ?? 0) + places > PLACES_PER_CONNECTION * connectionsPerAddress)
+    if ((this.#slotsOf.get(address) ?? 0) + slots > SLOTS_PER_CONNECTION * connectionsPerAddress)
       return busy('this address has too many subscriptions: close some')
-    if (this.#places + places > PLACES_PER_CONNECTION * connections)
+    if (this.#slots + slots > SLOTS_PER_CONNECTION * connections)
       return busy('this node has too many subscriptions: try again, or ask another node')
     return null
   }
 
-  #countPlaces(address: string, change: number): void {
-    const places = (this.#placesOf.get(address) ?? 0) + change
-    this.#places += change
-    if (places === 0) this.#placesOf.delete(address)
-    else this.#placesOf.set(address, places)
+  #countSlots(address: string, change: number): void {
+    const slots = (this.#slotsOf.get(address) ?? 0) + change
+    this.#slots += change
+    if (slots === 0) this.#slotsOf.delete(address)
+    else this.#slotsOf.set(address, slots)
   }
 
   #forget(subscription: ServedSubscription): void {
@@ -145,7 +153,7 @@ export class EventHub implements Surroundings {
   #tick(): void {
     const nowMs = performance.now()
     this.lag = this.#options.findLag(this.head)
-    // Those that still wait for their ledger enter again, and those that have ended drop out.
+    // Subscriptions that still wait for their ledger register again, and closed ones drop out.
     for (const waiting of this.#ahead.values()) for (const subscription of waiting) subscription.wake()
     this.#ahead.clear()
     for (const subscription of this.#open.keys()) subscription.tick(nowMs)
@@ -173,7 +181,10 @@ export class EventHub implements Surroundings {
     this.#workSoon(this.#options.isBusy() ? performance.now() - startMs : 0)
   }
 
-  /** Wakes those who want the next ledger. If that is not in memory, all must look for themselves. */
+  /**
+   * Advances the head by one ledger, and wakes the subscriptions that match its topics. If the ledger is not in memory,
+   * this wakes all subscriptions and jumps to the log's head.
+   */
   #moveHead(): void {
     const seq = this.head.seq + 1
     const timeMs = this.log.summaries.timeOf(seq)

@@ -1,11 +1,14 @@
 import { FairQueue } from '../../base/collections/fair-queue.js'
 
-/** Runs one job at a time, and rests after each. Addresses take turns. */
+/**
+ * A throttled job queue, with which `EventLog` loads old events in the background. It runs one job at a time, pauses
+ * after each, and serves the subscribers' addresses round-robin.
+ */
 export class JobLine {
   readonly #queue = new FairQueue<string, () => Promise<void>>()
   #working: Promise<void> | null = null
 
-  /** @param rest gets the time that the last job took */
+  /** @param rest waits between two jobs, and gets the time that the last job took */
   constructor(private readonly rest: (tookMs: number) => Promise<void>) {}
 
   run<Result>(address: string, job: () => Promise<Result>): Promise<Result> {

@@ -5,9 +5,9 @@ import { summaryOf } from './summaries.js'
 /** What an event takes in memory beyond its bytes. */
 const EVENT_OVERHEAD_BYTES = 96
 
-/** The events of one ledger, by topic. */
+/** The events of one ledger, indexed by topic, so that each subscriber's patterns can be matched without a scan. */
 export class LedgerEvents {
-  /** In latin1 strings. */
+  /** One line for each event: the topic, a space and the JSON value. Each character is one byte (latin1). */
   readonly lines: readonly string[]
   readonly heldBytes: number
   readonly #indexesOf = new Map<string, number[]>()
@@ -48,12 +48,16 @@ export class LedgerEvents {
     if (prefix === null) return [pattern]
     this.#sortedTopics ??= [...this.topics].sort()
     // No topic has a character that sorts after the tilde.
-    return this.#sortedTopics.slice(placeOf(this.#sortedTopics, prefix), placeOf(this.#sortedTopics, `${prefix}~`))
+    return this.#sortedTopics.slice(
+      lowerBound(this.#sortedTopics, prefix),
+      lowerBound(this.#sortedTopics, `${prefix}~`)
+    )
   }
 }
 
-function placeOf(sorted: readonly string[], text: string): number {
-  let [low, high] = [0, sorted.length]
+function lowerBound(sorted: readonly string[], text: string): number {
+  let low = 0
+  let high = sorted.length
   while (low < high) {
     const middle = (low + high) >>> 1
     if ((sorted[middle] as string) < text) low = middle + 1

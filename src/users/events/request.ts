@@ -1,8 +1,11 @@
-/** What a subscriber asks for, by WebSocket or by HTTP. See protocols/events.md. */
+/**
+ * Validates what a subscriber asks for, whether by WebSocket or by HTTP: topic patterns, a cursor from which to resume,
+ * and an optional read that supplies the initial state. See protocols/events.md.
+ */
 import { BAD_CURSOR, type Cursor, parseCursor } from '../../codec/events/cursor.js'
 import { checkPatterns } from '../../codec/events/topics.js'
 
-/** A read is kept for as long as its subscription. */
+/** The read's message stays in memory for as long as the subscription lasts, so it must be small. */
 export const READ_BYTES_MAX = 1024
 
 export interface SubscriptionRequest {

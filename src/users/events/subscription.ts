@@ -1,26 +1,43 @@
+/**
+ * The node's side of one subscription to contract events. See protocols/events.md for the messages.
+ *
+ * A subscription has no queue, only a cursor into the `EventLog`. `EventHub` calls `step`, which gathers the events
+ * after the cursor and writes them. The next step runs only once that write has finished, so a slow subscriber holds
+ * about one chunk of memory and delays nobody else. At the head, the subscription sleeps until the hub wakes it.
+ *
+ * Besides events, a subscriber gets these messages:
+ * - `progress` renews its cursor, and is the heartbeat.
+ * - `gap` says that events are lost: they are pruned, no peer has them, or the cursor is from another fork.
+ * - `state` is the answer to its read, if it has given one. It comes first, unless there is a cursor, and after each
+ *   gap.
+ * - `behind` says that this node seems to lack recent ledgers.
+ *
+ * Invariant: the cursor that a subscriber holds never passes a matching event, unless the event was sent or a gap was
+ * reported.
+ */
 import { type Cursor, formatCursor } from '../../codec/events/cursor.js'
 import { CHUNK_BYTES, type Choice, type Chunks, encodeStatus } from './chunks.js'
 import type { EventLog, Reader } from './event-log.js'
 import { masksOf } from './summaries.js'
 import type { GapCode, Head, ReadState, Refusal, Status, Subscriber } from './types.js'
 
-/** One step passes at most this many ledgers by their summaries, and looks into this many. */
+/** One step skips at most `passed` ledgers by their Bloom filters, and reads the events of at most `opened`. */
 const STEP = { passed: 4096, opened: 32 }
 /** A subscriber hears from its node at least this often. */
 export const HEARTBEAT_MS = 15_000
 /** While ledgers close fast, a cursor is renewed sooner, since other nodes prune by the number of ledgers. */
 const RENEWAL = { ms: 5000, ledgers: 64 }
-/** Nodes are often a ledger apart, so a cursor may be ahead of this node for this long without a word. */
+/** Nodes are often a ledger apart, so a cursor may be ahead of this node for this long before `behind` is sent. */
 const AHEAD_MS = 1000
 
 const FORKED =
   'the cursor does not fit the ledgers here: it is from another network, or a recovery or a restore has undone its ledger'
 
-/** What all subscriptions share. */
-export interface Surroundings {
+/** What a subscription needs from `EventHub`. */
+export interface SubscriptionHost {
   readonly log: EventLog
   readonly chunks: Chunks
-  /** The newest ledger for which the sleeping subscriptions have been looked through. */
+  /** The newest ledger for which the hub has woken the matching subscriptions. */
   readonly head: Head
   /** Why this node seems to lack recent ledgers, or null. */
   readonly lag: string | null
@@ -32,17 +49,14 @@ export interface Surroundings {
   fail(subscription: ServedSubscription, error: unknown): void
 }
 
-/**
- * One subscriber's way through the events. It has no queue, only a cursor: it takes its next events when the last have
- * left. A slow subscriber thus holds one chunk, and falls behind alone.
- */
+/** Streams the matching events to one subscriber. */
 export class ServedSubscription {
   readonly subscriber: Subscriber
-  readonly #hub: Surroundings
+  readonly #hub: SubscriptionHost
   readonly #choice: Choice
   readonly #reader: Reader
   #cursor: Cursor
-  /** False until the cursor's ledger is known to be of this history. */
+  /** False until the cursor is known to belong to this node's chain, and not to a fork. */
   #isChecked: boolean
   #needsState: boolean
   /** While it sleeps, the cursor is the head, whatever `#cursor` says. */
@@ -54,13 +68,13 @@ export class ServedSubscription {
   #isBehindDue = false
   /** Lost ledgers that the subscriber has not been told of. */
   #gap: { code: GapCode; from: number; to: number } | null = null
-  #told = { seq: 0, atMs: performance.now() }
-  #behindToldMs = Number.NEGATIVE_INFINITY
+  #lastSent = { seq: 0, atMs: performance.now() }
+  #behindReportedMs = Number.NEGATIVE_INFINITY
   #aheadSinceMs: number | null = null
   #out: Buffer[] = []
   #outBytes = 0
 
-  constructor(subscriber: Subscriber, hub: Surroundings, signal: AbortSignal) {
+  constructor(subscriber: Subscriber, hub: SubscriptionHost, signal: AbortSignal) {
     const { address, patterns, format, cursor, readState } = subscriber
     this.subscriber = subscriber
     this.#hub = hub
@@ -81,11 +95,11 @@ export class ServedSubscription {
   /** The hub calls this every second. */
   tick(nowMs: number): void {
     const { head, lag } = this.#hub
-    const silentMs = nowMs - this.#told.atMs
-    const hasMoved = head.seq - this.#told.seq >= RENEWAL.ledgers
+    const silentMs = nowMs - this.#lastSent.atMs
+    const hasMoved = head.seq - this.#lastSent.seq >= RENEWAL.ledgers
     const isAhead = this.#aheadSinceMs !== null && nowMs - this.#aheadSinceMs >= AHEAD_MS
     if (silentMs >= HEARTBEAT_MS || (silentMs >= RENEWAL.ms && hasMoved)) this.#isProgressDue = true
-    if ((isAhead || lag !== null) && nowMs - this.#behindToldMs >= HEARTBEAT_MS) this.#isBehindDue = true
+    if ((isAhead || lag !== null) && nowMs - this.#behindReportedMs >= HEARTBEAT_MS) this.#isBehindDue = true
     if (this.#isProgressDue || this.#isBehindDue) this.wake()
   }
 
@@ -93,11 +107,11 @@ export class ServedSubscription {
     if (this.#isSending || this.#isAsleep || this.#reader.signal.aborted) return
     const isLive = !this.#isWaiting && this.#advance()
     const isCurrent = isLive && this.#hub.lag === null
-    if (this.#isBehindDue) this.#tellBehind()
-    if (isLive || this.#isProgressDue) this.#tellGap()
+    if (this.#isBehindDue) this.#reportBehind()
+    if (isLive || this.#isProgressDue) this.#reportGap()
     // A cursor must not pass a gap before the state that makes up for it.
     if (!this.#needsState && (this.#isProgressDue || (isCurrent && !this.#wasLive))) {
-      this.#tell({ type: 'progress', isLive: isCurrent, cursor: formatCursor(this.#cursor) })
+      this.#addStatus({ type: 'progress', isLive: isCurrent, cursor: formatCursor(this.#cursor) })
       this.#wasLive = isCurrent
     }
     this.#isAsleep = isLive
@@ -125,7 +139,7 @@ export class ServedSubscription {
         this.#lose(ledger, seq, ledger === 'pruned' ? Math.min(head.seq, log.first - 1) : seq)
         continue
       }
-      this.#tellGap()
+      this.#reportGap()
       const { bytes, cursor } = chunks.next(ledger, count ?? 0, this.#choice)
       this.#cursor = cursor
       if (bytes.length > 0) this.#add(bytes)
@@ -139,7 +153,8 @@ export class ServedSubscription {
   #check(): boolean {
     const { log, head } = this.#hub
     const { seq, timeMs } = this.#cursor
-    // Times rise with the ledgers. So an earlier ledger that is no older than the cursor's is of another history.
+    // Ledger times only rise. If the head has a lower number than the cursor but no earlier time, the cursor is from a
+    // fork.
     const isOvertaken = timeMs !== null && head.timeMs !== null && head.timeMs >= timeMs
     if (seq > head.seq && !isOvertaken) {
       this.#aheadSinceMs ??= performance.now()
@@ -172,16 +187,16 @@ export class ServedSubscription {
     this.#cursor = { seq, timeMs: this.#hub.log.summaries.timeOf(seq), count: null }
   }
 
-  /** Goes on after the ledger `to`. A run of missing ledgers is told as one gap. */
+  /** Records a gap, and continues after the ledger `to`. Consecutive missing ledgers are reported as one gap. */
   #lose(code: GapCode, from: number, to: number): void {
-    if (this.#gap?.code !== code) this.#tellGap()
+    if (this.#gap?.code !== code) this.#reportGap()
     this.#gap = { code, from: this.#gap?.from ?? from, to }
     this.#moveTo(to)
     this.#needsState = this.subscriber.readState !== undefined
-    if (code !== 'missing' || this.#needsState) this.#tellGap()
+    if (code !== 'missing' || this.#needsState) this.#reportGap()
   }
 
-  #tellGap(): void {
+  #reportGap(): void {
     if (this.#gap === null) return
     const { code, from, to } = this.#gap
     this.#gap = null
@@ -192,15 +207,15 @@ export class ServedSubscription {
       forked: FORKED
     }
     const cursor = this.#needsState ? {} : { cursor: formatCursor(this.#cursor) }
-    this.#tell({ type: 'gap', code, reason: reasons[code], ...cursor })
+    this.#addStatus({ type: 'gap', code, reason: reasons[code], ...cursor })
   }
 
-  #tellBehind(): void {
+  #reportBehind(): void {
     const { head, lag } = this.#hub
     const isAhead = this.#aheadSinceMs !== null
     const reason = isAhead ? `this node is at ledger ${head.seq}, and the cursor at ledger ${this.#cursor.seq}` : lag
     this.#isBehindDue = false
-    this.#behindToldMs = performance.now()
+    this.#behindReportedMs = performance.now()
     if (reason === null) return
     this.#wasLive = false
     this.#out.push(encodeStatus({ type: 'behind', reason }, this.subscriber.format))
@@ -233,7 +248,7 @@ export class ServedSubscription {
     return false
   }
 
-  #tell(status: Status): void {
+  #addStatus(status: Status): void {
     this.#add(encodeStatus(status, this.subscriber.format))
   }
 
@@ -241,7 +256,7 @@ export class ServedSubscription {
   #add(bytes: Buffer): void {
     this.#out.push(bytes)
     this.#outBytes += bytes.length
-    this.#told = { seq: this.#cursor.seq, atMs: performance.now() }
+    this.#lastSent = { seq: this.#cursor.seq, atMs: performance.now() }
     this.#isProgressDue = false
   }
 

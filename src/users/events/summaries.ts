@@ -1,6 +1,6 @@
 /**
- * A ledger's summary is a Bloom filter of 32 bits over its topics, and over their beginnings up to each slash. It tells
- * a subscriber who catches up which ledgers need no read.
+ * A ledger's summary is a Bloom filter of 32 bits over its topics, and over their prefixes up to each slash. It lets
+ * a subscriber who catches up skip the ledgers that have no matching event, without reading them from the store.
  */
 import { prefixOf } from '../../codec/events/topics.js'
 
@@ -14,7 +14,9 @@ export const HORIZON_LEDGERS = 2 ** 21
 
 /** @param isWhole false for a prefix, of which only the part up to its last slash counts */
 function bitsOf(text: string, isWhole: boolean): number {
-  let [bits, hash] = [ANY, 0x811c9dc5]
+  let bits = ANY
+  // The hash is FNV-1a. Each prefix sets two bits of the filter.
+  let hash = 0x811c9dc5
   for (let at = 0; at < text.length; at++) {
     const code = text.charCodeAt(at)
     hash = Math.imul(hash ^ code, 0x01000193)

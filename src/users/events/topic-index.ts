@@ -1,6 +1,10 @@
 import { prefixOf } from '../../codec/events/topics.js'
 
-/** Finds the items whose patterns match a topic, in a time that does not grow with the number of patterns. */
+/**
+ * Finds the items whose patterns match a topic, in a time that does not grow with the number of patterns. A pattern is
+ * a whole topic, or a prefix followed by `*`. `EventHub` uses the index to wake only the subscriptions that a new
+ * ledger concerns.
+ */
 export class TopicIndex<Item> {
   readonly #byPattern = new Map<string, Set<Item>>()
   /** How many prefixes there are of each length. */
@@ -17,7 +21,9 @@ export class TopicIndex<Item> {
   delete(patterns: readonly string[], item: Item): void {
     for (const pattern of patterns) {
       const items = this.#byPattern.get(pattern)
-      if (items?.delete(item) !== true || items.size > 0) continue
+      if (items === undefined) continue
+      const wasPresent = items.delete(item)
+      if (!wasPresent || items.size > 0) continue
       this.#byPattern.delete(pattern)
       this.#countPrefix(pattern, -1)
     }

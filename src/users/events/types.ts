@@ -1,3 +1,4 @@
+/** The interfaces between the event hub, the node's store below it, and the WebSocket and HTTP transports above it. */
 import type { Cursor } from '../../codec/events/cursor.js'
 import type { PublicKey } from '../../model/index.js'
 import type { ReadErrorCode } from '../reads.js'
@@ -46,9 +47,9 @@ export interface StreamFormat {
   encode(type: string, cursor: string | undefined, json: string): string
 }
 
-/** One subscription, as the part that serves its connection asks for it. */
+/** A subscription as a transport requests it, with the callbacks through which it is served. */
 export interface Subscriber {
-  /** The IPv4 address or IPv6 /64, by which turns and places are shared. */
+  /** The IPv4 address or IPv6 /64, by which scheduling and limits count. */
   address: string
   patterns: readonly string[]
   /** Null begins with the newest ledger, or with the state. */
@@ -63,7 +64,7 @@ export interface Subscriber {
   refuse(refusal: Refusal): void
 }
 
-/** What the parts that serve connections need. */
+/** What the transports need from the node. */
 export interface EventService {
   /** Returns a refusal, or null if the subscription is open. */
   subscribe(subscriber: Subscriber): Refusal | null

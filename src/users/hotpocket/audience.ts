@@ -10,7 +10,10 @@ export interface Recipient {
   readonly link: Pick<ProtocolLink, 'send'>
 }
 
-/** The connections on `hpport`, by user and by subscription. The server's limits on connections bound them. */
+/**
+ * The registry through which the node sends outputs and events to HotPocket 0.6 clients. It indexes the connections on
+ * `hpport` by user and by subscribed channel. The server's connection limits bound its size.
+ */
 export class Audience {
   readonly #byUser = new Map<PublicKey, Set<Recipient>>()
   readonly #byChannel: Record<Channel, Set<Recipient>> = {

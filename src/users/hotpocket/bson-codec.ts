@@ -1,3 +1,4 @@
+/** Encodes and decodes the messages of HotPocket 0.6 for clients that chose BSON in their handshake. */
 import { Binary, calculateObjectSize, deserialize, Int32, Long, serialize, setInternalBufferSize } from 'bson'
 import { isSimpleBson } from '../../codec/structure.js'
 import { type Codec, Content, type Message, type Value } from './values.js'
@@ -21,7 +22,10 @@ export const bsonCodec: Codec = {
   },
   readSignature: readBinary,
   readContent: readBinary,
-  readInteger: (value) => (value instanceof Int32 ? value.value : value instanceof Long ? value.toNumber() : null)
+  readInteger(value) {
+    if (value instanceof Int32) return value.value
+    return value instanceof Long ? value.toNumber() : null
+  }
 }
 
 function readBinary(value: unknown): Uint8Array | null {

@@ -1,3 +1,8 @@
+/**
+ * The handshake of HotPocket 0.6. The user signs the node's challenge, and may ask the node to sign a challenge in
+ * return. The node signs that with its own key, so it must refuse any text whose signature would be valid for another
+ * purpose, such as a vote.
+ */
 import { HASH_BYTES } from '../../codec/index.js'
 import { SIGNATURE_BYTES } from '../../crypto/index.js'
 import type { PublicKey } from '../../model/index.js'

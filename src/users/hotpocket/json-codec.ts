@@ -1,3 +1,4 @@
+/** Encodes and decodes the messages of HotPocket 0.6 as JSON, which every handshake uses and a client may keep. */
 import { isUtf8 } from 'node:buffer'
 import { isJson, tryParseJson } from '../../base/json.js'
 import { STRUCTURE_BOUNDS } from '../../codec/structure.js'

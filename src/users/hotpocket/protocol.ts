@@ -1,3 +1,8 @@
+/**
+ * The user protocol of HotPocket 0.6, served on `hpport` so that HotPocket's client library works unmodified. A session
+ * performs the handshake, then passes each request to the node's `HotPocketBackend` and encodes the reply. `UserServer`
+ * owns the connection and its limits. See protocols/hotpocket-users.md.
+ */
 import { TokenBucket } from '../../base/rates/token-bucket.js'
 import { TurnBudget } from '../../base/rates/turn-budget.js'
 import { STRUCTURE_BYTES } from '../../codec/structure.js'
@@ -17,7 +22,10 @@ import { Content, HP_VERSION, hashBytes, keyBytes, type Message } from './values
 /** Each connection has its own rate of small requests, and may borrow from a rate that all connections share. */
 const OWN_REQUESTS = { perSecond: 10, burst: 100 }
 const SHARED_REQUESTS_PER_SECOND = 1000
-/** All bursts of inputs together are read for this long in a turn. At one input a turn, the last ones would expire unread. */
+/**
+ * The time per turn of the event loop for reading inputs back to back, shared by all connections. At one input per
+ * turn, the last inputs of a burst would expire before they were read.
+ */
 const BURST_MS = 10
 
 /** The resources that all connections share. */
@@ -52,7 +60,7 @@ class HotPocketSession implements ProtocolSession, Recipient {
   #wantsNotices = false
   /** The notices that must wait for the end of the handshake; null afterwards. */
   #earlyNotices: UserNotice[] | null = []
-  /** Clients ask for the last ledger once for each input, so an input pays for one request. */
+  /** Clients ask for the last ledger before each input, so each input exempts one request from the rate limit. */
   #hasFreeRequest = false
 
   constructor(link: ProtocolLink, backend: HotPocketBackend, audience: Audience, shared: Shared) {
@@ -113,7 +121,7 @@ class HotPocketSession implements ProtocolSession, Recipient {
     else if (request.type === 'subscription') this.#audience.subscribe(this, request.channel, request.enabled)
     else if (request.type === 'rejected')
       this.#sendStatus(request.inputHash, { status: 'rejected', reason: request.reason })
-    this.#pace()
+    this.#throttle()
   }
 
   /** Outputs come through the audience instead, once they have their proof. */
@@ -133,8 +141,9 @@ class HotPocketSession implements ProtocolSession, Recipient {
   }
 
   /**
-   * An accepted input whose answer never comes looks lost, and its user may repeat it. HotPocket's client logs the type of
-   * a message that it does not know, and goes on, so the type tells the news.
+   * Reports dropped outputs to a client that has not asked for notices. Its input would otherwise look lost, and the
+   * user might repeat it. HotPocket's client logs the type of an unknown message and continues, so the type itself
+   * carries the information.
    */
   #sendUnasked({ notice, seq, reason }: UserNotice): boolean {
     if (notice !== 'outputs_dropped' || this.#earlyNotices !== null) return false
@@ -149,7 +158,7 @@ class HotPocketSession implements ProtocolSession, Recipient {
   }
 
   /** A client that polls too fast is slowed down and not closed, because HotPocket allows any rate. */
-  #pace(): void {
+  #throttle(): void {
     if (this.#hasFreeRequest) this.#hasFreeRequest = false
     else if (!this.#rates.some((rate) => rate.take())) this.link.rest(1000 / OWN_REQUESTS.perSecond)
   }

@@ -1,4 +1,8 @@
-/** Node.js can read X.509 certificates, but cannot create them. This file writes a minimal certificate (RFC 5280). */
+/**
+ * HotPocket's clients connect only by TLS, so a node without a configured certificate creates a self-signed one for
+ * `hpport`. Node.js can read X.509 certificates but cannot create them, so this file encodes a minimal one (RFC 5280)
+ * in DER.
+ */
 import { createHash, generateKeyPairSync, randomBytes, sign, X509Certificate } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
 import type { Logger } from 'pino'
@@ -103,10 +107,15 @@ function oid(hex: string): Buffer {
   return der(TAG.oid, Buffer.from(hex, 'hex'))
 }
 
-/** One element of less than 64 KiB. */
+/** Encodes one DER element of less than 64 KiB. */
 function der(tag: number, ...parts: Buffer[]): Buffer {
   const content = Buffer.concat(parts)
   const { length } = content
-  const size = length < 0x80 ? [length] : length < 0x100 ? [0x81, length] : [0x82, length >> 8, length & 0xff]
-  return Buffer.concat([Buffer.of(tag, ...size), content])
+  return Buffer.concat([Buffer.of(tag, ...derLength(length)), content])
+}
+
+function derLength(length: number): number[] {
+  if (length < 0x80) return [length]
+  if (length < 0x100) return [0x81, length]
+  return [0x82, length >> 8, length & 0xff]
 }

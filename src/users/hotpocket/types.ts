@@ -1,3 +1,6 @@
+/**
+ * The interface between the HotPocket 0.6 wire protocol and the node. `src/services/hotpocket` implements the backend.
+ */
 import type { Signer } from '../../crypto/index.js'
 import type { Hash, PublicKey } from '../../model/index.js'
 import type { Reads } from '../reads.js'
@@ -34,7 +37,7 @@ export interface HotPocketBackend {
   lcl(): Message
   /** The fields of `stat_response`. */
   stat(): Message
-  /** Calls `onStatus` exactly once. @returns false when the input was rejected at once */
+  /** Calls `onStatus` exactly once. @returns false when the input was rejected immediately */
   submit(
     source: InputSource,
     container: Uint8Array,

@@ -1,3 +1,7 @@
+/**
+ * Reads and decompresses the body of an HTTP request for `Exchange`. Its size, its number of chunks and its minimum
+ * speed are limited, which defends against oversized uploads, gzip bombs and slow senders.
+ */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import { createGunzip } from 'node:zlib'
 import { messageOf } from '../../base/thrown.js'
@@ -8,11 +12,13 @@ export interface BodyOptions {
   limits: UserLimits
   /** Ends the reading with its reason. */
   signal: AbortSignal
-  /** Hears of each growth of the body's memory. */
+  /** Called whenever the body takes more memory. */
   onGrown(bytes: number): void
 }
 
-/** A body has some time, and earns more by arriving at least this fast. A large one thus passes a slow line. */
+/**
+ * After a grace period, a body must arrive at least this fast. A fixed timeout would reject large bodies on slow links.
+ */
 const BYTES_PER_MS = 16
 
 const tooLarge = (bytes: number) =>
@@ -66,7 +72,8 @@ export function readBody(request: IncomingMessage, { limits, signal, onGrown }: 
     }
     const take = (piece: Buffer): void => {
       if (length + piece.length > messageBytes) return void end(tooLarge(messageBytes))
-      if (++pieces > fragmentsMax(messageBytes))
+      pieces += 1
+      if (pieces > fragmentsMax(messageBytes))
         return void end(badRequest('the body has too many chunks: send larger ones'))
       if (length + piece.length > body.length) {
         const grown = Buffer.allocUnsafeSlow(Math.min(most, 2 * (length + piece.length)))
@@ -78,13 +85,13 @@ export function readBody(request: IncomingMessage, { limits, signal, onGrown }: 
     }
     const abort = (): void => end(signal.reason)
     let credited = 0
-    const checkPace = (): void => {
+    const checkSpeed = (): void => {
       const earnedMs = Math.min(2 * pingMs, Math.floor((length - credited) / BYTES_PER_MS))
       credited = length
-      if (earnedMs > 0) timer = setTimeout(checkPace, earnedMs)
+      if (earnedMs > 0) timer = setTimeout(checkSpeed, earnedMs)
       else end(new HttpError(408, 'slow_body', `the body arrives with less than ${BYTES_PER_MS} kB/s: send it again`))
     }
-    let timer = setTimeout(checkPace, 2 * pingMs)
+    let timer = setTimeout(checkSpeed, 2 * pingMs)
     signal.addEventListener('abort', abort)
     request.on('data', take).on('end', end)
   })

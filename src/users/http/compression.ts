@@ -1,3 +1,4 @@
+/** Compresses the static files of a program's web page with Brotli or gzip, and caches the results by content hash. */
 import { promisify } from 'node:util'
 import { brotliCompress, constants, gzip } from 'node:zlib'
 import { BoundedMap } from '../../base/collections/index.js'
@@ -32,7 +33,7 @@ export function chooseCoding(acceptEncoding = ''): Coding | null {
   return weightOf(best) > 0 && weightOf(best) >= weightOf('identity') ? best : null
 }
 
-/** Compresses each file once, and one at a time, because the ledgers' storage shares the threads. */
+/** Compresses each file once, and one at a time, because the ledger store uses the same thread pool. */
 export class CompressedFiles {
   readonly #kept = new BoundedMap<string, Buffer>(KEPT.files, { max: KEPT.bytes, of: ({ length }) => length })
   #last: Promise<unknown> = Promise.resolve()

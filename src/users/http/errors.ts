@@ -1,3 +1,4 @@
+/** The error that HTTP handlers throw. Its `effect` tells the caller whether the request may have run. */
 import type { OutgoingHttpHeaders } from 'node:http'
 
 /**

@@ -1,10 +1,15 @@
+/**
+ * The wrapper around Node.js's request and response that every HTTP handler gets. It reads the body within the limits,
+ * writes with backpressure, drops a caller that stops reading, and reports the bytes that it buffers, so that they
+ * count against the memory limit of all users. `HttpFront` creates an exchange, and ends it after its handler.
+ */
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import type { UserLimits } from '../limits.js'
 import { checkBodyHeaders, isGzip, readBody, unpackBody } from './body.js'
 import { HttpError } from './errors.js'
 import type { HttpShares } from './shares.js'
 
-/** Large answers leave in pieces, so that a slow reader can be told from one that has stalled. */
+/** Large responses are written in pieces, so that a slow reader can be distinguished from a stalled one. */
 const PIECE_BYTES = 64 * 1024
 
 export interface ExchangeContext {
@@ -31,7 +36,7 @@ export async function within(ms: number, work: Promise<unknown>): Promise<void> 
   clearTimeout(timer)
 }
 
-/** One HTTP request and its response. Bytes that pass through here count against the cap on the users' memory. */
+/** One HTTP request and its response. */
 export class Exchange implements Caller {
   readonly address: string
   readonly isOverTls: boolean
@@ -142,7 +147,7 @@ export class Exchange implements Caller {
     this.#abort.abort(reason)
   }
 
-  /** Closes the connection without a word. */
+  /** Destroys the connection without a response. */
   terminate(): void {
     this.request.socket.destroy()
     this.callerLeft()
@@ -194,7 +199,10 @@ export class Exchange implements Caller {
     return this.#isOver ? Promise.resolve(false) : this.#whenSent((done) => this.#response.write(piece, done))
   }
 
-  /** A caller who takes nothing for as long as a silent WebSocket lives is dropped. */
+  /**
+   * Resolves when a write has finished. A caller that reads nothing for two ping intervals is dropped, like a silent
+   * WebSocket.
+   */
   #whenSent(start: (done: (error?: Error | null) => void) => void): Promise<boolean> {
     return new Promise((resolve) => {
       const settle = (isSent: boolean): void => {

@@ -1,3 +1,10 @@
+/**
+ * The entry point for plain HTTP requests on the users' port. `Listener` hands each request over; this file applies the
+ * limits and the origin check, passes it to the router, and turns errors into responses.
+ *
+ * The requests of one socket are served strictly in order. HTTP and WebSocket connections share one limit, and idle
+ * keep-alive connections are closed first when it is reached.
+ */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Logger } from 'pino'
@@ -10,7 +17,7 @@ import { prepareExchange, route, sendError } from './router.js'
 import { HttpShares, type SharedRates, Tally, tooManyNew } from './shares.js'
 import type { HttpService, HttpStatus } from './types.js'
 
-/** Requests that a caller may send ahead of their answers. Node.js parses them all, so more close the connection. */
+/** The limit on pipelined requests. Node.js parses all that arrive, so an excess closes the connection. */
 const PIPELINED_MAX = 16
 const FAULT_LOG_MS = 60_000
 
@@ -28,17 +35,17 @@ export interface HttpFrontOptions {
 }
 
 /** The exchanges of one socket, which are served in their order. */
-interface Line {
+interface Pipeline {
   exchanges: Set<Exchange>
   last: Promise<void>
   forget(): void
 }
 
-/** Admits HTTP requests under the users' limits, and sees each to its end. */
+/** Admits HTTP requests within the users' limits, and tracks each until its response has ended. */
 export class HttpFront {
   readonly #options: HttpFrontOptions
   readonly #context: ExchangeContext
-  readonly #lines = new Map<Socket, Line>()
+  readonly #pipelines = new Map<Socket, Pipeline>()
   readonly #idle = new IdleSockets()
   /** An exchange stays until its handler ends, even if its caller has gone. */
   readonly #open = new Set<Exchange>()
@@ -58,7 +65,7 @@ export class HttpFront {
   }
 
   status(): HttpStatus {
-    return { connections: this.#lines.size, open: this.#open.size, answeredByStatus: { ...this.#answered } }
+    return { connections: this.#pipelines.size, open: this.#open.size, answeredByStatus: { ...this.#answered } }
   }
 
   /** @param isOneTooMany the request's socket exceeded the rate of new connections */
@@ -66,14 +73,14 @@ export class HttpFront {
     const { address } = caller
     const { socket } = request
     if (socket.destroyed) return
-    const line = this.#lines.get(socket) ?? this.#addLine(socket)
-    if (line.exchanges.size >= PIPELINED_MAX) return void socket.destroy()
+    const pipeline = this.#pipelines.get(socket) ?? this.#addPipeline(socket)
+    if (pipeline.exchanges.size >= PIPELINED_MAX) return void socket.destroy()
     const exchange = new Exchange(request, response, caller, this.#context)
     this.#idle.delete(socket)
-    line.exchanges.add(exchange)
+    pipeline.exchanges.add(exchange)
     this.#open.add(exchange)
     this.#openOf.add(address, 1)
-    line.last = line.last.then(async () => {
+    pipeline.last = pipeline.last.then(async () => {
       await this.#serve(exchange, isOneTooMany)
         .catch((error: unknown) => this.#refuse(exchange, error))
         .catch(() => exchange.terminate())
@@ -82,24 +89,24 @@ export class HttpFront {
       if (status !== null) this.#answered[status] = (this.#answered[status] ?? 0) + 1
       this.#open.delete(exchange)
       this.#openOf.add(address, -1)
-      line.exchanges.delete(exchange)
-      if (line.exchanges.size === 0 && this.#lines.has(socket)) this.#idle.add(socket, address)
+      pipeline.exchanges.delete(exchange)
+      if (pipeline.exchanges.size === 0 && this.#pipelines.has(socket)) this.#idle.add(socket, address)
     })
   }
 
   /**
-   * Gives up a socket that asks for an upgrade, once its earlier requests are answered. Node.js has let go of the socket
-   * at once, and would never send a response that met an earlier one on it.
+   * Releases a socket that asks for an upgrade, once its earlier requests are answered. Node.js detaches such a socket
+   * immediately, and would never send a response that was queued behind an earlier one.
    */
   handOver(socket: Socket, next: () => void): void {
-    const line = this.#lines.get(socket)
-    if (line === undefined) return void next()
+    const pipeline = this.#pipelines.get(socket)
+    if (pipeline === undefined) return void next()
     const ignore = (): void => {}
     socket.on('error', ignore)
-    void within(this.#options.limits.closeMs, line.last).then(() => {
-      if (socket.destroyed || line.exchanges.size > 0) return this.#close(socket)
+    void within(this.#options.limits.closeMs, pipeline.last).then(() => {
+      if (socket.destroyed || pipeline.exchanges.size > 0) return this.#close(socket)
       socket.off('error', ignore)
-      line.forget()
+      pipeline.forget()
       next()
     })
   }
@@ -110,7 +117,7 @@ export class HttpFront {
     let chosen: Exchange | undefined
     for (const exchange of this.exchanges) {
       const isHeavier = chosen === undefined || this.#openOf.of(exchange.address) >= this.#openOf.of(chosen.address)
-      if (isHeavier && this.#lines.has(exchange.request.socket)) chosen = exchange
+      if (isHeavier && this.#pipelines.has(exchange.request.socket)) chosen = exchange
     }
     if (chosen !== undefined) this.#close(chosen.request.socket)
   }
@@ -128,33 +135,33 @@ export class HttpFront {
     for (const exchange of this.exchanges) exchange.setHeader('Connection', 'close')
   }
 
-  /** Lets each open exchange say its last word, for at most `closeMs`. */
+  /** Interrupts the open exchanges, and gives them at most `closeMs` to send a response. */
   async stop(): Promise<void> {
     this.stopAccepting()
     for (const exchange of this.exchanges) exchange.interrupt(stopping())
-    await within(this.#options.limits.closeMs, Promise.all([...this.#lines.values()].map(({ last }) => last)))
+    await within(this.#options.limits.closeMs, Promise.all([...this.#pipelines.values()].map(({ last }) => last)))
   }
 
   get #isFull(): boolean {
-    return this.#lines.size + this.#options.webSockets() > this.#options.limits.connections
+    return this.#pipelines.size + this.#options.webSockets() > this.#options.limits.connections
   }
 
-  #addLine(socket: Socket): Line {
+  #addPipeline(socket: Socket): Pipeline {
     const forget = (): void => {
       socket.off('close', forget)
-      this.#lines.delete(socket)
+      this.#pipelines.delete(socket)
       this.#idle.delete(socket)
-      for (const exchange of line.exchanges) exchange.callerLeft()
+      for (const exchange of pipeline.exchanges) exchange.callerLeft()
     }
-    const line: Line = { exchanges: new Set(), last: Promise.resolve(), forget }
-    this.#lines.set(socket, line)
+    const pipeline: Pipeline = { exchanges: new Set(), last: Promise.resolve(), forget }
+    this.#pipelines.set(socket, pipeline)
     socket.on('close', forget)
-    return line
+    return pipeline
   }
 
   #close(socket: Socket): void {
     socket.destroy()
-    this.#lines.get(socket)?.forget()
+    this.#pipelines.get(socket)?.forget()
   }
 
   async #serve(exchange: Exchange, isOneTooMany: boolean): Promise<void> {

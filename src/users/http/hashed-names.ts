@@ -1,6 +1,7 @@
 /**
- * Tells whether a bundler has put a hash of a file's content into its name. A wrong yes shows users an old file for a year,
- * while a wrong no costs them one small request. So whatever a person might have written counts as no hash.
+ * Guesses whether a bundler has put a content hash into a static file's name, in which case pages.ts lets browsers
+ * cache the file for a year. A false positive shows users a stale file for that long, while a false negative costs one
+ * small request. So any name that a person might have written counts as not hashed.
  */
 
 /** Next.js, SvelteKit and Astro promise that nothing below these changes. */
@@ -17,7 +18,7 @@ const SHORT = /(?:^_nuxt\/|[^/][.-])([\w-]{8})\.\w+(?:\.map)?$/
 const PART = /[A-Z]?[a-z]+|[A-Z]+(?![a-z])|\d+/g
 const DATE_OR_VERSION = /(19|20)\d\d|\d{3}(x|px)|(^|[_-])v\d|[a-z]v\d$/i
 
-/** A number, an abbreviation such as HTML, or letters that can be spoken. */
+/** A number, an abbreviation such as HTML, or letters that can be pronounced. */
 function isWord(part: string): boolean {
   if (/^(\d+|[A-Z]{2,4})$/.test(part)) return true
   return part.length > 1 && /[aeiouy]/i.test(part) && !/[^aeiouy]{5}|q[^u]|[jvwxz][jqvxz]/i.test(part)
@@ -39,8 +40,10 @@ function isRandomShort(token: string, isLikely: boolean): boolean {
 /** @param path below the page's folder, without a leading slash */
 export function hasHashedName(path: string): boolean {
   if (IMMUTABLE_FOLDER.test(path)) return true
-  const [isCode, isBundled] = [CODE.test(path), BUNDLER_FOLDER.test(path)]
+  const isCode = CODE.test(path)
+  const isBundled = BUNDLER_FOLDER.test(path)
   if ((!isCode && !isBundled) || DOCUMENT.test(path) || UUID.test(path)) return false
-  const [hex, short] = [HEX.exec(path)?.[1], SHORT.exec(path)?.[1]]
+  const hex = HEX.exec(path)?.[1]
+  const short = SHORT.exec(path)?.[1]
   return (hex !== undefined && isRandomHex(hex)) || (short !== undefined && isRandomShort(short, isCode && isBundled))
 }

@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net'
 
 /**
- * How long a connection may wait for its next request. The caller must give up first, or its request could meet the
- * closing. Most pools do so within two minutes, and those of cloud proxies within fifteen.
+ * The keep-alive timeout. It must exceed the caller's own, or a new request could race with the close. Most connection
+ * pools give up within two minutes, and those of cloud proxies within fifteen.
  */
 export const IDLE_MS = { direct: 130_000, behindProxy: 960_000 }
 
-/** The connections without a request. They give way whenever a limit on connections is reached. */
+/** The idle keep-alive connections, oldest first. `HttpFront` closes one whenever a connection limit is reached. */
 export class IdleSockets {
   /** Oldest first. */
   readonly #addressOf = new Map<Socket, string>()
@@ -23,7 +23,8 @@ export class IdleSockets {
     if (address === undefined) return
     this.#addressOf.delete(socket)
     const sockets = this.#socketsOf.get(address)
-    if (sockets?.delete(socket) && sockets.size === 0) this.#socketsOf.delete(address)
+    const wasListed = sockets?.delete(socket)
+    if (wasListed && sockets?.size === 0) this.#socketsOf.delete(address)
   }
 
   /** @param address narrows the choice to the connections that it has used last */

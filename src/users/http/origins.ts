@@ -13,8 +13,9 @@ export interface OriginOptions {
 }
 
 /**
- * Says which web pages may use the port. A node that listens only on the loopback is meant for this machine, but any
- * site that a browser there shows could post to it, or point its own name at it.
+ * Checks the `Origin` and `Host` headers, which decides which web pages may use the port. The operator may list the
+ * allowed origins. Without a list, a node that listens only on loopback accepts only local origins and hosts: any site
+ * open in a local browser could otherwise post to it (CSRF), or reach it by DNS rebinding.
  */
 export class Origins {
   readonly #listed: readonly string[]

@@ -1,4 +1,8 @@
-/** Serves the program's page, as protocols/http.md specifies. */
+/**
+ * The static file server for the web page that a program ships in `bin/hp-public/`. It supports ETags, ranges and
+ * compression. A deep link, which is a route of a single-page application that has no file, gets the application's
+ * HTML. See protocols/http.md, "The page".
+ */
 import isFresh from 'fresh'
 import { lookup } from 'mrmime'
 import { CompressedFiles, chooseCoding, isCompressible } from './compression.js'
@@ -9,7 +13,7 @@ import type { HttpFallback, PageFile } from './types.js'
 
 /** A download holds this much memory, and no file descriptor, while it waits for its reader. */
 const PIECE_BYTES = 64 * 1024
-const FOR_GOOD = 'public, max-age=31536000, immutable'
+const CACHE_FOREVER = 'public, max-age=31536000, immutable'
 const UNKNOWN_TYPE = 'application/octet-stream'
 const PAGE_HEADERS = {
   'X-Content-Type-Options': 'nosniff',
@@ -40,7 +44,7 @@ export function mediaTypeOf(name: string): string {
 
 const isFetch = ({ method }: Exchange): boolean => ['GET', 'HEAD'].includes(method)
 
-/** The files come before a program's own server, and the deep links after it. */
+/** Returns two handlers. `files` is tried before the program's own web server, and `deepLinks` after it. */
 export function createPageFallbacks(find: FindPageFile): { files: HttpFallback; deepLinks: HttpFallback } {
   const compressed = new CompressedFiles()
   const files: HttpFallback = async (exchange) => {
@@ -80,7 +84,8 @@ async function isDeepLink(exchange: Exchange, find: FindPageFile): Promise<boole
   if (!isFetch(exchange) || !/text\/html/i.test(exchange.header('accept') ?? '')) return false
   const isFile = mediaTypeOf(path.slice(path.lastIndexOf('/'))) !== UNKNOWN_TYPE
   if (!isFile && namesOf(path) !== null) return true
-  // A route may hold any text of a user, as /files/report.pdf does. Only the page's own folders can lack such a file.
+  // A route may contain a file name, as /files/report.pdf does. It counts as a missing file only if its first segment
+  // exists among the page's files.
   const topEnd = path.indexOf('/', 1)
   const top = topEnd === -1 ? null : namesOf(path.slice(0, topEnd))
   return top !== null && (await find(top)) === null
@@ -103,8 +108,8 @@ async function sendFile(
     ...PAGE_HEADERS,
     // A range is never compressed, so it cannot continue a compressed download.
     'Accept-Ranges': coding === null ? 'bytes' : 'none',
-    // Browsers ask for other files again each time, so a deploy shows at once.
-    'Cache-Control': hasHashedName(names.join('/')) ? FOR_GOOD : 'no-cache',
+    // Browsers revalidate all other files on each use, so a deploy is visible immediately.
+    'Cache-Control': hasHashedName(names.join('/')) ? CACHE_FOREVER : 'no-cache',
     ETag: etag
   }
   if (!isNotFound) checkIfMatch(exchange, etag)
@@ -115,7 +120,8 @@ async function sendFile(
   if (file === null) return exchange.terminate()
   const range = isRanged ? findRange(exchange, file.bytes, etag) : null
   const { start, end } = range ?? { start: 0, end: file.bytes - 1 }
-  exchange.begin(isNotFound ? 404 : range === null ? 200 : 206, {
+  const successStatus = range === null ? 200 : 206
+  exchange.begin(isNotFound ? 404 : successStatus, {
     ...headers,
     'Content-Type': type,
     'Content-Length': end + 1 - start,

@@ -1,8 +1,9 @@
+/** Handles the headers `Range`, `If-Range` and `If-Match`, with which a client resumes a download. */
 import parseRange from 'range-parser'
 import { HttpError } from './errors.js'
 import type { Exchange } from './exchange.js'
 
-/** Firefox resumes a download with `If-Match` in place of `If-Range`, and would else join two versions. @throws HttpError */
+/** Firefox resumes a download with `If-Match` in place of `If-Range`, and could otherwise mix two versions. @throws HttpError */
 export function checkIfMatch(exchange: Exchange, etag: string): void {
   const tags = (exchange.header('if-match') ?? '*').split(',').map((tag) => tag.trim())
   if (tags.includes('*') || (!etag.startsWith('W/') && tags.includes(etag))) return

@@ -1,16 +1,20 @@
+/**
+ * Routes an HTTP request that `HttpFront` has admitted. Paths below `/v1/` go to the node's API, with CORS. All others
+ * go to the fallbacks, which serve the program's page or its web server. Errors are sent as JSON.
+ */
 import { badRequest, HttpError } from './errors.js'
 import type { Exchange } from './exchange.js'
 import { hasOneHost, ONE_HOST, parseQuery, parseTarget } from './target.js'
 import { API_PREFIX, type HttpRoute, type HttpService } from './types.js'
 
-/** A browser that is led to such an answer shows it as data, and runs nothing. */
+/** With these headers, a browser that opens a response treats it as data, and executes nothing in it. */
 export const INERT_HEADERS = {
   'Cache-Control': 'no-store',
   'Content-Security-Policy': "default-src 'none'; sandbox",
   'X-Content-Type-Options': 'nosniff'
 }
 
-/** The API knows no cookies, so a page gains nothing from the browser in which it runs. */
+/** Any origin may call the API. It uses no cookies, so a page cannot borrow the credentials of its visitor. */
 const CORS_HEADERS = { 'Access-Control-Allow-Origin': '*', 'Access-Control-Expose-Headers': '*' }
 const PREFLIGHT_HEADERS = { 'Access-Control-Allow-Headers': '*', 'Access-Control-Max-Age': 7200 }
 const NO_PAGE = `the program has no web page; this port speaks WebSocket, and has the HTTP routes that ${API_PREFIX}openapi.json lists\n`

@@ -1,3 +1,7 @@
+/**
+ * Rate limits for HTTP callers. They draw on the same budgets as WebSocket users, so that changing the transport gains
+ * nothing. See protocols/http.md, "Limits".
+ */
 import { BoundedMap } from '../../base/collections/index.js'
 import { PeerRates } from '../../base/rates/peer-rates.js'
 import type { PublicKey } from '../../model/index.js'
@@ -8,10 +12,10 @@ import { HttpError } from './errors.js'
 
 /** Only the most recent addresses and users are remembered. */
 const REMEMBERED = 65_536
-/** An HTTP request costs the node about this much less than a WebSocket's handshake. */
+/** A WebSocket's handshake costs the node about as much as this many HTTP requests. */
 const CALLS_PER_CONNECTION = 20
 
-/** The accounts that HTTP shares with the WebSocket. */
+/** The rate limiters that HTTP shares with WebSockets. */
 export interface SharedRates {
   pacer: Pick<InputPacer, 'take' | 'raised'>
   /** Counts a new connection. */
@@ -40,8 +44,8 @@ export const tooManyNew = (): HttpError =>
   tooMany('too many new connections or users in a short time (pubmaxaddrconnrate): try again in some seconds')
 
 /**
- * Holds HTTP callers to the limits of connected users. An account is a proven user's key. Keys are free, so all callers
- * of an address who prove none share one account, which is that address. Each method throws an HttpError to refuse.
+ * Charges each request to an account, which is the user's key if the caller has proven one. Anybody can generate keys,
+ * so all anonymous callers of an address share one account. A method refuses by throwing an HttpError.
  */
 export class HttpShares {
   readonly #limits: UserLimits
@@ -76,7 +80,7 @@ export class HttpShares {
     this.#known.touch(name, () => true)
   }
 
-  /** Counts messages, and gives the account one of its places while `work` waits for their ledger. */
+  /** Charges the messages to the account's rate, and occupies one of its concurrency slots while `work` runs. */
   async withPlace<T>(account: string, messages: number, work: () => Promise<T>): Promise<T> {
     const { connectionsPerUser, messagesPerMinute } = this.#limits
     const who = 'one user, or the unsigned callers of one address,'

@@ -1,3 +1,4 @@
+/** Parses the target of an HTTP request, which is its path and query, and validates its `Host` header. */
 import type { IncomingMessage } from 'node:http'
 import { badRequest } from './errors.js'
 

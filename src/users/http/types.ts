@@ -1,3 +1,4 @@
+/** The interfaces through which the node plugs its API routes and the program's web page into the HTTP server. */
 import type { HttpError } from './errors.js'
 import type { Exchange } from './exchange.js'
 

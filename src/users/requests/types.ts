@@ -1,14 +1,18 @@
+/**
+ * The interface through which the WebSocket and HTTP transports submit batches of signed requests, and the four
+ * outcomes that a batch can have. `src/services/signed-requests` implements it.
+ */
 import type { BatchProof, PublicKey, RequestAnswer } from '../../model/index.js'
 import type { NoEffectProof } from '../../model/no-effect-proof.js'
 
-/** A batch of signed requests, as a front has received it. */
+/** A batch of signed requests, as a transport has received it. */
 export interface Submission {
   user: PublicKey
   /** The exact bytes that the user signed. They must not change afterwards. */
   content: Uint8Array
   signature: Uint8Array
   wantsReceipts: boolean
-  /** The outcome "not executed" is to come with the signatures of validators. */
+  /** Asks for validators' signatures that prove the outcome `not_executed`. */
   wantsNoEffectProof?: boolean
   /** The address that the batch came from. The node shares its room fairly among origins. */
   origin: string
@@ -36,7 +40,7 @@ export interface NotExecuted {
   code: 'expired' | 'void' | 'failed'
   reason: string
   seq?: number
-  /** Only if it was wanted, and enough validators have signed. */
+  /** The no-effect proof, if it was requested and enough validators have signed it. */
   verdict?: NoEffectProof
 }
 
@@ -58,7 +62,7 @@ export interface Unknown {
 
 export type Outcome = Answered | NotExecuted | Refused | Unknown
 
-/** The node's one service for signed requests, whichever front they come through. */
+/** The node's one service for signed requests, whichever transport they come through. */
 export interface Requests {
   /** A batch runs at most once, however often it is submitted. One that has run gives its recorded answers. It never rejects. */
   submit(submission: Submission): Promise<Outcome>

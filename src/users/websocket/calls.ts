@@ -1,4 +1,10 @@
-/** Tagged calls: what a client asks of a node besides inputs and reads. See protocols/users.md, "Calls". */
+/**
+ * A small RPC layer on a user's WebSocket, which carries signed requests, subscriptions and proofs of the time.
+ *
+ * Any bytes can be an ordinary input, so a call is marked by a random tag that the client chose in its handshake. An id
+ * matches replies to calls. A call may stream any number of parts, and ends with an answer, a refusal or a
+ * cancellation. See protocols/users.md, "Calls".
+ */
 import type { PublicKey } from '../../model/index.js'
 import { CloseCode } from '../close-codes.js'
 import type { ProtocolLink, UserNotice } from '../user-protocol.js'
@@ -52,7 +58,7 @@ export class Call {
   /**
    * Sends a reply and stays open. Returns false if the call has ended.
    *
-   * @param sent runs once the bytes have left this process, so that a long stream can keep its reader's pace
+   * @param sent runs once the bytes have left this process, so that a long stream can apply backpressure
    */
   sendPart(body: Uint8Array, sent?: () => void): boolean {
     return this.#isOpen && this.link.send(Buffer.concat([this.#head, PART, body]), true, sent)
@@ -110,7 +116,7 @@ export class OpenCalls {
     const id = message.readUInt32BE(TAG_BYTES)
     const open = this.#calls.get(id)
     if (message[HEAD_BYTES] === CANCEL) {
-      // A cancellation may cross the answer, so each counted call pays for one.
+      // A cancellation may race with the answer, so each call exempts one cancellation from the rate limit.
       if (this.#freeCancels > 0) this.#freeCancels--
       else this.link.count()
       open?.cancel()

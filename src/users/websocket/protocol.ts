@@ -1,3 +1,11 @@
+/**
+ * The main user protocol, served on `pubport`. It is called the prototype protocol because it extends that of the first
+ * Hot Pocket prototype, whose clients still work.
+ *
+ * The node sends a challenge, and the user signs it in a message named `helo`. From then on, each message of the user
+ * is an input, and each message of the node is an output or a JSON notice. A helo can also enable reads (reads.ts) and
+ * calls (calls.ts), whose messages begin with a random tag. See protocols/users.md.
+ */
 import { parseJson } from '../../base/json.js'
 import { TurnBudget } from '../../base/rates/turn-budget.js'
 import { CloseCode } from '../close-codes.js'
@@ -49,7 +57,7 @@ interface Helo {
   notices: string[]
   /** The 16 bytes with which this connection's reads begin. */
   readTag?: Buffer
-  /** Set if the user and the node tell each other their places in the chain. */
+  /** Set if the user and the node exchange positions (ledger numbers), which keep reads monotonic across nodes. */
   positions?: true
   /** The 16 bytes with which its calls begin. */
   callTag?: Buffer
@@ -95,7 +103,7 @@ class PrototypeSession implements ProtocolSession {
   /** Null unless the helo has asked for calls. */
   #calls: OpenCalls | null = null
   /** True if the user's last message was text, as the helo usually is. */
-  #speaksText = true
+  #prefersText = true
   #notices: string[] = []
 
   constructor(
@@ -121,7 +129,7 @@ class PrototypeSession implements ProtocolSession {
     } else if (helo.challenge !== this.#link.challenge) {
       this.#link.close(CloseCode.wrongChallenge, 'helo answers a challenge that was not sent on this connection')
     } else {
-      this.#speaksText = !binary
+      this.#prefersText = !binary
       this.#notices = helo.notices
       if (helo.readTag !== undefined && this.#reads !== undefined) {
         const { positions } = helo
@@ -139,22 +147,23 @@ class PrototypeSession implements ProtocolSession {
 
   receive(data: Buffer, binary: boolean): void {
     if (this.#ownReads?.take(data) === true || this.#calls?.take(data) === true) return
-    this.#speaksText = !binary
+    this.#prefersText = !binary
     // A client cannot know at its helo whether it will send requests, and plain inputs need no notice in every ledger.
     if (data[0] === FRAME_START)
       this.#notices = this.#notices.map((name) => (name === 'requests_settled' ? 'inputs_settled' : name))
     this.#link.takeInput(data)
-    if (++this.#inputs % BURST_INPUTS !== 0 && this.#bursts.hasTime()) this.#link.hurry()
+    this.#inputs += 1
+    if (this.#inputs % BURST_INPUTS !== 0 && this.#bursts.hasTime()) this.#link.hurry()
   }
 
   sendOutput(output: Uint8Array, isText: boolean): boolean {
-    this.#ownReads?.tellPosition()
-    return this.#link.send(output, !(isText && this.#speaksText))
+    this.#ownReads?.sendPosition()
+    return this.#link.send(output, !(isText && this.#prefersText))
   }
 
   sendNotice(notice: UserNotice): boolean {
     if (NOTICES_ON_REQUEST.has(notice.notice) && !this.#notices.includes(notice.notice)) return false
-    if (notice.notice === 'inputs_settled') this.#ownReads?.tellPosition()
+    if (notice.notice === 'inputs_settled') this.#ownReads?.sendPosition()
     return this.#link.send(encodeNotice(notice), false)
   }
 }

@@ -1,3 +1,10 @@
+/**
+ * Serves reads, which are queries without consensus, on a connection of the main WebSocket protocol.
+ *
+ * It also exchanges positions. A position is a ledger number: the node sends the newest ledger whose effects it has
+ * shown, and the client sends the ledger that its next reads must include. Reads thus never go back in time when a
+ * client changes nodes. See protocols/users.md, "Reads".
+ */
 import type { PublicKey } from '../../model/index.js'
 import { CloseCode } from '../close-codes.js'
 import type { OrderedReads, ReadError } from '../reads.js'
@@ -25,7 +32,7 @@ export class PrototypeReads {
   #after = 0
   /** True from the user's position until the read that it was sent for. */
   #isReadDue = false
-  #toldSeq = 0
+  #sentSeq = 0
 
   /** @param hasPositions the helo has asked for positions */
   constructor(link: ProtocolLink, reads: OrderedReads, user: PublicKey, tag: Buffer, hasPositions: boolean) {
@@ -53,7 +60,7 @@ export class PrototypeReads {
     this.#reads.arrived?.(this.#user, this.#link.address)
     this.#reads.readWithSeq(this.#user, message.subarray(HEAD_BYTES), this.#link.signal, this.#after).then(
       ({ outputs, seq }) => {
-        this.tellPosition(seq)
+        this.sendPosition(seq)
         this.#link.send(encodeReadAnswer(head, outputs), true)
       },
       (error: ReadError) => this.#refuse(head, error)
@@ -61,14 +68,19 @@ export class PrototypeReads {
     return true
   }
 
-  /** Precedes whatever shows the effect of a ledger, so that the user knows the ledger even if the connection is lost next. */
-  tellPosition(seq?: number): void {
+  /**
+   * Sends the position if it has risen. It must precede any message that shows a ledger's effects, so that the user
+   * knows the ledger even if the connection is lost right afterwards.
+   */
+  sendPosition(seq?: number): void {
     if (!this.#hasPositions) return
     const newest = seq ?? this.#reads.toldSeq
-    if (newest <= this.#toldSeq) return
-    this.#toldSeq = newest
+    if (newest <= this.#sentSeq) return
+    this.#sentSeq = newest
     const message = Buffer.allocUnsafe(POSITION_BYTES)
-    message.writeBigUInt64BE(BigInt(newest), message.writeUInt32BE(POSITION_ID, this.#tag.copy(message)))
+    this.#tag.copy(message)
+    message.writeUInt32BE(POSITION_ID, this.#tag.length)
+    message.writeBigUInt64BE(BigInt(newest), HEAD_BYTES)
     this.#link.send(message, true)
   }
 
@@ -77,7 +89,7 @@ export class PrototypeReads {
       this.#link.close(CloseCode.malformedHelo, 'a position must have 8 bytes')
       return
     }
-    // Each read pays for one position, which bounds a flood.
+    // Each read exempts one position from the rate limit. Further positions count, which bounds a flood.
     if (this.#isReadDue) this.#link.count()
     this.#isReadDue = true
     this.#after = Number(message.readBigUInt64BE(HEAD_BYTES))

@@ -1,4 +1,8 @@
-/** Batches of signed requests as calls of a connection. See protocols/users.md, "Signed requests". */
+/**
+ * The WebSocket call that submits a batch of signed requests. It decodes the call, charges each request to the user's
+ * rate, hands the batch to the node's `Requests` service, and encodes the outcome. See protocols/users.md, "Signed
+ * requests".
+ */
 import { CodecError } from '../../codec/error.js'
 import { decodeRequestBatch, REQUEST_BATCH } from '../../codec/request-batch.js'
 import type { Hash } from '../../model/index.js'
@@ -45,7 +49,8 @@ export class RequestCalls implements CallService {
       takesRequests,
       signedOnly,
       batchBytes: Math.max(0, Math.min(inputBytes, messageBytes - CALL_OVERHEAD_BYTES)),
-      // A batch is taken on credit, so a larger one would let a new key exceed a whole minute's rate.
+      // A batch is accepted before the rate limit applies, so a larger one would let a new key exceed a whole minute's
+      // allowance.
       batchMessages: Math.min(REQUEST_BATCH.messages, messagesPerMinute)
     }
   }

@@ -1,4 +1,8 @@
-/** The call that proves the time to a client whose clock is behind. See protocols/outcomes.md, "Proving the time". */
+/**
+ * The WebSocket call that returns the current time, signed by a quorum of validators. A client whose clock is behind
+ * needs it to sign requests that have not already expired, without trusting one node. See protocols/outcomes.md,
+ * "Proving the time".
+ */
 import type { TimeProof } from '../../model/no-effect-proof.js'
 import type { Call, CallService } from './calls.js'
 

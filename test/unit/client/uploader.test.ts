@@ -26,10 +26,10 @@ function start(replies: Record<string, unknown[]>) {
 }
 
 it.each<[string, Record<string, unknown[]>, string, string]>([
-  ['repeats a piece of unknown fate', { piece: [uncertain('unknown_outcome')] }, 'done', 'begin piece piece end'],
+  ['repeats a piece of unknown outcome', { piece: [uncertain('unknown_outcome')] }, 'done', 'begin piece piece end'],
   ['renews an end without effect', { end: [certain('no_effect')] }, 'done', 'begin piece end end'],
   [
-    'never renews an end of unknown fate',
+    'never renews an end of unknown outcome',
     { end: [uncertain('unknown_outcome')] },
     'unknown_outcome ticket',
     'begin piece end'

@@ -16,7 +16,7 @@ it('a renewed certificate is served without a new start, half a one never', need
   const { server, url } = await startServer({ tls: old })
   const warnings: string[] = []
   const log = pino({ level: 'warn' }, { write: (line: string) => void warnings.push(line) })
-  const stop = followCertificate({ paths, use: (files) => server.useCertificate(files), log, lookMs: 20 })
+  const stop = followCertificate({ paths, use: (files) => server.useCertificate(files), log, pollMs: 20 })
   try {
     const before = await RawUser.join(url, undefined, { ca: old.cert })
     await writeFile(paths.certPath, renewed.cert)

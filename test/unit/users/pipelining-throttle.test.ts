@@ -163,8 +163,8 @@ describe('a user who does not wait for answers', () => {
   })
 })
 
-it('lets a user who only seems patient show the truth once, so that nodes do not wait for each other', () => {
-  // The pipelined share is spent, and user 9 of another node counts as patient.
+it('lets a user who only seems closed-loop show the truth once, so that nodes do not wait for each other', () => {
+  // The pipelined share is spent, and user 9 of another node counts as closed-loop.
   for (let ledger = 0; ledger < 20; ledger++) close(8, 8, ...(ledger % 2 === 0 ? [9] : []))
   const serveOne = (user: number): void => {
     const inputs = pending.select(1000, []).inputs.filter((input) => input.user === KEYS[user])

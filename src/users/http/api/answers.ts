@@ -1,3 +1,4 @@
+/** Turns the contract's answers, and their receipts, into the HTTP responses of `/v1/request` and `/v1/read`. */
 import { isUtf8 } from 'node:buffer'
 import { buildReceipts, toReceiptBytes } from '../../../codec/receipts/receipt.js'
 import type { AnswerKind, RequestAnswer } from '../../../model/index.js'
@@ -6,7 +7,7 @@ import type { Exchange } from '../exchange.js'
 import type { AnsweredBatch } from './calls.js'
 import type { ApiNode } from './types.js'
 
-/** A browser runs none of these types. */
+/** A browser executes none of these content types, so an answer cannot inject a script. */
 const HEADERS_OF_KIND = {
   text: { 'Content-Type': 'text/plain; charset=utf-8' },
   json: { 'Content-Type': 'application/json' },
@@ -36,7 +37,7 @@ export function plainAnswer(output: Uint8Array | undefined): RequestAnswer | nul
   return { kind: isUtf8(output) ? 'text' : 'bytes', payload: output }
 }
 
-/** A library answers a read with one frame. Any other output is the answer as a whole. */
+/** A contract library answers a read with one frame, which names its kind. Any other output is returned whole. */
 export function readAnswerOf(output: Uint8Array, { answerOfRead }: ApiNode): RequestAnswer | null {
   const { kind, payload } = answerOfRead(output)
   return output[0] === FRAME_START && isAnswerKind(kind) ? { kind, payload } : plainAnswer(output)

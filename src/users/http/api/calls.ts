@@ -1,3 +1,11 @@
+/**
+ * Submits the requests and reads of HTTP callers to the node, within the callers' rate limits. The API's routes and the
+ * front of an adapted web server both use it. See protocols/http.md.
+ *
+ * Ledgers execute signed batches. A caller may send its own. For an unsigned request, the node signs a batch with a
+ * one-time key that it derives from the Idempotency-Key (see one-time.ts). A retry with the same key, at any node,
+ * therefore runs at most once, and gets the recorded answer.
+ */
 import { BoundedMap } from '../../../base/collections/index.js'
 import { CodecError } from '../../../codec/error.js'
 import { decodeRequestBatch, REQUEST_BATCH, type RequestBatch } from '../../../codec/request-batch.js'
@@ -33,9 +41,12 @@ export interface RequestOptions {
   wantsReceipts?: boolean
   /** Without it, the request is a new one. */
   key?: RetryKey
-  /** What two attempts must have in common, if their messages may differ. */
+  /** The request fingerprint: what a retry must share with the first attempt, if their messages may differ. */
   fingerprint?: Uint8Array
-  /** The message as release 0.3 makes it. A batch that is not sole needs that, because only equal bytes then run once. */
+  /**
+   * The message as release 0.3 encodes it. A batch that is not idempotent needs this form, because only identical bytes
+   * are then deduplicated.
+   */
   olderMessage?: () => Uint8Array
   /** Set if the caller cannot repeat the request with the node's key. It says what to do instead. */
   remedy?: string
@@ -46,11 +57,14 @@ type SubmitOnce = (expiryMs: number, isIdempotent: boolean) => Promise<AnsweredB
 
 const hasCode = (error: unknown, code: string): boolean => error instanceof HttpError && error.code === code
 
-/** Takes HTTP callers' messages to the contract, within their shares. Every method rejects with an HttpError. */
+/** Every asynchronous method rejects with an HttpError. */
 export class HttpCalls {
   readonly #node: ApiNode
-  /** For each address, a reader whose secret key nobody has. The reads' queue thus serves addresses in turns. */
-  readonly #nobodies = new BoundedMap<string, PublicKey>(REMEMBERED)
+  /**
+   * For each address, an anonymous user whose secret key was discarded. The read queue schedules by user, and thus
+   * serves addresses round-robin.
+   */
+  readonly #anonymousUsers = new BoundedMap<string, PublicKey>(REMEMBERED)
   readonly #seenSignatures = new BoundedMap<string, true>(REMEMBERED)
 
   constructor(node: ApiNode) {
@@ -99,7 +113,10 @@ export class HttpCalls {
     })
   }
 
-  /** The next expiry may be a moment away. Once it has passed without the batch, the one after it is safe. */
+  /**
+   * Submits a request whose key is a UUID, and so has no expiry of its own. The expiry that the node chooses may be
+   * only a moment away. Once it has passed and no ledger has the batch, a retry with the next expiry is safe.
+   */
   async #submitUndated(user: PublicKey, submit: SubmitOnce): Promise<AnsweredBatch> {
     for (let count = 0; count < EXPIRIES_TRIED; count++) {
       try {
@@ -140,11 +157,12 @@ export class HttpCalls {
   /**
    * Runs a read, and returns the contract's messages. The response gets the header `HP-Ledger`.
    *
-   * @param user a key that the caller has proven. Without it, the reader is nobody.
+   * @param user a key that the caller has proven. Without it, the read runs as the address's anonymous user.
    */
   async read(exchange: Exchange, message: Uint8Array, user?: PublicKey): Promise<Uint8Array[]> {
     const reader = user ?? this.nobodyOf(exchange)
-    // Links are passed on, and their holders must not be able to shut the user out.
+    // Signed links get shared, so their reads are charged to the caller's address. Their holders could otherwise use up
+    // the signer's quota.
     const payer = isLink(exchange) ? this.nobodyOf(exchange) : reader
     this.#node.reads.arrived?.(payer, exchange.address)
     const { outputs, seq } = await this.#node.reads
@@ -156,12 +174,15 @@ export class HttpCalls {
     return outputs
   }
 
-  /** The reader for a caller who has proven no key. */
+  /** Returns the anonymous user for a caller who has proven no key. */
   nobodyOf({ address }: Exchange): PublicKey {
-    return this.#nobodies.touch(address, () => createKeyPair().publicKey)
+    return this.#anonymousUsers.touch(address, () => createKeyPair().publicKey)
   }
 
-  /** The wait outlasts a caller who hangs up, or hanging up would free the caller's place while the batch still waits. */
+  /**
+   * The wait continues if the caller disconnects. Disconnecting would otherwise free its slot while the batch is still
+   * queued.
+   */
   async #submit(
     exchange: Exchange,
     batch: SignedBatch,

@@ -1,4 +1,7 @@
-/** The headers with which a caller proves a user, as protocols/http.md describes. */
+/**
+ * Parses and verifies the signature with which an HTTP caller authenticates as a user. It comes in the headers
+ * `HP-User` and `HP-Signature`, or in the query of a signed link. See protocols/http.md.
+ */
 import { REQUEST_BATCH } from '../../../codec/request-batch.js'
 import { verifySignature } from '../../../crypto/index.js'
 import type { Hash, PublicKey } from '../../../model/index.js'
@@ -18,7 +21,8 @@ type Headers = (name: string) => string | undefined
 
 /** Returns null for a caller who claims no user. @throws HttpError */
 export function parseCredentials(header: Headers): Credentials | null {
-  const [user, signature] = [header('hp-user'), header('hp-signature')]
+  const user = header('hp-user')
+  const signature = header('hp-signature')
   if (user === undefined && signature === undefined) return null
   if (user === undefined || !/^[0-9a-f]{64}$/i.test(user))
     throw badRequest('HP-User must be a public key of 64 hex digits: send it with HP-Signature, or neither')
@@ -46,7 +50,10 @@ export function parseReadExpiry(
   throw new HttpError(400, 'bad_expiry', `HP-Expiry must be a time in ms ${span}: sign the read again`)
 }
 
-/** A page shows a link long before somebody follows it. The client's longest life is a day, and nodes' times differ. */
+/**
+ * A link may be followed long after it was made. The client allows a lifetime of a day, and the extra hour covers clock
+ * skew.
+ */
 const LINK_LIFE_MS = 25 * 3_600_000
 
 export const isLink = ({ parameters }: Pick<Exchange, 'parameters'>): boolean =>

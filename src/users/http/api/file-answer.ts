@@ -1,4 +1,8 @@
-/** Serves a read's answer as a file, as protocols/files.md specifies. */
+/**
+ * Serves a download from `/v1/read`. A contract answers a read with a file by sending a short offer that describes it.
+ * The node then repeats the read for each part of the file, and streams the parts with support for ranges and ETags.
+ * See protocols/files.md.
+ */
 import { createHash, randomBytes } from 'node:crypto'
 import isFresh from 'fresh'
 import { tryParseJson } from '../../../base/json.js'
@@ -20,14 +24,15 @@ interface Part {
   name: string
   type: string
   size: number
-  /** Follows the content, the name and the type. */
+  /** Derived from the content, the name and the type. */
   etag: string
   bytes: Uint8Array
 }
 
 /**
- * Returns false, and sends nothing, unless the contract has answered with a file. A contract without a library may repeat
- * what users have written, so its offer proves nothing. It must also answer a question under an id that no user knows.
+ * Returns false, and sends nothing, unless the contract has answered with a file. A contract without a library may echo
+ * text that users wrote, so an offer alone proves nothing. The contract must also answer a request for a part under a
+ * random id, which no user can know.
  */
 export async function sendIfFile(exchange: Exchange, output: Buffer, read: ReadAgain, node: ApiNode): Promise<boolean> {
   if (!output.subarray(0, OFFER.length).equals(OFFER)) return false
@@ -70,7 +75,11 @@ async function sendFile(exchange: Exchange, first: Part, ask: (start: number, le
     ...(range && { 'Content-Range': `bytes ${start}-${end}/${size}` })
   })
   if (exchange.method === 'HEAD') return
-  for (let at = start + bytes.length; bytes !== null && (await exchange.write(bytes)); at += bytes?.length ?? 0) {
+  let at = start
+  while (bytes !== null) {
+    const isSent = await exchange.write(bytes)
+    if (!isSent) break
+    at += bytes.length
     if (at > end) return
     bytes = await fetchPart(at).catch((error: unknown) => (error instanceof HttpError ? null : Promise.reject(error)))
   }

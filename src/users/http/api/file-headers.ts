@@ -1,4 +1,7 @@
-/** Turns a file's name and type, which users may have chosen, into headers that do no harm. */
+/**
+ * Builds the HTTP headers for a file that a contract serves. Users may have chosen the file's name and media type, so
+ * both are sanitised: no file may run as a script or a page in the node's origin.
+ */
 
 const MEDIA_TYPE = /^([\w!#$&^.+-]{1,127}\/[\w!#$&^.+-]{1,127})\s*(?:;|$)/
 const CHARSET = /;\s*charset="?([\w-]{1,40})"?\s*(?:;|$)/
@@ -6,9 +9,12 @@ const CHARSET = /;\s*charset="?([\w-]{1,40})"?\s*(?:;|$)/
 const CODE = /script(1\.\d)?$|^text\/css$|^application\/wasm$/
 /** A browser shows these as they are. Any other file is saved when a link leads to it; `img` and `video` still show it. */
 const SHOWN = /^(text\/plain|image\/(png|jpeg|gif|webp|avif))$/
-/** Controls, halves of surrogate pairs, marks that reverse the order of letters, and what separates folders. */
+/** Control characters, lone surrogates, bidirectional marks, line separators and path separators. */
 const NOT_IN_NAME = /[\p{Cc}\p{Cs}\p{Bidi_Control}\u2028\u2029/\\]/gu
-/** Proxies commonly take 4 KiB of headers, and a letter may need 12 bytes. The end has the extension. */
+/**
+ * A long name keeps its start, and its end with the extension. Proxies often allow only 4 KiB of headers, and an
+ * escaped character may take 12 bytes.
+ */
 const NAME_LETTERS = { start: 160, end: 20 }
 
 export function headersOfFile({ name, type }: { name: string; type: string }): Record<string, string> {
@@ -19,7 +25,7 @@ export function headersOfFile({ name, type }: { name: string; type: string }): R
   return {
     'Content-Type': charset === undefined ? mediaType : `${mediaType}; charset=${charset}`,
     'Content-Disposition': `${SHOWN.test(named) ? 'inline' : 'attachment'}; ${nameParameters(name)}`,
-    // The address may hold a signature.
+    // The URL may contain a signature.
     'Referrer-Policy': 'no-referrer'
   }
 }

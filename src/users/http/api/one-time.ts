@@ -1,4 +1,11 @@
-/** Turns an unsigned message into the batch of a user who exists only for it. */
+/**
+ * Turns an unsigned HTTP request into a signed batch, so that it can be retried safely at any node.
+ *
+ * The signer is a one-time user whose key is derived from the request's Idempotency-Key. The batch's expiry comes from
+ * that key too, unless it is a UUID. Every node thus signs for the same user, and ledgers execute at most one
+ * idempotent batch of that user and expiry. The nonce is a hash of the request's fingerprint, which reveals a key that
+ * is reused for another request. See protocols/http.md, "Unsigned requests".
+ */
 import { createHash, randomBytes } from 'node:crypto'
 import { encodeRequestBatch, REQUEST_BATCH } from '../../../codec/request-batch.js'
 import { createKeyPair, Signer } from '../../../crypto/index.js'
@@ -14,7 +21,7 @@ const NOTHING = new Uint8Array(0)
 
 export type SignedBatch = Pick<Submission, 'user' | 'content' | 'signature' | 'isOneTime'>
 
-/** All that a one-time batch needs beside its message. Every node therefore makes the same batch of the same request. */
+/** A parsed Idempotency-Key. With the message, it determines the batch, so every node makes the same one. */
 export interface RetryKey {
   text: string
   /** Null for a UUID, whose expiry follows from the ledgers. */
@@ -45,7 +52,7 @@ export function createRetryKey(nowMs: number, isLine: boolean): RetryKey {
 export interface OneTimeRequest {
   message: Uint8Array
   isRaw: boolean
-  /** What two attempts must have in common to be the same request. By default, that is the message. */
+  /** The request fingerprint: what a retry must share with the first attempt. It defaults to the message. */
   fingerprint?: Uint8Array | undefined
 }
 
@@ -62,7 +69,10 @@ const idempotentSeedOf = (key: RetryKey): Buffer => sha256(`hp-p2p/one-time/2 ${
 
 export const idempotentUserOf = (key: RetryKey): PublicKey => createKeyPair(idempotentSeedOf(key)).publicKey
 
-/** The user follows from the key alone, so ledgers take one batch of all that are made with it, whatever they hold. */
+/**
+ * Signs an idempotent batch. Its user depends on the key alone, so ledgers execute only one batch per key, whatever its
+ * content.
+ */
 export function signIdempotent(networkId: Hash, key: DatedKey, request: OneTimeRequest): SignedBatch {
   const { message, isRaw, fingerprint = message } = request
   const nonce = sha256(`hp-p2p/one-time-nonce/1 ${idempotentNameOf(key)} ${Number(isRaw)}`, fingerprint).subarray(
@@ -74,7 +84,10 @@ export function signIdempotent(networkId: Hash, key: DatedKey, request: OneTimeR
   return sign(idempotentSeedOf(key), content)
 }
 
-/** Makes the batch that release 0.3 makes. With other bytes, the same key gives another user. */
+/**
+ * Signs the batch as release 0.3 does, for networks without idempotent batches. Its user depends on the content too, so
+ * only identical retries are deduplicated.
+ */
 export function signOnce(networkId: Hash, key: DatedKey, { message, isRaw }: OneTimeRequest): SignedBatch {
   const nonce = new Uint8Array(REQUEST_BATCH.nonceBytes)
   const content = encodeRequestBatch({ networkId, expiryMs: key.expiryMs, nonce, isRaw, messages: [message] })

@@ -1,10 +1,13 @@
-/** The status codes. A 4xx or 503 has started nothing, while a request with a 500 or 504 may have run. */
+/**
+ * Maps the failures of requests and reads to HTTP errors. The status tells the caller whether a retry is safe: after a
+ * 4xx or 503 this attempt had no effect, while after a 500 or 504 the request may have run.
+ */
 import type { ReadError } from '../../reads.js'
 import type { Answered, Outcome } from '../../requests/types.js'
 import { HttpError } from '../errors.js'
 
 const RETRY = { retryAfterMs: 1000 }
-/** Any other refusal is about this node and this moment. */
+/** Any other refusal is transient and specific to this node, and gets 503. */
 const STATUS_OF_REFUSAL: Record<string, number> = {
   malformed: 400,
   other_network: 400,

@@ -1,4 +1,7 @@
-/** The routes for requests and reads, as protocols/http.md specifies them. */
+/**
+ * The routes `/v1/request`, `/v1/read`, `/v1/info` and `/v1/openapi.json`. They parse the HTTP request and format the
+ * response; `HttpCalls` submits the message to the node. See protocols/http.md.
+ */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { PACKAGE_DIR } from '../../../base/package.js'
@@ -54,7 +57,8 @@ class Api {
   async read(exchange: Exchange): Promise<void> {
     const isRaw = isSwitchedOn(exchange.parameters, 'raw')
     const inQuery = exchange.parameters.get('message')
-    if ((exchange.method === 'POST') === (inQuery !== undefined))
+    const hasOneMessage = exchange.method === 'POST' ? inQuery === undefined : inQuery !== undefined
+    if (!hasOneMessage)
       throw badRequest('a read needs exactly one message: use GET /v1/read?message=..., or POST it as the body')
     const message = inQuery ?? (await exchange.body())
     const user = provenReader(exchange, this.node, message)
@@ -104,8 +108,9 @@ class Api {
   }
 
   /**
-   * A contract without a library gets a plain line. The program may change between two attempts, so a key must fix the
-   * form: in another form, the message would be another request, and would run again.
+   * Returns the request's Idempotency-Key, or creates one. A contract without a library gets the message as a plain
+   * line, and any other gets a frame. A deploy between two attempts may change that, so the key records the form: in
+   * another form, a retry would count as a new request and run again.
    */
   async #chooseKey(exchange: Exchange): Promise<RetryKey> {
     const header = exchange.header('idempotency-key')
@@ -114,7 +119,7 @@ class Api {
     const isLine = !exchange.parameters.has('raw') && !(await this.node.readsFrames())
     if (given === undefined) return createRetryKey(this.node.now(), isLine)
     if (!isLine) return given
-    // A UUID always makes a sole batch, of which no second form can run.
+    // A UUID always gives an idempotent batch, which runs only once even if a retry has the other form.
     if (given.expiryMs === null) return { ...given, isLine }
     throw badRequest(
       'this contract has no library, so it gets plain lines: end a new Idempotency-Key with ".line". To repeat a request to an earlier program, add ?raw=false'

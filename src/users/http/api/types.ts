@@ -1,3 +1,4 @@
+/** The interface between the HTTP API and the node. `src/services/http` implements it. */
 import type { Hash, PublicKey } from '../../../model/index.js'
 import type { OrderedReads } from '../../reads.js'
 import type { Requests } from '../../requests/types.js'
@@ -28,7 +29,7 @@ export interface ApiNode {
   readsFrames(): Promise<boolean>
   /** Finds the answer in a read's output. */
   answerOfRead(output: Uint8Array): { kind: string; payload: Uint8Array }
-  /** An unsigned request that expires after this time becomes a sole batch. Infinite while the network has none. */
+  /** An unsigned request that expires after this time becomes an idempotent batch. Infinite before wire version 7. */
   idempotentAfterMs(): number
   /** The expiry for the one-time user of a key that has no time. Rejects with an HttpError. */
   expiryOf(user: PublicKey): Promise<number>

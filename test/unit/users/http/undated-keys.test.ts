@@ -4,7 +4,7 @@ import { UNDATED_KEYS, UndatedKeys } from '../../../../src/services/http/undated
 import type { SearchedLedgers } from '../../../../src/services/signed-requests/old-batches.js'
 import { NOW_MS } from './helpers.js'
 
-/** A chain that takes sole batches by the rule of protocols/requests.md. */
+/** A chain that takes idempotent batches by the rule of protocols/requests.md. */
 function makeChain() {
   const chain = [
     { header: { seq: 0, timeMs: NOW_MS } as { seq: number; timeMs: number; taken?: object }, inputs: [] as object[] }
