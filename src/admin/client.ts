@@ -1,3 +1,8 @@
+/**
+ * The client of the admin API, through which the `hp-p2p` commands talk to a running node: JSON over HTTP on the Unix
+ * socket in its directory. It turns connection failures into errors that say whether a node runs there.
+ */
+
 import { request } from 'node:http'
 import { resolve } from 'node:path'
 import { errorCodeOf, messageOf } from '../base/thrown.js'

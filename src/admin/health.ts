@@ -1,3 +1,5 @@
+/** The liveness and readiness probes, /healthz and /readyz, for supervisors and load balancers. */
+
 import { AdminError } from './errors.js'
 import type { AdminSource } from './types.js'
 
@@ -8,8 +10,8 @@ export interface Health {
 export const isProbe = (path: string): boolean => path === '/healthz' || path === '/readyz'
 
 /**
- * A node is alive whenever it answers, because a restart mends neither a lost quorum nor a backlog. It is ready while it
- * can answer its users' inputs. Throws `AdminError` 'not-ready'.
+ * A node is alive whenever it answers, because a restart fixes neither a lost quorum nor a backlog. It is ready while
+ * it can answer its users' inputs. Throws `AdminError` 'not-ready'.
  */
 export function answerProbe(source: Pick<AdminSource, 'status'>, path: string): Health {
   if (path === '/healthz') return { status: 'alive' }

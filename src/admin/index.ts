@@ -1,3 +1,8 @@
+/**
+ * The admin API, by which commands inspect and control a running node over a Unix socket, and the lock on a node's
+ * directory. This folder has the transport and the JSON types. src/operator implements the answers.
+ */
+
 export { type AdminAnswers, type AdminPosts, adminPost, adminRequest } from './client.js'
 export { AdminError, type AdminErrorCode } from './errors.js'
 export { answerProbe } from './health.js'

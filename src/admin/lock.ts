@@ -1,3 +1,9 @@
+/**
+ * The exclusive lock on a node's directory, which keeps two nodes, or a node and an offline command, from writing to it
+ * concurrently. It is an flock on hist/node.pid, so the kernel releases it when its process dies. The file's content,
+ * the pid and the kind of holder, serves to identify that process for error messages and other commands.
+ */
+
 import { type FileHandle, open, readdir, readFile, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -34,14 +40,14 @@ function pidPath(dir: string): string {
 /** What holds the lock: a node, or a command that needs the directory for itself while no node runs. */
 export type LockHolder = 'node' | 'command'
 
-/** Reads which process took the lock last. That process may have ended long ago. */
+/** Reads which process took the lock last. That process may have exited long ago. */
 async function readHolder(dir: string): Promise<{ pid: number; kind: LockHolder } | null> {
   const text = await readFile(pidPath(dir), 'utf8').catch(() => '')
   const [, pid, command] = /^(\d{1,10})( command)?\n?$/.exec(text) ?? []
   return pid === undefined ? null : { pid: Number(pid), kind: command === undefined ? 'node' : 'command' }
 }
 
-/** Returns the process id that the directory's last node wrote, or null. That process may have ended long ago. */
+/** Returns the process id that the directory's last node wrote, or null. That process may have exited long ago. */
 export async function readNodePid(dir: string): Promise<number | null> {
   const holder = await readHolder(dir)
   return holder?.kind === 'node' ? holder.pid : null
@@ -62,7 +68,9 @@ function isAlive(pid: number): boolean {
   }
 }
 
-/** Without /proc, only a try shows whether the file is locked. Whoever holds the lock has written the pid in it. */
+/**
+ * Without /proc, only an attempt to lock the file shows whether it is locked. The holder has written its pid into it.
+ */
 function isLocked(dir: string): Promise<boolean> {
   return withOpen(open(pidPath(dir), 'r'), async ({ fd }) => !tryLock(fd, 'shared')).catch(() => false)
 }

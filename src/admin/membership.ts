@@ -1,6 +1,11 @@
+/**
+ * The JSON types with which the admin API shows the validator list (UNL), the agreed config, and changes that wait for
+ * a quorum of approvals. The field `wish` holds an approval.
+ */
+
 import type { ConfigApproval, ConsensusConfig, Hash, PublicKey } from '../model/index.js'
 
-/** Ends the refusal of a new validator whose obstacle may pass by itself. */
+/** The end of the message that refuses a new validator for a reason that may be temporary. */
 export const NOT_READY_YET = 'wait until it is ready'
 
 /** A change of the config that is approved and not in force. */
@@ -14,7 +19,7 @@ export interface PendingChangeView {
   needed: number
   /** This node's operator approves it. */
   own: boolean
-  /** Why this node does not propose its operator's approval now. It is absent while nothing speaks against the approval. */
+  /** Why this node does not propose its operator's approval now. It is absent if it does. */
   heldBack?: string
 }
 

@@ -1,3 +1,8 @@
+/**
+ * The request and response types of the admin API's actions (POST), and the interface that src/operator implements for
+ * them.
+ */
+
 import type { ConfigApproval, Hash, PublicKey } from '../model/index.js'
 import type { PendingChangeView } from './membership.js'
 import type { RolloutOperations } from './rollout.js'

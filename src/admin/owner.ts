@@ -1,3 +1,8 @@
+/**
+ * Checks that the current user may work on a node's directory, and explains the remedy if not. The usual mistake is a
+ * command run with sudo, which would leave files of root that the node's own user cannot open.
+ */
+
 import { constants } from 'node:fs'
 import { access, readdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'

@@ -1,3 +1,8 @@
+/**
+ * The table of the admin API's POST routes. Each has a schema that validates its body, a sentence for the generated
+ * reference, and the call into the node. routes.ts has the GET routes.
+ */
+
 import * as v from 'valibot'
 import { CONFIG_NUMBERS } from '../codec/limits.js'
 import type { ConfigNumber } from '../model/index.js'

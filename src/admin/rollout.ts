@@ -1,3 +1,8 @@
+/**
+ * The admin API's types for bringing new programs and new nodes into a network: deploys, invitations, and the guests of
+ * a closed network.
+ */
+
 import type { Hash, PublicKey } from '../model/index.js'
 
 export interface Deployment {
@@ -6,8 +11,8 @@ export interface Deployment {
   /** The first ledger that ran with it. */
   seq: number
   /**
-   * How that ledger went. After `failed` or `void` the network has gone back. The field is absent for the program to
-   * which it went back, and for deploys before wire version 7.
+   * The outcome of the program's first execution, its trial. After `failed` or `void` (no agreed result), the network
+   * has returned to the previous program. The field is absent for that return, and for deploys before wire version 7.
    */
   trial?: 'running' | 'passed' | 'failed' | 'void'
 }

@@ -1,3 +1,8 @@
+/**
+ * The table of the admin API's GET routes, each with a sentence for the generated reference, and the function that
+ * dispatches a request. requests.ts has the POST routes.
+ */
+
 import { AdminError } from './errors.js'
 import { answerProbe, isProbe } from './health.js'
 import { isOperation, MAX_SEQ } from './requests.js'
@@ -59,7 +64,7 @@ function getVerify(source: AdminSource): Promise<unknown> {
 interface Read {
   /** One sentence for the reference. */
   doc: string
-  /** What a path must be, if it ends with a name in braces. */
+  /** The pattern for the last segment of the path, if the route ends with a parameter in braces. */
   name?: RegExp
   answer(source: AdminSource, name: string, query: URLSearchParams): unknown
 }

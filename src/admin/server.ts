@@ -1,3 +1,9 @@
+/**
+ * The server of the admin API: JSON over HTTP on a Unix socket in the node's directory. The socket's file mode is the
+ * only authentication. This file has the transport, with its limits and error responses. The routes are in routes.ts
+ * (GET) and requests.ts (POST).
+ */
+
 import { once } from 'node:events'
 import { chmod, lstat, unlink } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'

@@ -1,3 +1,8 @@
+/**
+ * Locates the admin socket. The path of a Unix socket is limited to about 100 bytes, but a node's directory may lie
+ * deeper than that, so both server and client reach it through a short temporary alias if necessary.
+ */
+
 import { constants } from 'node:fs'
 import { mkdtemp, open, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

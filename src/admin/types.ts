@@ -1,11 +1,15 @@
+/**
+ * The JSON that the admin API returns about a node, and the interface through which its server queries the node. Times
+ * are ms since the epoch, and sizes are bytes. "Older nodes" matter because a newer command may talk to a node that has
+ * not been restarted since an update.
+ */
+
 import type { ContentView, LedgerSummary, LedgerView } from '../ledger/views.js'
 import type { Hash, PublicKey } from '../model/index.js'
 import type { ProgramFault } from '../model/program-fault.js'
 import type { ConfigView, PendingChangeView, UnlView } from './membership.js'
 import type { AdminOperations, StateRootView } from './operations.js'
 import type { UndoneDeploy } from './rollout.js'
-
-/** Plain JSON views of a node, as the admin API sends them. Times are ms since the epoch, sizes bytes. */
 
 export interface NodeId {
   publicKey: PublicKey
@@ -117,7 +121,7 @@ export interface NodeStatus {
   lastDifference?: DifferenceStatus | null
   /** The last deploy, if the network has undone it. Older nodes do not send this field. */
   undoneDeploy?: UndoneDeploy | null
-  /** The number of passed-over ledgers whose outputs must still be fetched from peers. */
+  /** The number of fast-forwarded ledgers, not executed here, whose outputs must still be fetched from peers. */
   outputsAwaited: number
   /** Changes of the config that are approved and not in force. */
   pendingChanges: PendingChangeView[]
@@ -151,7 +155,7 @@ export interface PeerRow {
   /** The peer's clock minus ours. */
   clockOffsetMs: number | null
   agent: string | null
-  /** The last ledger that the peer told us of. */
+  /** The last ledger that the peer has reported. */
   seq: number | null
   lcl: Hash | null
   synced: boolean | null

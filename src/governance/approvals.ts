@@ -1,3 +1,17 @@
+/**
+ * Tracks the votes for changes of the agreed config: adding or removing a validator, changing a setting, or deploying a
+ * program. Such a vote is an approval (`wish` in JSON and on disk). A validator repeats its approvals in every
+ * proposal, and consensus applies a change once a quorum carries it. This file only decides what this node's proposals
+ * carry, and remembers the approvals of others in order to show them.
+ *
+ * This node's approvals come from its operator, in which case they are stored until they are fulfilled, or from an
+ * `ApprovalSource`, such as an invitation. Before each proposal a guard may hold an approval back, for example because
+ * the change would leave the network without a quorum. A forced approval bypasses the guard.
+ *
+ * A proposal carries at most one approval for each target (a key, a setting or the program). For example, approving the
+ * removal of a key replaces the operator's earlier approval of its addition.
+ */
+
 import type { Logger } from 'pino'
 import { APPROVALS_MAX, decodeApprovals, encodeApprovals } from '../codec/index.js'
 import * as pb from '../codec/pb/consensus.js'
@@ -7,7 +21,7 @@ import { targetOfApproval } from '../model/approval-target.js'
 import type { ConfigApproval, ConsensusConfig, Hash, Ledger, PublicKey } from '../model/index.js'
 import type { MetaStore } from '../replication/stored-json.js'
 
-/** A change that somebody approves. */
+/** A change of the config that at least one node approves, and that is not in force yet. */
 export interface PendingChange {
   wish: ConfigApproval
   /** The current validators whose last proposal carried the approval, ascending. */
@@ -18,7 +32,7 @@ export interface PendingChange {
   heldBack?: string
 }
 
-/** A part whose approvals hold only as long as some condition does. They are never stored. */
+/** A component that derives approvals from a current condition, for each proposal. They are never stored. */
 export interface ApprovalSource {
   /** @param others the approvals of the operator and of earlier sources */
   approvals(others: readonly ConfigApproval[]): ConfigApproval[]
@@ -28,7 +42,7 @@ export interface ApprovalSource {
 export type ApprovalGuard = (approval: ConfigApproval, carried: readonly ConfigApproval[]) => string | null
 
 const META = 'wishes'
-/** The approvals that no guard holds back. A backup leaves them out, so that a restored node is careful again. */
+/** The store's key for the forced approvals. A backup omits it, so that the guard applies again on a restored node. */
 const META_FORCED = 'forced-wishes'
 
 function includes(approvals: readonly ConfigApproval[], approval: ConfigApproval): boolean {
@@ -57,6 +71,7 @@ async function readApprovals(store: MetaStore, name: string, log?: Logger): Prom
 /** Tracks the config changes that this node's operator and the other validators approve. */
 export class Approvals {
   readonly #store: MetaStore
+  /** The approvals in each validator's newest proposal. */
   readonly #heard = new Map<PublicKey, { seq: number; approvals: ConfigApproval[] }>()
   /** When each validator's last proposal arrived, by performance.now(). */
   readonly #heardAtMs = new Map<PublicKey, number>()
@@ -65,7 +80,7 @@ export class Approvals {
   #own: ConfigApproval[]
   #forced: ConfigApproval[]
   #config: ConsensusConfig
-  /** Changes of the own approvals are serialised, so that none overwrites another. */
+  /** Changes of the operator's approvals are serialised, so that none overwrites another. */
   #changing: Promise<unknown> = Promise.resolve()
 
   private constructor(store: MetaStore, own: ConfigApproval[], forced: ConfigApproval[], config: ConsensusConfig) {
@@ -84,7 +99,7 @@ export class Approvals {
     return new Approvals(store, open, await readApprovals(store, META_FORCED, log), config)
   }
 
-  /** The guard is asked anew for each proposal, because the network changes while an approval waits for other operators. */
+  /** Sets the guard. It runs for each proposal, because the network may change while an approval waits for a quorum. */
   guardWith(guard: ApprovalGuard): void {
     this.#guard = guard
   }
@@ -103,6 +118,7 @@ export class Approvals {
     return this.#own.find((approval) => approval.kind === 'program')?.hash
   }
 
+  /** Splits the candidate approvals into those that the next proposal carries and those that the guard holds back. */
   #choose(): { carried: ConfigApproval[]; held: { wish: ConfigApproval; reason: string }[] } {
     const carried = this.#own.filter((approval) => includes(this.#forced, approval))
     const held: { wish: ConfigApproval; reason: string }[] = []
@@ -138,7 +154,8 @@ export class Approvals {
       const forced = this.#forced.filter((known) => includes(others, known))
       if (!inForce) await this.#set([...others, approval], isForced ? [...forced, approval] : forced)
       else if (isKnown) await this.#set(others, forced)
-      return inForce ? (isKnown ? 'taken-back' : 'in-force') : 'pending'
+      if (!inForce) return 'pending'
+      return isKnown ? 'taken-back' : 'in-force'
     })
   }
 
@@ -210,7 +227,7 @@ export class Approvals {
     return [...changes.values()].sort((a, b) => compareApprovals(a.wish, b.wish))
   }
 
-  /** The own approvals, except the approval that has the same target. */
+  /** Returns the operator's approvals, without the one that has the same target as `approval`. */
   #without(approval: ConfigApproval): ConfigApproval[] {
     return this.#own.filter((known) => targetOfApproval(known) !== targetOfApproval(approval))
   }

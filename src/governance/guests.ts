@@ -1,4 +1,13 @@
-/** Both sides of the protocols `guests` and `guests-changed`, by which closed nodes learn whom the validators admit. */
+/**
+ * Distributes the guest lists of a closed network. A closed node (`restrict` in hp.cfg) accepts connections only from
+ * validators, from the observers in its hp.cfg, and from guests. A guest is a node that some validator, its host,
+ * vouches for. Guests are not part of consensus, so each closed node asks its peers for their lists.
+ *
+ * This file has both sides of the protocols `guests` (fetch a peer's list) and `guests-changed` (make a peer fetch ours
+ * again), and answers the network's question whether a key may connect. join/guest-lists.ts stores and merges the
+ * lists. "Guests" in protocols/join.md has the rules.
+ */
+
 import type { Logger } from 'pino'
 import { checkInteger, decodeCanonical, hashOf, hashToBytes } from '../codec/index.js'
 import * as pb from '../codec/pb/join.js'
@@ -14,9 +23,9 @@ import { GUESTS_MAX, type GuestList, type GuestLists } from './join/guest-lists.
 const ANSWER_BYTES = 64 * GUESTS_MAX
 const LIMITS = { maxRequestBytes: 16, maxResponseBytes: ANSWER_BYTES, rateLimit: { perSecond: 5, burst: 50 } }
 const TICK_MS = 1000
-/** A list is asked for again after this time, in case the word of its change was lost. */
+/** Each list is fetched again after this time, in case the notification of a change was lost. */
 const REFRESH_MS = 60_000
-/** A new guest dials the other nodes at once, so its host waits this long for them to have the list. */
+/** A new guest dials the other nodes immediately, so its host waits up to this long for them to fetch the list. */
 const SPREAD_MS = 2000
 const NOTHING = new Uint8Array(0)
 
@@ -71,7 +80,7 @@ export class Guests implements LedgerListener {
     this.#admitted = options.lists.admitted()
   }
 
-  /** The network is built later, because it asks this part which peers to accept. */
+  /** Attaches the network. It is built after this object, because it asks this object which peers to accept. */
   async connect(network: GuestNetwork, invitations: Invitations): Promise<void> {
     const { isClosed, signal } = this.#options
     this.#peers = { network, invitations }
@@ -91,7 +100,7 @@ export class Guests implements LedgerListener {
       return NOTHING
     })
     network.on('peer:ready', ({ publicKey }) => {
-      // A restarted peer can replace its connection without a disconnect, and has forgotten who wants its news.
+      // A restarted peer can replace its connection without a disconnect, and no longer knows whom to notify.
       this.#dueMs.delete(publicKey)
       this.#askDue(network)
     })
@@ -107,7 +116,10 @@ export class Guests implements LedgerListener {
     return [...this.#openPeers].sort()
   }
 
-  /** A guest that becomes a validator leaves the lists before the network hears of its new role. */
+  /**
+   * Returns whether the peer may connect. Validators count too, because a guest that becomes a validator leaves the
+   * lists before the network layer learns of its new role.
+   */
   has(peer: PublicKey): boolean {
     return this.#admitted.has(peer) || this.#options.chain.isValidator(peer)
   }
@@ -124,14 +136,14 @@ export class Guests implements LedgerListener {
     return null
   }
 
-  /** Returns false if nothing changes. */
+  /** Adds or removes a permanent guest of this node, and notifies the peers. Returns false if nothing changes. */
   async setObserver(key: PublicKey, isGuest: boolean): Promise<boolean> {
     const isChanged = await this.lists.setObserver(key, isGuest)
     if (isChanged) await this.announce()
     return isChanged
   }
 
-  /** Tells the peers that this node's list has changed. */
+  /** Notifies the peers that this node's list has changed. */
   async announce(): Promise<void> {
     const { signal, log } = this.#options
     this.review()
@@ -151,7 +163,7 @@ export class Guests implements LedgerListener {
     this.review()
   }
 
-  /** Applies the lists as they are now. Entries also end by time. */
+  /** Recomputes who is admitted, and disconnects everybody else. It also runs on a timer, because entries expire. */
   review(): void {
     if (!this.#options.isClosed || this.#peers === null) return
     const before = this.#admitted
@@ -167,7 +179,7 @@ export class Guests implements LedgerListener {
     }
   }
 
-  /** One peer is asked once at a time, so that an older list never replaces a newer one. */
+  /** Fetches a peer's list. Requests to one peer are serialised, so that an older list never replaces a newer one. */
   #ask(network: GuestNetwork, peer: PublicKey): Promise<void> {
     const { signal, log } = this.#options
     const ask = async (): Promise<void> => {

@@ -1,3 +1,16 @@
+/**
+ * The validator's side of `hp-p2p invite`, by which operators approve a new node before its key is known.
+ *
+ * An invitation is a one-time key pair. The new node gets the secret half, and a validator stores only the public half
+ * and the expiry. The new node presents a claim, which is that key's signature over its own node key (join/claims.ts).
+ * The first node to take an invitation becomes its holder for good. While the holder keeps reporting that it is ready
+ * to vote, this validator's proposals approve adding it to the validators.
+ *
+ * In a closed network an invitation also lets its node connect: as a visitor of the inviter until it has taken the
+ * invitation, and then as the inviter's guest on all nodes. An invitation for an observer does only that. "Becoming a
+ * validator" in protocols/join.md has the rules.
+ */
+
 import * as v from 'valibot'
 import { AdminError, type InvitationRequest } from '../admin/index.js'
 import type { ConfigApproval, Hash, Ledger, PublicKey } from '../model/index.js'
@@ -26,7 +39,7 @@ const ENTRY = v.object({
 })
 type Entry = v.InferOutput<typeof ENTRY>
 
-/** The part that lets the holders of invitations into a closed network. */
+/** The component that lets the holders of invitations into a closed network: see guests.ts. */
 interface Host {
   readonly lists: Pick<GuestLists, 'hasRoomFor'>
   announce(): Promise<void>
@@ -45,7 +58,7 @@ export class Invitations implements LedgerListener, ApprovalSource {
   host: Host | null = null
   readonly #options: InvitationsOptions
   #entries: Entry[]
-  /** The times are by performance.now(). */
+  /** Until when each holder counts as ready, by performance.now(). */
   readonly #readyUntil = new WeakMap<Entry, number>()
   /** The node that has last shown an unused invitation. A repeated `join` comes with a new key. */
   readonly #visitors = new WeakMap<Entry, PublicKey>()
@@ -64,7 +77,7 @@ export class Invitations implements LedgerListener, ApprovalSource {
     return invitations
   }
 
-  /** Returns the node that has taken the invitation, or null. */
+  /** Stores an invitation unless it is known. Returns the node that has taken it, or null. */
   async approve({ key, expiresMs, admits }: InvitationRequest): Promise<PublicKey | null> {
     const known = this.#current().find((entry) => entry.key === key)
     if (known?.isClosed && !this.#isSpent(known))
@@ -105,7 +118,10 @@ export class Invitations implements LedgerListener, ApprovalSource {
     })
   }
 
-  /** Takes the claim of a stranger to a closed network. Returns the reason of a refusal, or null. */
+  /**
+   * Checks the claim of a node that wants to enter a closed network, and makes it a visitor. Returns the reason for a
+   * refusal, or null.
+   */
   enter(request: Uint8Array, from: PublicKey): string | null {
     try {
       const entry = this.#find(openClaim(request, this.#options.networkId, from).key, from)
@@ -156,11 +172,12 @@ export class Invitations implements LedgerListener, ApprovalSource {
     const isObserver = entry.admits === 'observer'
     entry.holder = holder
     entry.isClosed = isObserver || this.#isSpent(entry)
-    // The observer must be a guest from the moment in which it is no visitor.
+    // The observer stops being a visitor here, so it must become a guest in the same tick or it would be disconnected.
     await Promise.all([this.#save(), isObserver && this.host?.setObserver(holder, true)])
     if (entry.admits === 'validator') await this.host?.announce()
   }
 
+  /** An invitation is spent once its holder is, or has been, a validator. */
   #isSpent({ holder }: Entry): boolean {
     const { chain } = this.#options
     // A node that has skipped ledgers may never have seen the holder as a validator.
@@ -179,6 +196,7 @@ export class Invitations implements LedgerListener, ApprovalSource {
     return entries.length
   }
 
+  /** Drops the expired invitations, and returns the others. */
   #current(): Entry[] {
     this.#entries = this.#entries.filter(({ expiresMs }) => expiresMs > Date.now())
     return this.#entries

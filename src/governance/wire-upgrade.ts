@@ -1,3 +1,10 @@
+/**
+ * Raises the network's wire version automatically after a rolling update. The wire version is the version of the
+ * protocol and of the consensus rules, and is part of the agreed config. Once all validators are connected and support
+ * a newer version, this validator approves it in its proposals. The version in force also sets the oldest release that
+ * may connect. "Wire versions" in protocols/network.md has the rules.
+ */
+
 import type { Logger } from 'pino'
 import { abbreviate } from '../base/format.js'
 import type { ConfigApproval, Ledger, PublicKey } from '../model/index.js'
@@ -9,14 +16,14 @@ import type { ApprovalSource } from './approvals.js'
 
 type WireNetwork = Pick<Network, 'peer' | 'dropOutdated'>
 
-/** Moves the network to the newest wire version that every validator speaks. */
+/** Approves the newest wire version that every validator supports. */
 export class WireUpgrade implements LedgerListener, ApprovalSource {
   readonly #chain: Pick<Chain, 'agreed' | 'isValidator'>
   readonly #self: PublicKey
   readonly #log: Logger
   #network: WireNetwork | null = null
   #version: number
-  /** The last ledger. */
+  /** The number of the last closed ledger. */
   #seq: number
   /** The version that this validator approves, or 0. */
   #approved = 0
@@ -29,12 +36,12 @@ export class WireUpgrade implements LedgerListener, ApprovalSource {
     this.#version = this.#readVersion()
   }
 
-  /** The network is built later, because it asks this part which peers to accept. */
+  /** Attaches the network. It is built after this object, because it asks this object which peers to accept. */
   connect(network: WireNetwork): void {
     this.#network = network
   }
 
-  /** The oldest wire version that the network's state allows a peer. */
+  /** Returns the oldest wire version with which this peer may connect. */
   oldestFor(peer: PublicKey): number {
     if (this.#chain.isValidator(peer)) return this.#version
     return Math.max(this.#version, this.#approved)
@@ -46,22 +53,25 @@ export class WireUpgrade implements LedgerListener, ApprovalSource {
     const common = Math.min(WIRE.newest, ...this.#listValidators(others).map((key) => this.#versionOf(key)))
     const isPossible = this.#chain.isValidator(this.#self) && common > this.#version
     this.#approved = isPossible ? common : 0
-    // An older observer must part before the ledger that it could not follow, or it would not learn the reason.
+    // Disconnect older observers before the ledger that they could not read, so that they learn the reason.
     if (this.#approved > before) this.#network?.dropOutdated()
     return isPossible ? [{ kind: 'wire', version: common }] : []
   }
 
-  /** The only validator of a new network agrees on the wire version at its start, however long a round is. */
+  /**
+   * Requests a ledger immediately if an upgrade is approved. A new network with one validator then upgrades at its
+   * start, however long its rounds are.
+   */
   hasten(own: readonly ConfigApproval[], driver: { inputsWaiting(): void }): void {
     if (own.some(({ kind }) => kind === 'wire')) driver.inputsWaiting()
   }
 
-  /** True in a new network whose next ledgers will reach `version`, since all its validators are here and speak it. */
+  /** True in a new network that will soon reach `version`, because all its validators are connected and support it. */
   willReachSoon(version: number): boolean {
     return this.#seq < YOUNG_LEDGERS && this.#chain.agreed.unl.every((key) => this.#versionOf(key) >= version)
   }
 
-  /** Like `willReachSoon`, but the validators may still be meeting. */
+  /** Like `willReachSoon`, but assumes that the validators that are not connected yet support the version. */
   mayReachSoon(version: number): boolean {
     const versions = this.#chain.agreed.unl.map((key) => this.#versionOf(key))
     return this.#seq < YOUNG_LEDGERS && versions.every((own) => own === 0 || own >= version)
@@ -97,12 +107,16 @@ export class WireUpgrade implements LedgerListener, ApprovalSource {
     return this.#version < WIRE.programs ? 'without signed inputs and deploy' : 'without signed requests and events'
   }
 
-  /** Validators whose addition is approved count too, because one ledger could add them and shut them out. */
+  /**
+   * Lists the validators and the approved candidates. One ledger could otherwise add a candidate and also move to a
+   * version that it lacks.
+   */
   #listValidators(approvals: readonly ConfigApproval[]): PublicKey[] {
     const coming = approvals.flatMap((approval) => (approval.kind === 'add-validator' ? [approval.key] : []))
     return [...this.#chain.agreed.unl, ...coming]
   }
 
+  /** Returns the newest wire version that a node supports, or 0 if it is not connected. */
   #versionOf(key: PublicKey): number {
     return key === this.#self ? WIRE.newest : (this.#network?.peer(key).wireVersion ?? 0)
   }

@@ -1,3 +1,5 @@
+/** Turns a line of the node's JSON log (pino) into compact text for `hp-p2p logs` and the web console. */
+
 import { tryParseJson } from '../base/json.js'
 import type { LogSource } from './reader.js'
 

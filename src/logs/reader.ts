@@ -1,3 +1,5 @@
+/** Reads the end of a log file and follows it, like `tail -F`, for `hp-p2p logs` and the web console. */
+
 import { constants } from 'node:fs'
 import { type FileHandle, lstat, open } from 'node:fs/promises'
 import { readRange } from '../base/files.js'
@@ -7,7 +9,7 @@ import { errorCodeOf } from '../base/thrown.js'
 export const LOG_FILES = { node: 'node.log', stdout: 'contract.stdout.log', stderr: 'contract.stderr.log' } as const
 export type LogSource = keyof typeof LOG_FILES
 
-/** A follower reads this much at a time, and splits longer lines. */
+/** `next` reads at most this much at a time, and splits longer lines. */
 const CHUNK_BYTES = 256 * 1024
 const NEWLINE = 10
 

@@ -1,3 +1,10 @@
+/**
+ * Enforces the limits on connections and on observers (peers that are not validators), once a peer's key is known.
+ * Trusted peers, which are the validators and the configured peers, are admitted even when the node is full. It then
+ * evicts an untrusted peer from the IP address that has the most connections, so that one address cannot take all
+ * slots. protocols/greeter.ts calls this for each new connection, and again during the hello handshake.
+ */
+
 import type { Connection } from '@libp2p/interface'
 import type { PublicKey } from '../model/index.js'
 import { isRelayed } from './addresses/addresses.js'
@@ -55,10 +62,12 @@ export class Admission {
     return true
   }
 
+  /** True if this node is closed (`restrict`), and the peer is not among those that it admits. */
   isRestricted(peer: PublicKey): boolean {
     return isRestricted(this.#parts, peer)
   }
 
+  /** Returns the refusal to send in the hello handshake, or null if there is room for the peer. */
   refuse(peer: PublicKey, remote: string): HelloDecision | null {
     if (this.isRestricted(peer)) return RESTRICTED
     if (this.#parts.members.isTrusted(peer) || this.#parts.peers.countObservers() < this.#parts.limits.maxObservers)

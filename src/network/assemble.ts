@@ -1,3 +1,8 @@
+/**
+ * The composition root of the network layer: builds all its components in dependency order, and registers the layer's
+ * own protocols. `Network` in network.ts is the facade over the result.
+ */
+
 import { join } from 'node:path'
 import type { PrivateKey } from '@libp2p/interface'
 import { LevelDatastore } from 'datastore-level'

@@ -1,3 +1,8 @@
+/**
+ * The dependencies that all components of the network layer share: the options with their defaults, the limits, the
+ * log, the event emitter, the set of trusted peers, and the background tasks.
+ */
+
 import type { Logger } from 'pino'
 import { Emitter } from '../base/collections/index.js'
 import { openFilesMax } from '../base/rates/open-files.js'
@@ -19,7 +24,7 @@ const DEFAULT_OPTIONS = {
   stun: []
 } satisfies Partial<NetworkOptions>
 
-/** Events that only the parts of the network listen to. */
+/** Events that are internal to the network layer. */
 export interface InternalEvents {
   /** This node's addresses, or its offer to be a relay, have changed. */
   'self:addresses': null
@@ -30,7 +35,7 @@ export interface InternalEvents {
   'peer:discovered': { publicKey: PublicKey; addresses: string[] }
 }
 
-/** What every part of the network gets. */
+/** The base of every component's constructor argument. */
 export interface Context {
   self: PublicKey
   options: NetworkOptions & Required<Pick<NetworkOptions, keyof typeof DEFAULT_OPTIONS>>

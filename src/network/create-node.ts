@@ -1,4 +1,9 @@
-/** Configures the libp2p node: its transports, limits and services. */
+/**
+ * Creates the libp2p instance, with its transports, encryption, multiplexer and services. Dialling, connection limits
+ * and liveness are implemented in this folder instead, because they must favour validators, so libp2p's own versions
+ * are disabled or given generous limits here. The `repaired…` factories come from patches/.
+ */
+
 import { createServer } from 'node:net'
 import type { GossipSubComponents } from '@libp2p/gossipsub'
 import { type IdentifyComponents, identify } from '@libp2p/identify'
@@ -54,7 +59,7 @@ const SILENT: Logger = Object.assign(() => {}, {
   newScope: () => SILENT
 })
 
-/** Not started yet. Throws NetworkError 'bad-address' and 'not-installed'. */
+/** Returns a libp2p node that is not started yet. Throws NetworkError 'bad-address' or 'not-installed'. */
 export async function createNode(
   parts: NodeParts,
   privateKey: PrivateKey
@@ -130,7 +135,7 @@ export async function createNode(
     }
   })
   node.addEventListener('connection:open', ({ detail: connection }) => {
-    // Hello tells all that this node needs to know. Only hole punching waits for identify.
+    // Our hello handshake makes identify unnecessary, except that hole punching on relayed connections waits for it.
     if (isRelayed(connection.remoteAddr.toString())) node.services.identify.identify(connection).catch(() => {})
   })
   return node

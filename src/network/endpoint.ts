@@ -1,3 +1,8 @@
+/**
+ * A thin wrapper around the libp2p instance, which the other components use to dial with a deadline, to probe whether
+ * an address is reachable, and to list the addresses on which this node listens.
+ */
+
 import type { Connection, Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { needsRelay, publicFirst } from './addresses/addresses.js'
@@ -48,7 +53,7 @@ export class Endpoint {
     })
   }
 
-  /** Whether the address leads to the node that it names; the connection is closed at once. */
+  /** Tests whether the address leads to the node that it names. The connection is closed immediately. */
   async probe(address: Multiaddr, signal: AbortSignal): Promise<boolean> {
     this.#context.tasks.throwIfStopped()
     const text = address.toString()
@@ -75,7 +80,7 @@ export class Endpoint {
     return this.#listening.addresses
   }
 
-  /** The listeners or this machine's addresses have changed. */
+  /** Invalidates the cached addresses, after the listeners or this machine's addresses have changed. */
   forgetListening(): void {
     this.#listening = null
   }
@@ -88,6 +93,7 @@ export class Endpoint {
     return [...new Map(ports)].map(([port, suffix]) => ({ port, suffix }))
   }
 
+  /** True for a connection that `probe` has opened, on which no hello handshake must start. */
   isProbe({ direction, remoteAddr }: Connection): boolean {
     return direction === 'outbound' && this.#probes.has(remoteAddr.toString())
   }

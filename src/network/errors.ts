@@ -1,3 +1,7 @@
+/**
+ * The errors of the network layer: `NetworkError` for its own operations, and `RequestError` for a request to a peer.
+ */
+
 import { messageOf } from '../base/thrown.js'
 
 export type NetworkErrorCode =
@@ -44,8 +48,8 @@ const REQUEST_ERROR_CODES = [
 export type RequestErrorCode = (typeof REQUEST_ERROR_CODES)[number]
 
 /**
- * Why a request had no answer. 'refused': the peer's handler said no, with its words in the message. 'failed': the
- * peer's handler broke. 'closed': the stream or connection went away, or the caller's signal was aborted.
+ * Why a request had no answer. 'refused': the peer's handler declined, and the message has its reason. 'failed': the
+ * peer's handler threw an error. 'closed': the stream or connection was closed, or the caller's signal was aborted.
  */
 export class RequestError extends Error {
   override readonly name = 'RequestError'

@@ -1,3 +1,10 @@
+/**
+ * The peer-to-peer layer, built on libp2p. It keeps the node connected to the validators, also through NAT and relays,
+ * and offers broadcast (gossip) and request/response streams to the rest of the node. It knows nothing of consensus
+ * beyond the validator list (UNL). Start with network.ts for the interface, and assemble.ts for the components.
+ * protocols/network.md specifies the behaviour on the wire.
+ */
+
 export { PeerTimes } from '../base/rates/peer-rates.js'
 export { parseAddress } from './addresses/addresses.js'
 export { groupOf } from './addresses/eviction.js'

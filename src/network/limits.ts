@@ -1,3 +1,9 @@
+/**
+ * All tunable limits and timeouts of the network layer, with their defaults. A "share" is a fraction of this node's
+ * time, and its "burst" is how many ms may be used in one go. "Trusted" peers are the validators (the UNL) and the
+ * configured peers. protocols/network.md explains the values.
+ */
+
 /** The limits on what a peer may send, open, hold or request, and on how long it may take. */
 export interface NetworkLimits {
   /** Bytes of one gossip message without its frame; at most 4 MiB, above which gossipsub delivers nothing. */
@@ -25,10 +31,10 @@ export interface NetworkLimits {
   /** Memory that waits to be sent to all peers outside of the UNL together before the slowest one's stream is reset. */
   maxUnsentGossipBytes: number
 
-  /** Requests of one peer: sustained rate and burst, for a handler that names none. */
+  /** The sustained rate and the burst of one peer's requests, for a handler that sets no limit of its own. */
   requestsPerSecond: number
   requestsBurst: number
-  /** Requests of one peer in work at one time, over all handlers. */
+  /** The most concurrent requests of one peer, over all handlers. */
   maxParallelRequestsPerPeer: number
   maxRequestBytes: number
   maxResponseBytes: number
@@ -36,9 +42,9 @@ export interface NetworkLimits {
   dialTimeoutMs: number
   firstByteTimeoutMs: number
   totalTimeoutMs: number
-  /** A handler is told to stop after this time, and the stream is closed. */
+  /** A handler is aborted after this time, and the stream is closed. */
   handlerTimeoutMs: number
-  /** Silence of a reader or a writer in the middle of a response. */
+  /** How long a reader or a writer may stall in the middle of a response. */
   stallTimeoutMs: number
 
   maxConnections: number
@@ -50,7 +56,7 @@ export interface NetworkLimits {
   inboundConnectionsPerSecond: number
   /** Connected peers outside the UNL. */
   maxObservers: number
-  /** Nodes that this one serves as relay. */
+  /** The most nodes for which this one acts as a relay. */
   maxRelayed: number
   helloTimeoutMs: number
   upgradeTimeoutMs: number
@@ -91,7 +97,7 @@ export interface NetworkLimits {
    * Before that, its gossip streams are reopened at each third of this time.
    */
   noGossipTimeoutMs: number
-  /** Own status goes to the peers no more often than this. */
+  /** The shortest time between two announcements of this node's status. */
   statusIntervalMs: number
   /** Gossip that a peer does not wait for is held back this long, which is well below the wait for attestations. */
   deferredGossipMs: number
@@ -102,10 +108,10 @@ export interface NetworkLimits {
    */
   reachabilityDelayMs: number
 
-  /** Score at which a peer is cut and banned; penalties are in scores.ts. */
+  /** The score at which a peer is disconnected and banned. The penalties are in scores.ts. */
   banBelowScore: number
   banMs: number
-  /** Time in which a score falls back to half. */
+  /** The half-life with which a score decays towards zero. */
   scoreHalfLifeMs: number
 }
 

@@ -1,3 +1,8 @@
+/**
+ * The network layer's periodic work, in one place: a check of every component each second, pings, and peer exchange. It
+ * also reacts when this machine's IP addresses change.
+ */
+
 import { parseConfigured } from './addresses/addresses.js'
 import { LocalAddresses } from './addresses/local-address.js'
 import type { Parts } from './assemble.js'

@@ -1,7 +1,13 @@
+/**
+ * Knows which peers are trusted: the current validators (the UNL), and the peers that the operator configured. Trusted
+ * peers always get a connection slot, are redialled for ever, and do not share the budgets of strangers. A "transport"
+ * is a multiaddr without its final /p2p part.
+ */
+
 import type { PublicKey } from '../model/index.js'
 import type { LocalNode } from './types.js'
 
-/** The trusted peers: the validators of the UNL and the peers that the operator configured. They always get a connection slot. */
+/** The validators and the configured peers, by public key. */
 export class Members {
   readonly #node: Pick<LocalNode, 'validators'>
   readonly #configured = new Map<PublicKey, Set<string>>()
@@ -40,6 +46,7 @@ export class Members {
     return [...(this.#configured.get(peer) ?? [])]
   }
 
+  /** Records that a configured address belongs to this key, which makes the peer trusted. */
   bindConfigured(key: PublicKey, transport: string): void {
     const addresses = this.#configured.get(key) ?? new Set()
     this.#configured.set(key, addresses.add(transport))

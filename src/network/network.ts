@@ -1,3 +1,9 @@
+/**
+ * The facade through which the rest of the node uses the network layer: gossip, requests, information about peers, and
+ * the operator's controls. Peers are named by their public keys, and count as connected only after the hello handshake
+ * (peers/hello.ts). Most methods delegate to a component that assemble.ts has built.
+ */
+
 import { multiaddr } from '@multiformats/multiaddr'
 import { messageOf } from '../base/thrown.js'
 import type { PublicKey } from '../model/index.js'
@@ -54,7 +60,7 @@ async function failStart(cause: unknown, { listen }: NetworkOptions): Promise<ne
   throw new NetworkError('listen-failed', `the network could not start: ${messageOf(cause)}`, { cause })
 }
 
-/** The node's interface to its peers. assemble.ts builds the parts behind it. */
+/** The node's interface to its peers. */
 export class Network {
   readonly publicKey: PublicKey
   readonly peerId: string
@@ -89,7 +95,7 @@ export class Network {
     log.info({ addresses: this.addresses(), peerId: this.peerId }, 'the peer port is open')
   }
 
-  /** Closes every connection and the peer store. Idempotent; waits for what runs. */
+  /** Closes every connection and the peer store, and waits for background tasks. It is idempotent. */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop()
     return this.#stopped
@@ -130,12 +136,14 @@ export class Network {
     this.#parts.gossip.repeatTo(peer, topic, content)
   }
 
-  /** One handler a topic. 'reject' scores the sender down. Returns a function that removes it. */
+  /**
+   * Sets the topic's only handler, and returns a function that removes it. The result 'reject' penalises the sender.
+   */
   onGossip(topic: Topic, handler: GossipHandler): () => void {
     return this.#parts.gossip.intake.on(topic, handler)
   }
 
-  /** Whether two connected peers cannot reach each other. This node then forwards gossip between them. */
+  /** True if two connected peers cannot reach each other (a "cut"). This node then forwards gossip between them. */
   get hasCuts(): boolean {
     return this.#parts.gossip.intake.hasCuts
   }
@@ -175,27 +183,29 @@ export class Network {
     return this.#parts.peers.notes.total
   }
 
-  /** The keys that two nodes are known to use at once, possibly including this node's key. */
+  /** The keys that two nodes are known to use concurrently, possibly including this node's key. */
   duplicateKeys(): PublicKey[] {
     return this.#parts.greeter.duplicateKeys.list()
   }
 
-  /** Asks the peer how far it is. Throws RequestError. */
+  /** Requests the peer's current status, including its last ledger. Throws RequestError. */
   status(peer: PublicKey): Promise<PeerStatus> {
     return this.#parts.statusExchange.askStatus(peer)
   }
 
-  /** Tells the peers seq, lcl and role as `describe()` gives them now; at most every `statusIntervalMs`. */
+  /** Announces this node's current status to its peers, at most once in `statusIntervalMs`. */
   updateSelf(): void {
     this.#parts.statusExchange.announceStatus()
   }
 
-  /** The messages that have just come on the topic have lost their use, so peers that missed them are not offered them. */
+  /**
+   * Marks the messages just received on the topic as obsolete, so that they are not offered to peers that missed them.
+   */
   withdraw(topic: Topic): void {
     this.#parts.gossip.intake.withdraw(topic)
   }
 
-  /** The peer broke a rule; see scores.ts for what that costs. */
+  /** Penalises a peer for a protocol violation. scores.ts lists the penalties. */
   report(peer: PublicKey, rule: ScoreRule, detail: string): void {
     this.#parts.peers.report(peer, rule, detail)
   }
@@ -209,7 +219,7 @@ export class Network {
     return this.#parts.peers.keys()
   }
 
-  /** Connected peers; members of the UNL and configured peers that are not; peers that were refused or are banned. */
+  /** Describes the connected peers, all trusted peers, and the peers that were refused or are banned. */
   peers(): PeerInfo[] {
     const bans = this.#parts.scores.bans().map(({ publicKey }) => publicKey)
     const { members, peers } = this.#parts
@@ -283,7 +293,7 @@ export class Network {
     this.#parts.peers.disconnect(peer, 'disconnected', reason)
   }
 
-  /** Cuts the peer and keeps it out, also over restarts of this node. Throws NetworkError 'bad-key'. */
+  /** Disconnects the peer and refuses it from now on, also after a restart. Throws NetworkError 'bad-key'. */
   ban(peer: PublicKey, reason = 'banned by the operator', durationMs = DEFAULT_BAN_MS): void {
     toPeerId(peer)
     if (!(durationMs > 0)) throw new RangeError('a ban must last longer than 0 ms')
@@ -293,7 +303,7 @@ export class Network {
     this.#parts.peers.disconnectBanned(peer, words, durationMs)
   }
 
-  /** Lets the peer in again and dials it. False when it was not banned. */
+  /** Lifts a ban and dials the peer. Returns false if it was not banned. */
   unban(peer: PublicKey): boolean {
     const wasBanned = this.#parts.scores.unban(peer)
     this.#parts.bans.remove(peer)

@@ -1,4 +1,8 @@
-/** What keeps a node from voting, as it tells its peers. Only bits travel, so no peer chooses words that an operator reads. */
+/**
+ * Encodes the reasons why a node cannot vote, for the field `handicaps` of hello and status messages. They serve
+ * diagnosis and the guard on changes of the validators. They travel as a bit set, so that a peer cannot choose the text
+ * that an operator reads.
+ */
 
 /** The position in this list gives the bit, from the second lowest on. New entries go to the end. */
 const REASONS = [
@@ -15,7 +19,7 @@ const REASONS = [
 /** `other` stands for the bits of a later release. */
 export type NonVotingReason = (typeof REASONS)[number] | 'other'
 
-/** The lowest bit tells a node without handicaps from a release that knows none. */
+/** The lowest bit distinguishes a node that has no such reason from an older release that reports none. */
 const IS_REPORTED = 1
 const bitOf = (index: number): number => 2 << index
 
@@ -27,7 +31,7 @@ export function encodeNonVotingReasons(nonVotingReasons: readonly NonVotingReaso
   )
 }
 
-/** Returns the field for a hello or status, which is absent if the sender does not tell. */
+/** Returns the field for a hello or status, which is absent if the sender does not report it. */
 export function decodeNonVotingReasons(bits: number): { nonVotingReasons?: NonVotingReason[] } {
   if ((bits & IS_REPORTED) === 0) return {}
   const nonVotingReasons: NonVotingReason[] = REASONS.filter((_, index) => (bits & bitOf(index)) !== 0)

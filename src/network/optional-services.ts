@@ -1,4 +1,7 @@
-/** mDNS and WebRTC, which run only if the operator enables them. */
+/**
+ * mDNS discovery on the local network, and the WebRTC transport. Both run only if the operator enables them in hp.cfg.
+ */
+
 import type { PeerDiscovery } from '@libp2p/interface'
 import { type MulticastDNSComponents, mdns } from '@libp2p/mdns'
 import { isLoopback } from './addresses/addresses.js'

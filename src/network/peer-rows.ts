@@ -1,4 +1,8 @@
-/** What the operator sees of each peer. */
+/**
+ * Builds `PeerInfo`, the public description of one peer, from the peer table, the dialer, the scores and the address
+ * book. `hp-p2p peers` shows it, and other parts of the node read it through `Network.peer`.
+ */
+
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { PublicKey } from '../model/index.js'
 import { isRelayed, relayOf, transportName } from './addresses/addresses.js'
@@ -90,7 +94,7 @@ export function describePeer(key: PublicKey, { peers, dialer, scores, contacts, 
     bytesOut: bytes.out,
     lastError: error?.text ?? null,
     lastErrorAt: error?.atMs ?? null,
-    // The dialer repeats the words of a refusal, until a dial fails for another reason.
+    // The dialer keeps the text of a refusal as its last error, until a dial fails for another reason.
     ...(noted?.refusal !== undefined && noted.text === error?.text && { refusal: noted.refusal }),
     bannedUntil: ban === null ? null : Date.now() + Math.round(ban.leftMs),
     banReason: ban?.reason ?? null

@@ -1,10 +1,15 @@
+/**
+ * Peer reputation. Each protocol violation lowers a peer's score, which decays back towards zero, and a low score bans
+ * the peer for a while. The operator's bans are held here too; peers/ban-store.ts persists those.
+ */
+
 import { BoundedMap } from '../base/collections/index.js'
 import type { PublicKey } from '../model/index.js'
 import type { NetworkLimits } from './limits.js'
 
 /** The penalty for each offence. A peer at or below `limits.banBelowScore` (-100) is disconnected and banned for a while. */
 export const PENALTIES = {
-  /** A signature that does not verify: nobody sends one by accident. */
+  /** A signature that does not verify, which does not happen by accident. */
   'bad-signature': 25,
   /** Bytes that do not decode. */
   garbage: 34,
@@ -28,7 +33,7 @@ interface Score {
   atMs: number
 }
 
-/** Scores are zero or below and fall back towards zero by half in each `scoreHalfLifeMs`. */
+/** Holds the scores and the bans. Scores are zero or negative, and halve in each `scoreHalfLifeMs`. */
 export class PeerScores {
   readonly #limits: NetworkLimits
   /** The clock is monotonic, so that setting the wall clock back does not extend a ban. */
@@ -70,7 +75,7 @@ export class PeerScores {
     if (next !== undefined) this.#bans.delete(next[0])
   }
 
-  /** The ban is over and the score is clean. False when there was none. */
+  /** Lifts the ban and resets the score. Returns false if there was no ban. */
   unban(peer: PublicKey): boolean {
     this.#scores.delete(peer)
     return this.#bans.delete(peer)
@@ -98,7 +103,7 @@ export class PeerScores {
     const leftMs = ban.untilMs - this.#now()
     if (leftMs > 0) return leftMs
     this.#bans.delete(peer)
-    // After a ban the peer starts half way, so that a second offence cuts it sooner.
+    // After a ban the peer starts half way, so that a second offence bans it sooner.
     this.#scores.set(peer, { value: this.#limits.banBelowScore / 2, atMs: this.#now() })
     return 0
   }

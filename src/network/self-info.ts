@@ -1,3 +1,8 @@
+/**
+ * Builds this node's description of itself from the other components: its hello and status messages for peers, its
+ * dialable addresses, and the reachability report for the operator.
+ */
+
 import { randomBytes } from 'node:crypto'
 import { isRelayed, withPeerId } from './addresses/addresses.js'
 import { toPeerId } from './addresses/peer-id.js'
@@ -21,10 +26,10 @@ export interface SelfInfoParts extends Context {
   liveness: Liveness
 }
 
-/** What this node tells its peers and its operator about itself. */
+/** What this node reports about itself. */
 export class SelfInfo {
   readonly #parts: SelfInfoParts
-  /** Tells this start of the node from any other. */
+  /** A random id for this run of the node. Peers use it to detect restarts, and two nodes with one key. */
   readonly #instance = randomBytes(16).toString('hex')
   readonly #suffix: string
 
@@ -46,6 +51,10 @@ export class SelfInfo {
     return [...new Set(full)].slice(0, MAX_OWN_ADDRESSES)
   }
 
+  /**
+   * @param alone true if this node has no other working connection to the peer
+   * @param remote the peer's address as this node sees it
+   */
   hello(alone: boolean, remote: string): Omit<HelloInfo, 'protocolVersion'> {
     const { self, options, nat } = this.#parts
     return {

@@ -2,7 +2,10 @@ import type { Logger } from 'pino'
 import { NetworkError } from './errors.js'
 import { createStopper } from './wire/deadline.js'
 
-/** The background work of the network, which all ends with one signal. */
+/**
+ * Tracks the network layer's background promises and timers, so that `stop` can abort them all with one signal and wait
+ * until they have finished.
+ */
 export class Tasks {
   readonly #log: Logger
   readonly #stopping = createStopper()

@@ -1,3 +1,9 @@
+/**
+ * The types at the boundary of the network layer: its options, what it needs from the node (`LocalNode`), its events,
+ * and its descriptions of peers. The UNL is the list of validators, `seq` and `lcl` are the number and hash of the last
+ * closed ledger, and hello is the handshake on each new connection.
+ */
+
 import type { Logger } from 'pino'
 import type { KeyPair } from '../crypto/index.js'
 import type { Hash, PublicKey } from '../model/index.js'
@@ -25,13 +31,13 @@ export interface SelfDescription {
   lcl: Hash
   /** The recoveries that the operator has named. One that is not in the ledgers yet has the number 0. */
   recoveries?: { hash: Hash; seq: number }[]
-  /** What keeps the node from voting, or would if it were a validator. Releases before wire version 6 do not tell. */
+  /** What keeps the node from voting, or would if it were a validator. Releases before wire version 6 omit it. */
   nonVotingReasons?: NonVotingReason[]
-  /** The node has every ledger, and deletes none. Those releases do not tell this either. */
+  /** The node has every ledger, and deletes none. Those releases omit this too. */
   fullHistory?: boolean
 }
 
-/** What two nodes tell each other when they meet. */
+/** The message that each side sends in the hello handshake. */
 export interface HelloInfo extends SelfDescription {
   /** The oldest wire version that the sender offers. */
   protocolVersion: number
@@ -101,7 +107,7 @@ export interface PeerInfo {
   wireVersion: number | null
   /** The same in its last hello, even a refused one; null if there was none. */
   lastWireVersion: number | null
-  /** What it says keeps it from voting; null while not connected, and if its release does not tell. */
+  /** The reasons for not voting that it reports. Null while it is not connected, or if its release reports none. */
   nonVotingReasons: NonVotingReason[] | null
   /** Whether it says that it keeps every ledger; null in the same cases. */
   fullHistory: boolean | null
@@ -111,14 +117,14 @@ export interface PeerInfo {
   offersRelay: boolean | null
   /** Members of the UNL that it says it cannot reach. */
   unreached: PublicKey[]
-  /** 0 is good; -100 is cut and banned. */
+  /** A well-behaved peer has 0. At -100 it is disconnected and banned. */
   score: number
   /** Gossip and requests, without what libp2p itself sends; since the start of this node. */
   bytesIn: number
   bytesOut: number
   /** ms since the epoch. */
   connectedSince: number | null
-  /** Why it is not connected, and when that was, ms since the epoch. */
+  /** Why it is not connected, and the time of that error in ms since the epoch. */
   lastError: string | null
   lastErrorAt: number | null
   /** Set if the last error is a refusal at hello. The code may be any text of the peer. */
@@ -160,7 +166,7 @@ export interface ReachabilityInfo {
   source: 'config' | 'announce' | 'peers'
   /** IP addresses from which peers see this node. */
   observed: string[]
-  /** none: no NAT. cone: it keeps ports, symmetric: it does not, as far as it can be told. */
+  /** An estimate. `none`: there is no NAT. `cone`: the NAT preserves source ports. `symmetric`: it changes them. */
   natKind: 'none' | 'cone' | 'symmetric' | 'unknown'
   /** Full multiaddrs that others are told. */
   addresses: string[]

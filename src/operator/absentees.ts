@@ -1,18 +1,25 @@
-/** Names the validators that do not vote, each with its remedy. All words are this node's own; none come from a peer. */
+/**
+ * Explains to the operator which validators do not vote, why, and what to do about each. voters.ts finds the cause, and
+ * this file turns it into text for `status` and `doctor`. The remedy depends on whether ledgers still close. No text
+ * comes from a peer, so a hostile peer cannot give the operator instructions.
+ */
+
 import type { Absentee } from '../admin/index.js'
 import { explainAbstention, isAbstentionCause } from '../consensus/abstention.js'
 import type { NonVotingReason } from '../network/index.js'
 import { type Obstacle, Voters, type VotersView } from './voters.js'
 
-/** `forget-votes` ends these. */
+/**
+ * The reasons for which a validator abstains because it may have lost its earlier votes. `forget-votes` clears them.
+ */
 const LOST_VOTES: readonly NonVotingReason[] = ['journal-lost', 'ledgers-lost', 'parent-replaced']
 
 const ASK_IT = '`hp-p2p doctor` on that node'
 
-/** What the network can do without the absent validators. */
+/** Whether ledgers close without the absent validators. */
 type Outlook = 'closes' | 'halted' | 'halted-until-votes-are-forgotten'
 
-/** @param isStalled no ledger has closed for a long time */
+/** @param isStalled true if no ledger has closed for a long time */
 export function findAbsentees(node: VotersView, isStalled: boolean): Absentee[] {
   const { unl } = node.chain.agreed
   const size = { validators: unl.length, quorum: node.driver.quorum }

@@ -1,3 +1,9 @@
+/**
+ * Detects that the agreed time in the ledgers is ahead of the real clocks. Agreed time never goes back, so after
+ * validators with fast clocks are corrected, it nearly stands still until the clocks catch up. That would puzzle the
+ * operator, so the log, `status` and `doctor` explain it.
+ */
+
 import type { Logger } from 'pino'
 import type { NodeView } from './node-view.js'
 
@@ -34,7 +40,7 @@ function describeSpan(ms: number): string {
   return minutes > 1 ? `${minutes} minutes` : `${Math.floor(ms / 1000)} s`
 }
 
-/** Tells the log when agreed time is ahead of the clocks, and when they have reached it. */
+/** Logs when agreed time gets ahead of the clocks, and when they have caught up. */
 export class TimeWatch {
   readonly #node: View
   readonly #log: Logger
@@ -47,8 +53,9 @@ export class TimeWatch {
 
   poll(): void {
     const aheadMs = timeAheadMs(this.#node)
-    if (aheadMs > 0 === this.#isAhead) return
-    this.#isAhead = aheadMs > 0
+    const isAhead = aheadMs > 0
+    if (isAhead === this.#isAhead) return
+    this.#isAhead = isAhead
     if (this.#isAhead) this.#log.warn(describeTimeAhead(aheadMs))
     else this.#log.info('the clocks have reached agreed time, which advances normally again')
   }

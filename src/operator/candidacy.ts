@@ -1,4 +1,8 @@
-/** The invited node's side: it tells the validators that it is ready, until it is one of them. */
+/**
+ * Runs on a node that has joined with an invitation to become a validator. While the node is in sync and could vote, it
+ * reports that to the connected validators every second. They then approve its addition (governance/invitations.ts).
+ * The loop ends when the node is a validator or the invitation has expired.
+ */
 
 import { loadClaim, saveClaim, sendClaim } from '../governance/join/claims.js'
 import type { PublicKey } from '../model/index.js'
@@ -8,7 +12,7 @@ import type { NodeView } from './node-view.js'
 
 const INTERVAL_MS = 1000
 
-/** Resolves at once on a node without an invitation. */
+/** Resolves immediately on a node without an invitation. */
 export async function seekAdmission(node: NodeView, isSynced: () => boolean): Promise<void> {
   const { ledgers, chain, network, peers, publicKey, signal, log } = node
   const claim = await loadClaim(ledgers)

@@ -1,7 +1,15 @@
+/**
+ * Checks the validity dates of the TLS certificate chain on the users' port, so that the operator is warned before it
+ * expires.
+ */
+
 import { X509Certificate } from 'node:crypto'
 
 const DAY_MS = 86_400_000
-/** Automatic renewal comes much earlier, so a certificate that is this near its end was forgotten. */
+/**
+ * A certificate is about to expire in the last tenth of its life, but at most 14 days before its end. Automatic renewal
+ * happens much earlier.
+ */
 const NEAR_END = { share: 0.1, mostMs: 14 * DAY_MS }
 /** As for OpenSSL, a certificate that is commented out does not count. */
 const PEM = /^-----BEGIN CERTIFICATE-----\s*$[\s\w+/=]+^-----END CERTIFICATE-----/gm

@@ -1,4 +1,9 @@
-/** Shows programs to operators, and checks a program before this validator approves it. */
+/**
+ * The node's side of `hp-p2p deploy`: shows the deployed programs, and checks a program before this validator approves
+ * it. The node must have fetched every file, have the interpreter, and be able to replace its bin/. A quorum of
+ * approvals therefore means that a quorum can run the program. The advice on a failing program is here too.
+ */
+
 import { access } from 'node:fs/promises'
 import { join } from 'node:path'
 import { AdminError, type DeploymentsView, type ProgramView } from '../admin/index.js'
@@ -21,6 +26,7 @@ import type { NodeView } from './node-view.js'
 const SELF_UPGRADING =
   'a hotpocket contract is part of the agreed state and replaces itself: send it the new version as an input, and let it write the files, and bin_path in patch.cfg'
 
+/** Returns why this network accepts no deploy now, or null. */
 function checkDeployable({ chain, wire, approvals }: NodeView): string | null {
   if (chain.agreed.interface === 'hotpocket') return SELF_UPGRADING
   if (wireOf(chain.agreed) >= WIRE.programs) return null
@@ -66,7 +72,7 @@ export async function prepareApproval(node: NodeView, hash: Hash): Promise<void>
 }
 
 async function checkReadsState({ chain, programs }: NodeView, hash: Hash): Promise<void> {
-  // Naming the program in force takes an approval back, which must always be possible.
+  // Approving the program in force withdraws a pending approval, which must always be possible.
   if (hash === (chain.agreed.program ?? ORIGINAL_PROGRAM)) return
   await programs.faults.examine(hash)
   const refusal = programs.faults.checkProgram(hash)

@@ -1,4 +1,8 @@
-/** Shows the guests of a closed network, and takes the operator's changes to them. */
+/**
+ * The node's side of `hp-p2p peers guests`, `admit` and `expel`. A guest is a node that may connect to a closed network
+ * because a validator, its host, vouches for it. governance/guests.ts distributes the lists.
+ */
+
 import { AdminError, type GuestRow } from '../admin/index.js'
 import { checkKey } from '../crypto/index.js'
 import { OBSERVERS_MAX } from '../governance/join/guest-lists.js'
@@ -16,7 +20,7 @@ export function viewGuests({ guests, invitations, network, publicKey }: NodeView
   }))
 }
 
-/** Names the guests that have no other host than this validator. */
+/** Returns a warning for each guest that would lose its only host if `validator` were removed. */
 export function describeLostGuests({ config, guests }: NodeView, validator: PublicKey): string[] {
   const all = config.network.restrict ? guests.lists.list() : []
   const lost = all.filter(({ key }) => all.every((other) => other.key !== key || other.host === validator))
@@ -37,7 +41,9 @@ export async function admitGuest(node: NodeView, publicKey: PublicKey): Promise<
   return { publicKey }
 }
 
-/** Fails if the node can still connect, so that no script takes it for shut out. */
+/**
+ * Removes a guest. It throws if that node can still connect by other means, so that no script assumes it is shut out.
+ */
 export async function expelGuest(node: NodeView, publicKey: PublicKey): Promise<{ publicKey: PublicKey }> {
   const revoked = await node.invitations.revoke(publicKey)
   const wasGuest = (await node.guests.setObserver(publicKey, false)) || revoked > 0
@@ -49,6 +55,7 @@ export async function expelGuest(node: NodeView, publicKey: PublicKey): Promise<
   return { publicKey }
 }
 
+/** Returns why the node can still connect, or null if it cannot. */
 function checkShutOut({ config, chain, guests }: NodeView, key: PublicKey): string | null {
   if (chain.isValidator(key)) return 'it is a validator: `hp-p2p unl remove` it'
   if (!config.network.restrict) return 'this node admits everybody: set "restrict": true in hp.cfg on all nodes'

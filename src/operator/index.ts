@@ -1,3 +1,8 @@
+/**
+ * The entry point of src/operator, which holds what a node offers its operator: status, diagnosis, metrics and
+ * administrative operations. node.ts calls `serveOperator` once the node's components are built.
+ */
+
 import { type AdminSource, createAdminServer, type NodeLock } from '../admin/index.js'
 import type { Lifecycle } from '../replication/lifecycle.js'
 import { TimeWatch } from './agreed-time.js'

@@ -1,3 +1,5 @@
+/** Reads stored ledgers for the admin API and for programs that embed a node, and explains why a ledger is missing. */
+
 import { AdminError, type LedgerRef } from '../admin/index.js'
 import { type LedgerStore, type LedgerSummary, type LedgerView, summary, view } from '../ledger/index.js'
 

@@ -1,4 +1,9 @@
-/** Shows the agreed config to operators, and takes their approvals to change it. */
+/**
+ * The node's side of `hp-p2p unl`, `config set` and `deploy`. It shows the agreed config, the validator list (UNL) and
+ * the pending changes, and records the operator's approval of a change. An approval is this validator's vote: the
+ * change takes effect when a quorum has approved it. Approvals that are invalid are refused, and so are those that
+ * would halt the network, unless the operator forces them.
+ */
 
 import {
   AdminError,
@@ -78,8 +83,12 @@ function viewMember(node: NodeView, key: PublicKey, pending: PendingChangeView[]
     connected: self || peer.connected,
     synced: self ? !node.catchUp.active && node.executor.diverged === null : isSynced(node, key),
     seq,
-    change: change === undefined ? null : change.wish.kind === 'add-validator' ? 'add' : 'remove'
+    change: change === undefined ? null : directionOf(change)
   }
+}
+
+function directionOf({ wish: approval }: PendingChangeView): 'add' | 'remove' {
+  return approval.kind === 'add-validator' ? 'add' : 'remove'
 }
 
 function isSynced(node: NodeView, key: PublicKey): boolean | null {
@@ -108,7 +117,7 @@ export async function approve(
     if (danger !== null) notes.push(danger)
     if (wanted.kind === 'remove-validator') notes.push(...describeLostGuests(node, wanted.key))
   }
-  // The approval that this one replaces may stand in a signed proposal, and still come into force.
+  // The approval that this one replaces may already be in a signed proposal, so its program must stay in the store.
   const replaced = node.approvals.program
   if (wanted.kind === 'program' && replaced !== undefined) await node.programs.markUsed(replaced)
   try {

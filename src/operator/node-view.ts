@@ -1,3 +1,8 @@
+/**
+ * The components of a running node, as the code in src/operator uses them. node.ts supplies this object, so that this
+ * folder need not import the composition root. A few queries about the quorum that several files share are here too.
+ */
+
 import type { Logger } from 'pino'
 import type { QuorumStatus } from '../admin/index.js'
 import type { NodeConfig } from '../config/index.js'
@@ -77,7 +82,7 @@ export function recoveryWarnings(node: NodeView): string[] {
   return node.recoveries.warnings(validatorsPresent(node) >= node.driver.quorum)
 }
 
-/** Validators that this node is not in touch with. */
+/** Lists the validators that are not connected to this node. */
 export function missingValidators(node: Pick<NodeView, 'chain' | 'peers' | 'publicKey'>): PublicKey[] {
   const present = new Set([...node.peers.validators(), node.publicKey])
   return node.chain.agreed.unl.filter((key) => !present.has(key))

@@ -1,4 +1,7 @@
-/** What an operator does with a running node. */
+/**
+ * Implements the actions of the admin API on a running node. Connecting, banning and pinging peers, backups and exports
+ * are here; the others are delegated. Errors that the operator can act on are translated into `AdminError`.
+ */
 
 import { peerIdFromString } from '@libp2p/peer-id'
 import {
@@ -145,7 +148,7 @@ async function exportLedgers(
   })
 }
 
-/** @param asking aborted when the command that asked for the file has ended, as by Ctrl-C */
+/** @param asking aborted when the command that asked for the file has exited, for example on Ctrl-C */
 async function writeFile<T>(
   node: NodeView,
   path: string,

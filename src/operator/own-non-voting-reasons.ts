@@ -1,10 +1,16 @@
+/**
+ * Collects the reasons why this node cannot vote, such as a lost journal or a missing state. Peers receive them in
+ * every hello and status, so that their operators see why a validator is silent, and do not add an observer that could
+ * not vote. No rule of consensus reads them.
+ */
+
 import type { Programs } from '../governance/deploy/programs.js'
 import type { Network, NonVotingReason } from '../network/index.js'
 import type { ConsensusDriver } from '../replication/driver/consensus-driver.js'
 import type { Backlog } from '../replication/execution/backlog.js'
 import type { Executor } from '../replication/execution/executor.js'
 
-/** A shorter backlog is executed before anybody would call the wait a standstill. */
+/** A smaller execution lag clears long before it would count as a standstill. */
 const BACKLOG_MS = 5000
 
 interface Parts {
@@ -20,7 +26,10 @@ export class OwnNonVotingReasons {
   #parts: Parts | null = null
   #lastAnnounced = ''
 
-  /** These parts are built after the network, which asks this one what to say. No peer connects before. */
+  /**
+   * Attaches the components. They are built after the network layer, which needs this object, but before any peer
+   * connects.
+   */
   connect(parts: Parts): void {
     this.#parts = parts
   }
@@ -35,7 +44,10 @@ export class OwnNonVotingReasons {
     return nonVotingReasons
   }
 
-  /** Each ledger sends a status anyway, but a handicap may be the reason why no ledger closes. */
+  /**
+   * Sends a status to the peers if the reasons have changed. Each ledger sends one anyway, but these reasons may be why
+   * no ledger closes.
+   */
   poll(): void {
     const current = this.current.join()
     if (current !== this.#lastAnnounced) this.#parts?.network.updateSelf()

@@ -1,4 +1,12 @@
-/** Keeps changes of the validators and of the threshold from leaving the network without a quorum that votes. */
+/**
+ * Prevents changes of the validator list (UNL) or of the threshold that would halt the network. Such a halt could not
+ * be undone by another change, because that needs a quorum too. For example, adding a validator that is offline may
+ * raise the quorum above the number of validators that vote.
+ *
+ * The check runs twice: when the operator gives an approval, and again for every proposal that would carry it, because
+ * validators may fail while the approval waits for other operators. voters.ts judges who would vote.
+ */
+
 import { NOT_READY_YET } from '../admin/index.js'
 import { abbreviate } from '../base/format.js'
 import { applyApprovals, isFulfilled } from '../consensus/approvals.js'
@@ -24,7 +32,7 @@ export function checkApprovalSafety(node: VotersView, approval: ConfigApproval, 
   const voters = new Voters(node)
   const unready = checkCandidate(voters, approval, next)
   if (unready === null || approval.kind !== 'add-validator') return checkQuorum(voters, next)
-  // This may quote the peer, so the reason of a held approval, which the console shows to anybody, leaves it out.
+  // The last error may quote the peer. `checkProposalSafety` omits it, because the console shows its result to anybody.
   const { lastError } = node.network.peer(approval.key)
   return lastError === null ? unready : `${unready} (last error: ${lastError})`
 }
@@ -56,7 +64,8 @@ export function checkProposalSafety(
 function* listWorstOutcomes(voters: Voters, { unl, threshold }: Unl, approvals: ConfigApproval[]): Generator<Unl> {
   const keysOf = (kind: ConfigApproval['kind']): PublicKey[] =>
     approvals.flatMap((approval) => (approval.kind === kind && 'key' in approval ? [approval.key] : []))
-  const [joining, leaving] = [keysOf('add-validator'), keysOf('remove-validator')]
+  const joining = keysOf('add-validator')
+  const leaving = keysOf('remove-validator')
   for (const percent of [
     threshold,
     ...approvals.flatMap((approval) => (approval.kind === 'set' ? [approval.value] : []))
@@ -74,6 +83,7 @@ function* listWorstOutcomes(voters: Voters, { unl, threshold }: Unl, approvals: 
   }
 }
 
+/** Returns why a node whose addition is approved could not vote, or null. Other approvals pass. */
 function checkCandidate(voters: Voters, approval: ConfigApproval, { unl, threshold }: Unl): string | null {
   if (approval.kind !== 'add-validator') return null
   const obstacle = voters.findObstacle(approval.key, sizeOf(unl.length, threshold))
@@ -85,6 +95,7 @@ function checkCandidate(voters: Voters, approval: ConfigApproval, { unl, thresho
     : `${found}; ${NOT_READY_YET}`
 }
 
+/** Returns an error message if too few of these validators would vote, or null. */
 function checkQuorum(voters: Voters, { unl, threshold }: Unl): string | null {
   const size = sizeOf(unl.length, threshold)
   const absent = unl.flatMap((key) => {

@@ -1,3 +1,8 @@
+/**
+ * Warnings about common mistakes in setting up a node, which the log shows at the start, and `status` and `doctor`
+ * later.
+ */
+
 import { findWeakValidator } from '../codec/index.js'
 import { describeAbstention } from '../consensus/abstention.js'
 import { BLAKE3_WARNINGS } from '../crypto/index.js'
@@ -6,8 +11,8 @@ import { timeAheadMs } from './agreed-time.js'
 import type { NodeView } from './node-view.js'
 
 /**
- * Finds signs that hp.cfg does not do what its operator meant. The file only says how a network begins.
- * From then on, the UNL of the ledgers holds.
+ * Finds signs that hp.cfg does not do what its operator meant. Its `unl` only sets the validators of a new network.
+ * From then on, the validator list in the ledgers counts.
  */
 export function setupWarnings(
   node: Pick<NodeView, 'chain' | 'genesis' | 'publicKey' | 'config' | 'network'>

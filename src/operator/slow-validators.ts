@@ -1,3 +1,8 @@
+/**
+ * Describes slow validators for `status` and `doctor`, each with a remedy. Consensus marks a validator as slow when its
+ * messages keep arriving late, and stops waiting for it. This file only reports that.
+ */
+
 import type { Absentee, Finding } from '../admin/index.js'
 import type { PublicKey } from '../model/index.js'
 import type { NodeView } from './node-view.js'
@@ -6,7 +11,7 @@ type View = Pick<NodeView, 'driver' | 'network' | 'publicKey'>
 
 const TAKEN_BACK = 'the others wait for it again once it keeps up'
 
-/** Names the validators that ledgers do not wait for. One that is gone or silent has a better explanation already. */
+/** Lists the slow validators, except those already reported as not voting for another reason than lag. */
 export function findSlow(node: View, notVoting: readonly Absentee[]): Finding[] {
   const isExplained = (key: PublicKey): boolean =>
     notVoting.some(({ publicKey, cause }) => publicKey === key && cause !== 'lagging')

@@ -1,3 +1,9 @@
+/**
+ * Detects a standstill, in which no ledger has closed for much longer than a round should take, and names the
+ * validators that are missing or silent. It only reports, to the log, to `status` and to connected users, and has no
+ * effect on consensus.
+ */
+
 import type { Logger } from 'pino'
 import type { PublicKey } from '../model/index.js'
 import type { UserNotice } from '../users/index.js'
@@ -28,7 +34,7 @@ export function findStandstill(node: View): Standstill | null {
   const { silenceMs } = closes
   const thresholdMs = SILENCE_MS + agreed.roundtimeMs + (backlog.isExecuting ? agreed.execTimeoutMs : 0)
   if (silenceMs <= thresholdMs) return null
-  // More validators are ahead than may be faulty: the network goes on, and only this node lags.
+  // If more validators are ahead than may be faulty, the network is making progress, and only this node lags.
   if (agreed.unl.filter((key) => node.catchUp.isBehind(key)).length > agreed.unl.length - driver.quorum) return null
   const heard = new Set(driver.heardWithin(HEARD_MS))
   const present = new Set(node.peers.validators())
@@ -81,7 +87,7 @@ export class StandstillWatch {
     const standstill = findStandstill(this.#node)
     if (standstill === null) return
     const cause = describeCause(standstill)
-    // Validators may come and go every second.
+    // Report again only if the cause has changed, and not too often, because validators may come and go every second.
     if (
       this.#lastWarning !== null &&
       (this.#lastWarning.cause === cause || nowMs - this.#lastWarning.atMs < SILENCE_MS)

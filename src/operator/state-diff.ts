@@ -1,4 +1,8 @@
-/** Compares states, so that operators can find where two nodes differ. */
+/**
+ * The node's side of `hp-p2p state diff`: compares the contract's state on this node with a peer's, and lists the paths
+ * that differ. Operators use it to find out where a contract is not deterministic.
+ */
+
 import { AdminError, type StateDiffRequest, type StateDiffView, type StateRootView } from '../admin/index.js'
 import { contractPaths } from '../config/index.js'
 import type { LedgerStore } from '../ledger/index.js'
@@ -16,7 +20,7 @@ const PATH_SHOWN_MAX = 512
 /** The timeout for fetching the differences. */
 const DIFF_TIMEOUT_MS = 300_000
 
-/** The newest of the kept ledgers that agrees on a state. */
+/** Finds the newest stored ledger whose agreed state has this root. */
 export async function findStateRoot(ledgers: LedgerStore, root: Hash): Promise<StateRootView> {
   const to = ledgers.tip().seq
   let from = to

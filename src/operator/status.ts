@@ -1,3 +1,8 @@
+/**
+ * Connects a running node to the admin API (src/admin). It builds the JSON for `hp-p2p status`, `peers` and `state`
+ * from the node's components, derives the sync state, and gathers all current warnings for the operator.
+ */
+
 import type { AdminSource, NodeStatus, PeerRow, StateView, SyncState } from '../admin/index.js'
 import { VERSION } from '../base/package.js'
 import { contractPaths } from '../config/index.js'
@@ -23,7 +28,7 @@ import { findSlow } from './slow-validators.js'
 import { describeStandstill, findStandstill, type Standstill } from './standstill.js'
 import { findStateRoot } from './state-diff.js'
 
-/** A validator that closed no ledger for this long waits for others or catches up. */
+/** A node that has closed no ledger since its start counts as 'starting' for this long. */
 const STALL_MS = 3000
 /** A node whose executions lag by at most this long still counts as synced. */
 const LAG_MS = 500

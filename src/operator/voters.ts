@@ -1,4 +1,10 @@
-/** Judges whether a node votes, or would vote in another UNL. The guards of changes and all diagnoses rest on this. */
+/**
+ * Estimates whether a node votes, or would vote if it were a validator, and if not, why. The evidence is what this node
+ * sees: the connection, the reasons for not voting that the peer reports, its last ledger, and its recent consensus
+ * messages. quorum-guard.ts uses the result to refuse dangerous changes of the validator list (UNL), and absentees.ts
+ * to explain an outage. Consensus itself never uses it.
+ */
+
 import { forcesAbstention, isAbstentionCause } from '../consensus/abstention.js'
 import type { PublicKey } from '../model/index.js'
 import { WIRE, wireOf } from '../model/wire.js'
@@ -7,10 +13,16 @@ import type { NodeView } from './node-view.js'
 
 /** Validators resend their messages until the ledger closes: every second, or every four in a large network. */
 export const HEARD_MS = 5000
-/** A peer has told whom it cannot reach by this time after it connected. */
+/** By this time after connecting, a peer has reported which validators it cannot reach. */
 const REACH_REPORTED_MS = 10_000
 
-/** Why a node does not vote. */
+/**
+ * Why a node does not vote. Four of the causes need a definition:
+ * - `unreachable`: it is not connected to this node, but most other validators reach it. Otherwise it is `down`.
+ * - `frozen`: it is connected, but has stopped answering.
+ * - `cut-off`: it is connected to this node, but reaches too few of the others for a quorum.
+ * - `unheard`: it is connected and in sync, but sends no consensus messages.
+ */
 export type Obstacle =
   | { cause: 'down' | 'unreachable' | 'banned' | 'frozen' | 'cut-off' | 'unheard' }
   | { cause: 'refused'; by: 'us' | 'peer'; isOverRecovery: boolean }
@@ -28,19 +40,19 @@ export type VotersView = Pick<
   'chain' | 'closes' | 'driver' | 'nonVotingReasons' | 'network' | 'publicKey' | 'approvals'
 >
 
-/** One look at the nodes. It keeps what it has seen, so each question needs a new one. */
+/** A snapshot of the peers. It caches what it reads, so each evaluation needs a new instance. */
 export class Voters {
   readonly #node: VotersView
   readonly #isStalled: boolean
   readonly #peers = new Map<PublicKey, PeerInfo>()
 
-  /** @param isStalled no ledger closes, so that every validator that takes part repeats its messages */
+  /** @param isStalled true if no ledger closes, in which case every working validator keeps resending its messages */
   constructor(node: VotersView, isStalled = false) {
     this.#node = node
     this.#isStalled = isStalled
   }
 
-  /** Returns why the node would not vote in a UNL of this size, or null if nothing speaks against it. */
+  /** Returns why the node would not vote in a UNL of this size, or null if it probably would. */
   findObstacle(key: PublicKey, size: UnlSize): Obstacle | null {
     if (key === this.#node.publicKey) return findNonVotingReason(this.#node.nonVotingReasons.current, size)
     const peer = this.#peer(key)
@@ -84,7 +96,10 @@ export class Voters {
     return others.map((key) => this.#peer(key)).filter(({ isResponsive }) => isResponsive)
   }
 
-  /** The time in which a voting validator has surely spoken. It spans the last ledger, however long that took. */
+  /**
+   * The time within which a voting validator must have sent a message. It spans the last ledger, however long that
+   * took.
+   */
   get #windowMs(): number {
     const { closes } = this.#node
     return this.#isStalled ? HEARD_MS : HEARD_MS + closes.silenceMs + (closes.lastTookMs ?? 0)
@@ -99,7 +114,10 @@ export class Voters {
     return inUnl && (approvals.hasHeard(publicKey, ms) || driver.heardWithin(ms).includes(publicKey))
   }
 
-  /** A validator that tells of no handicap is believed until it has missed a ledger. */
+  /**
+   * True if the peer's silence is suspicious. A validator that reports no problem is believed until it has missed a
+   * ledger.
+   */
   #shouldBeHeard(peer: PeerInfo): boolean {
     if (!peer.inUnl) return false
     const { closes, driver } = this.#node

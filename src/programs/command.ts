@@ -1,3 +1,8 @@
+/**
+ * Resolves the executable that starts a program which came from another machine, by a join or a deploy. Its manifest
+ * may name an interpreter such as `python3`, or an absolute path that does not exist here.
+ */
+
 import { basename, delimiter, dirname, isAbsolute, join } from 'node:path'
 import { isFile, isReachable } from '../base/files.js'
 import { findInPath } from '../config/index.js'
@@ -25,10 +30,10 @@ async function findInSystem(name: string): Promise<string | null> {
 }
 
 /**
- * Finds what starts a deployed program. A deploy must not change the interpreter, so a bare name means the one of the
- * first program, or else what it would mean in hp.cfg.
+ * Finds the executable for a deployed program. A deploy must not change the interpreter, so a bare name means the
+ * original program's interpreter if the names match. Otherwise it is looked up as it would be for hp.cfg.
  *
- * @param original the binary of the first program, as `commandOf` gives it
+ * @param original the binary of the original program, as `commandOf` gives it
  */
 export async function findDeployedBinary(program: ProgramCommand, original: string): Promise<string> {
   const { command } = await chooseCommand(program)

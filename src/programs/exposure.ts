@@ -1,3 +1,8 @@
+/**
+ * The warning for operators who run a web server through the http adapter in an open network. Its HTTP requests are
+ * stored in ledgers, and any node that can connect may fetch those.
+ */
+
 export const CLOSING_ADVICE = 'set "restrict": true in hp.cfg on all nodes (SECURITY.md, "A closed network")'
 
 /** Says what strangers can take from a web server whose network is open. Returns null for any other program. */

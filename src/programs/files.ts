@@ -1,4 +1,9 @@
-/** Reads, checks and writes the files that a manifest lists. */
+/**
+ * File system operations on a program's bin/ folder: listing and hashing its files, comparing them with a manifest, and
+ * copying them. A program may have tens of thousands of small files, so these functions work on several files
+ * concurrently, and yield to the event loop regularly.
+ */
+
 import fs, { constants } from 'node:fs'
 import { copyFile, lstat, open, readdir } from 'node:fs/promises'
 import { dirname, join, posix } from 'node:path'
@@ -15,7 +20,10 @@ const CONCURRENT_FILES = 8
 /** Up to this size a file is read synchronously, which costs a fraction of the calls through the thread pool. */
 const SMALL_BYTES = 64 * 1024
 
-/** Works on several files at a time. After a failure no further work begins, and none is under way when this throws. */
+/**
+ * Runs `work` on the items with bounded concurrency. After a failure no further item is started, and the first error is
+ * thrown once the running ones have finished.
+ */
 export async function forEachFile<T>(items: readonly T[], work: (item: T) => Promise<unknown>): Promise<void> {
   let next = 0
   const errors: unknown[] = []
@@ -33,7 +41,8 @@ export async function forEachFile<T>(items: readonly T[], work: (item: T) => Pro
 /** Reads up to `length` bytes from `offset` of a file that is no link. */
 export async function readPart(place: string, offset: number, length: number): Promise<Buffer> {
   if (length > SMALL_BYTES) return await withOpen(open(place, OPEN_READ), (file) => readRange(file, offset, length))
-  const [fd, buffer] = [fs.openSync(place, OPEN_READ), Buffer.alloc(length)]
+  const fd = fs.openSync(place, OPEN_READ)
+  const buffer = Buffer.alloc(length)
   try {
     return buffer.subarray(0, readAtSync(fd, buffer, offset))
   } finally {
@@ -41,7 +50,7 @@ export async function readPart(place: string, offset: number, length: number): P
   }
 }
 
-/** Describes the file at `place` as the program's `path`. */
+/** Returns the manifest entry for the file at `place` on this machine, whose path in the program is `path`. */
 export async function describeFile(path: string, place: string): Promise<ContractFile> {
   const { size, mode } = fs.statSync(place)
   const hasher = createHasher()
@@ -82,7 +91,8 @@ export async function describeFiles(root: string): Promise<ContractFile[]> {
   const found = await listBelow(bin)
   const files: ContractFile[] = []
   await forEachFile(found.links, async (name) => {
-    const [path, target] = [`bin/${name}`, fs.readlinkSync(join(bin, name))]
+    const path = `bin/${name}`
+    const target = fs.readlinkSync(join(bin, name))
     const link = posix.join(dirname(path), target)
     files.push(linkEntry(path, target === targetOf(path, link) ? link : target))
   })

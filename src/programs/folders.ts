@@ -1,3 +1,5 @@
+/** Copies and empties whole folders without following links. The program store replaces bin/ with these at a deploy. */
+
 import fs, { constants } from 'node:fs'
 import { access, copyFile, lstat, readdir } from 'node:fs/promises'
 import { join } from 'node:path'

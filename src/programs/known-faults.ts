@@ -1,8 +1,12 @@
 /**
- * A program carries its own copy of a contract library or adapter, so updating a node does not mend it. This recognises
- * faulty copies. Those of release 0.4 and earlier state no version, so they are told by their string constants, which
- * survive bundlers, minifiers and compilers. Later ones state it: see scripts/state-versions.mjs.
+ * Recognises contract libraries and adapters of earlier releases that have known data-loss bugs. A program bundles its
+ * own copy of them, so updating the node does not fix it. Operators are warned, and a deploy is refused if the copy
+ * could not read the current state.
+ *
+ * Copies of release 0.4 and earlier state no version, so they are identified by their string constants, which survive
+ * bundlers, minifiers and compilers. Later copies state their version: see scripts/state-versions.mjs.
  */
+
 import fs from 'node:fs'
 import { open, readdir, stat } from 'node:fs/promises'
 import { join, relative } from 'node:path'
@@ -12,7 +16,7 @@ import { errorCodeOf } from '../base/thrown.js'
 export interface KnownFault {
   /** A faulty file has all of these texts. */
   marks: string[]
-  /** It has none of these, such as a text that came with the mend. */
+  /** A faulty file has none of these texts, such as one that was added by the fix. */
   lacks: string[]
   /** If this is set, only the file at this path can have the fault. */
   path?: string
@@ -20,13 +24,16 @@ export interface KnownFault {
   effect: string
   /** What to do before the next deploy, if that alone does not replace the file. */
   remedy?: string
-  /** If this is set, the fault harms only a store whose root begins so, but then for certain. Such a deploy is refused. */
+  /**
+   * If this is set, the fault affects only a key-value store whose root file begins with this text, but then for
+   * certain. Such a deploy is refused.
+   */
   cannotRead?: string
 }
 
 const REPLACE_LIBRARY = 'run `hp-p2p init . --libraries` in its project'
 const READS_LOG_BY_INDEX = 'does not hold what SQLite has committed'
-/** The adapter holds parts of the library, and keeps nothing in the store. */
+/** Identifies an adapter. It contains parts of the library, but does not use the key-value store. */
 const ADAPTER = 'hp-adapter-'
 
 const ADAPTER_VERSION = 'hp-p2p adapter, version '
@@ -89,6 +96,7 @@ function ignoreGone(error: unknown): null {
   throw error
 }
 
+/** Returns those of `TEXTS` that occur in the file. The pieces overlap, so that no text is missed at a boundary. */
 async function findTexts(file: string, buffer: Buffer): Promise<Set<string>> {
   const found = new Set<string>()
   // Opening a named pipe would block.

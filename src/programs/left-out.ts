@@ -1,4 +1,9 @@
-/** The names that never belong to a program. protocols/deploy.md lists them. */
+/**
+ * Decides which files are excluded when a program or an initial state is packaged for other nodes: likely secrets, and
+ * litter such as editors' backups and package managers' records, which differs between machines and would change the
+ * hash. protocols/deploy.md lists the rules.
+ */
+
 import { open } from 'node:fs/promises'
 import { readRange, withOpen } from '../base/files.js'
 
@@ -15,17 +20,19 @@ const BOOKKEEPING = [
 /** How pip begins a package's command. The second form serves a long path, or one with spaces. */
 const PIP_SCRIPT = /^#!(\/\S*python|\/bin\/sh\n'''exec')/
 
-/** A secret stays behind with a word to the user. Litter is not worth one. */
+/** Why a file is excluded. The user is told about a secret, whereas litter is dropped silently. */
 export type Omission = 'secret' | 'litter'
 
-/** Judges the last name of a path in bin/ or state/. Only at the top of bin/ is every hidden name taken for a secret. */
+/**
+ * Classifies the last component of a path in bin/ or state/. Directly in bin/, every hidden name counts as a secret.
+ */
 export function findOmission(path: string): Omission | null {
   const name = path.slice(path.lastIndexOf('/') + 1)
   if (LITTER.test(name) || (path.startsWith('bin/') && BOOKKEEPING.some((form) => form.test(path)))) return 'litter'
   return SECRET.test(name) || (name.startsWith('.') && path === `bin/${name}`) ? 'secret' : null
 }
 
-/** True if the path, or a folder above it, stays behind. */
+/** True if the path, or a folder above it, is excluded. */
 export function isLeftOut(path: string): boolean {
   const names = path.split('/')
   return names.some((_, index) => index > 0 && findOmission(names.slice(0, index + 1).join('/')) !== null)

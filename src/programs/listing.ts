@@ -1,4 +1,12 @@
-/** The one rule for which files belong to a program. protocols/deploy.md states it in words. */
+/**
+ * Walks a folder and produces the file list of a program's manifest. The commands that package a project and the node
+ * that serves its bin/ to joining nodes both use it, so they agree on which files belong to a program.
+ *
+ * Secrets and litter are excluded (left-out.ts). A symbolic link to something inside the program stays a link. A link
+ * to something outside becomes a copy, if the caller's `checkPublishable` allows its target. "What belongs to a
+ * program" in protocols/deploy.md has the full rules.
+ */
+
 import fs, { type Stats } from 'node:fs'
 import { readdir, realpath } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
@@ -21,7 +29,7 @@ import {
 export interface ListingOptions {
   /** Says why the file or folder at this real path may not be published, or returns null. */
   checkPublishable(real: string): string | null
-  /** Hears of an entry that cannot belong to a program. The listing goes on without it, unless this throws. */
+  /** Is called for an entry that cannot belong to a program. The listing continues without it, unless this throws. */
   onProblem(words: string): void
   /** Only the problems and limits are of interest: no file is read, and none is listed. */
   skipsContent?: boolean
@@ -33,7 +41,7 @@ export interface Listing {
   files: ContractFile[]
   /** Where each entry lies on this machine, by its path in the program. */
   sources: Map<string, string>
-  /** The paths that stay behind as likely secrets, or because they are sockets, pipes or devices. */
+  /** The paths that are excluded as likely secrets, or because they are sockets, pipes or devices. */
   leftOut: string[]
 }
 
@@ -48,9 +56,9 @@ export function listProgram(source: string, options: ListingOptions): Promise<Li
 }
 
 interface Entry {
-  /** In the program. */
+  /** The path in the program, such as bin/main.js. */
   path: string
-  /** On this machine. Only its last name may be a link. */
+  /** The path on this machine. Only its last component may be a link. */
   place: string
 }
 

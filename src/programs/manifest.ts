@@ -1,4 +1,10 @@
-/** The list that describes a program, and whose hash names it. protocols/deploy.md specifies it. */
+/**
+ * The manifest of a program: its command, its settings, and every file of bin/ with its hash. The hash of the encoded
+ * manifest identifies the program, and is what validators approve in a deploy. Manifests come from peers, so decoding
+ * accepts only the canonical form, and no path or link that leaves bin/. The last functions adapt a manifest to
+ * networks that still have older releases. protocols/deploy.md has the rules.
+ */
+
 import { posix } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { messageOf } from '../base/thrown.js'
@@ -123,7 +129,8 @@ function checkTree(files: ContractFile[]): void {
 /** True if any of the ascending paths lies below `folder`. */
 export function hasBelow(paths: readonly string[], folder: string): boolean {
   const prefix = `${folder}/`
-  let [low, high] = [0, paths.length]
+  let low = 0
+  let high = paths.length
   while (low < high) {
     const middle = (low + high) >>> 1
     if ((paths[middle] as string) < prefix) low = middle + 1
@@ -132,7 +139,7 @@ export function hasBelow(paths: readonly string[], folder: string): boolean {
   return paths[low]?.startsWith(prefix) === true
 }
 
-/** Accepts only known settings in their one spelling. @throws CodecError */
+/** Accepts only known settings in their canonical form. @throws CodecError */
 export function checkSettings(settings: string[]): string[] {
   try {
     if (isDeepStrictEqual(toSettings(parseSettings(settings)), settings)) return settings
@@ -190,7 +197,9 @@ export function describeTooNew(manifest: ContractManifest, wireVersion: number):
   return `the program has ${feature}, which older releases cannot take, and the network is at wire version ${wireVersion}: update all validators, so that it moves to ${needed}`
 }
 
-/** Release 0.3 refuses a program with the setting `frames`. Without it, each node finds that out by itself. */
+/**
+ * Removes the setting `frames`, which release 0.3 refuses. Without it, each node detects the program's framing itself.
+ */
 export function withoutFramesSetting({ settings: all = [], ...rest }: ContractManifest): ContractManifest {
   const settings = all.filter((setting) => keyOfSetting(setting) !== 'frames')
   return { ...rest, ...(settings.length > 0 && { settings }) }

@@ -1,4 +1,10 @@
-/** What a node shows of a bin/ to its peers. */
+/**
+ * Reads a program's manifest and files for the peers that request them. Peers choose the paths, so this file is what
+ * keeps them from reading anything else: each path is resolved through its links, and refused if it lies outside the
+ * program's root or among the node's private files. For the original program, which is whatever the operator put into
+ * bin/, likely secrets are refused too.
+ */
+
 import fs from 'node:fs'
 import { realpath } from 'node:fs/promises'
 import { isAbsolute, join, relative, sep } from 'node:path'
@@ -23,7 +29,7 @@ async function createPublishCheck(dir: string, secrets: string[]): Promise<Publi
   }
 }
 
-/** Unlike a deployed program, the original is whatever the operator has put into bin/. Its secrets must stay here. */
+/** Returns the root of the original program, and a check that also withholds likely secrets and the TLS key. */
 async function openOriginal(config: NodeConfig): Promise<{ root: string; checkPublishable: PublishCheck }> {
   const root = await findOriginalRoot(config.dir)
   const checkPrivate = await createPublishCheck(root, config.users.tls === null ? [] : [config.users.tls.keyPath])
@@ -35,7 +41,7 @@ async function openOriginal(config: NodeConfig): Promise<{ root: string; checkPu
 /**
  * Describes the original program, which hp.cfg names.
  *
- * @param onWithheld hears of each entry of bin/ that peers do not get
+ * @param onWithheld is called for each entry of bin/ that peers do not get
  * @throws NodeError when there is too much of it
  */
 export async function readManifest(

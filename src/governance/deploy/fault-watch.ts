@@ -1,3 +1,10 @@
+/**
+ * Checks this node's programs for bundled libraries and adapters with known data-loss bugs, which
+ * programs/known-faults.ts recognises. The findings on the running program go to the log, `status` and `doctor`. A
+ * finding on a program that the operator has approved holds that approval back, if the program could not read the
+ * current state.
+ */
+
 import type { Logger } from 'pino'
 import { BoundedMap } from '../../base/collections/index.js'
 import { messageOf } from '../../base/thrown.js'
@@ -14,7 +21,7 @@ import {
 } from '../../programs/known-faults.js'
 import { ProgramStore } from './store.js'
 
-/** A node approves one program at a time. One whose findings were dropped is examined again. */
+/** The size of the cache of findings. A node approves one program at a time, and an evicted one is examined again. */
 const EXAMINED_MAX = 16
 
 /** Examines a node's copy of a program. One that the node has yet to fetch has no files, and so no faults. */
@@ -43,8 +50,8 @@ function reportFailure(error: unknown): FaultReport {
 }
 
 /**
- * Knows the faults of the program in bin/, and of those that this node approves. It looks in the background, because
- * executions and proposals must not wait for it.
+ * Caches the faults of the program in bin/, and of the programs that this node approves. It scans in the background,
+ * because executions and proposals must not wait for it.
  */
 export class FaultWatch {
   #faulty: FaultyFile[] = []
@@ -73,7 +80,7 @@ export class FaultWatch {
     return this.reports
   }
 
-  /** Called whenever bin/ may hold another program. */
+  /** Schedules a scan. It is called whenever bin/ may hold another program. */
   rescan(): void {
     this.#scanning = this.#scanning.then(() => this.#scan())
   }
@@ -86,8 +93,8 @@ export class FaultWatch {
   }
 
   /**
-   * Says why the program must not come into force on the present state, or returns null. Each proposal asks anew,
-   * because it follows the execution of the last ledger: it thus judges the very state that the program would get.
+   * Returns why the program must not be deployed on the current state, or null. This runs for each proposal. A proposal
+   * follows the execution of the last ledger, so the check sees exactly the state that the program would get.
    */
   checkProgram(hash: Hash): string | null {
     const found = this.#approved.get(hash)

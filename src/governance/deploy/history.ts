@@ -1,3 +1,11 @@
+/**
+ * Reconstructs the history of deploys from the milestones, which are the ledgers that changed the agreed config. The
+ * admin API shows this history, and the node uses it to decide which stored programs to keep.
+ *
+ * The first execution of a new program is its trial. If that fails or is void (the validators agreed on no result), the
+ * next ledger undoes the deploy. The return to the old program appears as a further entry in the history.
+ */
+
 import type { Deployment } from '../../admin/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { isOnTrial } from '../../consensus/trial.js'
@@ -25,7 +33,7 @@ export function isUndone(deployment: Deployment | undefined): deployment is Depl
   return deployment?.trial === 'failed' || deployment?.trial === 'void'
 }
 
-/** Finds the last deployment that operators asked for. */
+/** Finds the last deploy that operators asked for, skipping the automatic return after a failed trial. */
 export function findLastDeploy(deployments: Deployment[]): Deployment {
   return deployments.at(isUndone(deployments.at(-2)) ? -2 : -1) as Deployment
 }
@@ -35,7 +43,10 @@ export function withoutUndone(deployments: Deployment[]): Deployment[] {
   return deployments.filter((deployment, index) => !isUndone(deployment) && !isUndone(deployments[index - 1]))
 }
 
-/** Selects the programs of the ledgers from `firstSeq` on, and the latest programs. Failed ones push out none that worked. */
+/**
+ * Selects the programs to keep: those that ran the ledgers from `firstSeq` on, and the latest ones. Undone deploys do
+ * not count among the latest, so they cannot displace a program that worked.
+ */
 export function selectKept(deployments: Deployment[], firstSeq: number): Hash[] {
   const oldest = deployments.findLastIndex(({ seq }) => seq <= firstSeq)
   const kept = [...withoutUndone(deployments).slice(-RECENT_KEPT), ...deployments.slice(Math.max(0, oldest))]

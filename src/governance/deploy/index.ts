@@ -1,3 +1,8 @@
+/**
+ * Wires up the components of program deployment when the node starts: the store on disk, the transfer between peers,
+ * the scan for known faults, and `Programs`, which installs the agreed program. protocols/deploy.md has the rules.
+ */
+
 import type { Logger } from 'pino'
 import type { NodeConfig } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
@@ -31,7 +36,7 @@ export async function openPrograms(parts: DeployParts): Promise<Programs> {
   const sources = () => [...new Set([...peers.validators().sort(() => Math.random() - 0.5), ...network.connected()])]
   const fetcher = new ProgramFetcher({ network, store, sources, log })
   const findNeeded = async () => {
-    // The deployments are read last, because a ledger may turn an approval into one meanwhile.
+    // The deployments are read last, because a ledger may deploy the approved program in the meantime.
     const approved = approvals.program === undefined ? [] : [approvals.program]
     const agreedMs = (await ledgers.header(ledgers.tip().seq))?.timeMs ?? 0
     return { hashes: [...approved, ...selectKept(await readDeployments(ledgers), ledgers.first())], agreedMs }

@@ -1,3 +1,13 @@
+/**
+ * Switches the contents of bin/ when the network deploys another program. The agreed config names the program by its
+ * hash. Before each execution the executor calls `prepare`, which fetches that program if necessary and installs it.
+ * The "original" program is the one that the operator put into bin/ before any deploy; an undefined hash means it.
+ *
+ * Read-only requests run concurrently with executions, and must never see a half-written bin/. They therefore go
+ * through `use`: a switch waits for the reads in progress, and new reads wait for the switch. If a program cannot be
+ * installed, `problem` says why, and the node executes nothing until a later `prepare` succeeds.
+ */
+
 import type { Logger } from 'pino'
 import { messageOf } from '../../base/thrown.js'
 import type { DeployedProgram } from '../../contract/index.js'
@@ -13,7 +23,7 @@ export interface ProgramsOptions {
   store: ProgramStore
   fetcher: ProgramFetcher
   faults: FaultWatch
-  /** What starts the first program. */
+  /** The executable of the original program. */
   originalBinary: string
   /** Lists the programs that the store must keep, with the time of a ledger that the list takes into account. */
   findNeeded: () => Promise<{ hashes: Hash[]; agreedMs: number }>
@@ -26,7 +36,7 @@ export interface Installed {
   program?: DeployedProgram
 }
 
-/** Keeps the program in bin/ that the next execution needs. Everywhere here, an undefined hash means the original. */
+/** Ensures that bin/ holds the program that the next execution needs. */
 export class Programs {
   readonly store: ProgramStore
   readonly fetcher: ProgramFetcher
@@ -40,7 +50,7 @@ export class Programs {
   #replaced: Installed | null = null
   #preparing: Promise<Installed | null> | null = null
   #switching: Promise<void> | null = null
-  /** `markUsed` and `prune` take turns, so that no program goes after it was marked. */
+  /** Serialises `markUsed` and `prune`, so that no program is removed just after it was marked. */
   #tidying: Promise<unknown> = Promise.resolve()
   readonly #reads = new Set<Promise<unknown>>()
   #problem: string | null = null
@@ -98,12 +108,18 @@ export class Programs {
     )
   }
 
-  /** After a failed trial, the state is ready for the old program a moment before bin/ is. */
+  /**
+   * True if `hash` is the program that the last switch replaced. After a failed trial, the state is rolled back for
+   * that program slightly before bin/ is, so a read must wait.
+   */
   #isReturningTo(hash: Hash | undefined): boolean {
     return this.#replaced !== null && this.#replaced.program?.hash === hash
   }
 
-  /** Keeps a program whose approval begins or ends now, for as long as that approval can count. */
+  /**
+   * Protects a program from pruning when its approval is given or withdrawn, for as long as that approval can still
+   * count.
+   */
   markUsed(hash: Hash): Promise<void> {
     return this.#tidy(() => this.store.markUsed(hash))
   }

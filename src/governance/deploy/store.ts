@@ -1,3 +1,12 @@
+/**
+ * The content-addressed store of deployed programs on disk, and the code that copies one of them into the node's bin/.
+ * A program is written to a draft folder, verified, synced and then renamed, so it is stored completely or not at all.
+ *
+ * Before the first deploy overwrites bin/, the operator's original program is saved and a marker file is created. While
+ * that file exists, bin/ belongs to a deployed program and is verified after each start, so a crash during a switch
+ * does no harm. "On disk" in protocols/deploy.md has the layout.
+ */
+
 import { mkdir, readFile, rename, utimes, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
@@ -26,7 +35,7 @@ import { NodeError } from '../../replication/errors.js'
 const DRAFT = 'draft-'
 /** A draft of this age was left by a killed process. */
 const DRAFT_MAX_MS = 24 * 3_600_000
-/** This many programs are kept without a need, because an approval may be on its way. */
+/** This many unneeded programs are kept, because the operator may be about to approve one of them. */
 const SPARE_MAX = 4
 /** A program stays until the ledgers' time is this far past its last use. It allows for clocks that differ. */
 const UNUSED_MIN_MS = 3_600_000
@@ -107,23 +116,23 @@ export class ProgramStore {
     await copyFiles(changed, (path) => join(this.rootOf(hash), path), this.#dir)
   }
 
-  /** Stores the program in bin/ anew, if its stored copy is lost or damaged. */
+  /** Copies the program in bin/ back into the store, if its stored copy is lost or damaged. */
   addInstalled(manifest: ContractManifest): Promise<void> {
     return this.add(manifest, (root) => copyFiles(manifest.files, (path) => join(this.#dir, path), root))
   }
 
-  /** Gives bin/ back to the original program. */
+  /** Restores the original program in bin/. */
   async uninstall(): Promise<void> {
     if (!(await isDeployed(this.#dir))) return
     const { bin, originalProgram, deployedMark } = contractPaths(this.#dir)
     await this.#fillBin(originalProgram)
-    // Nothing checks the original later, so it must be durable before the mark goes.
+    // The original has no manifest to be verified against later, so it must be durable before the marker is removed.
     await syncFolder(bin)
     await removeAll(deployedMark)
     await syncDir(this.#folder)
   }
 
-  /** Keeps a stored program from `prune` as long as one that was just added. */
+  /** Updates a program's time of last use, so that `prune` treats it as newly added. */
   async markUsed(hash: Hash): Promise<void> {
     const root = this.rootOf(hash)
     if (!(await exists(root))) return

@@ -1,4 +1,9 @@
-/** Both sides of the protocol `program`, which protocols/deploy.md specifies. */
+/**
+ * Transfers deployed programs between nodes: both sides of the protocol `program` (protocols/deploy.md). A node fetches
+ * a program when its operator approves it or a ledger needs it. Any peer may supply it, because the program's hash
+ * authenticates the manifest, and the manifest authenticates each file.
+ */
+
 import type { Logger } from 'pino'
 import { BoundedMap } from '../../base/collections/index.js'
 import { hashOf } from '../../codec/index.js'

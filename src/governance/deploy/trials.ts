@@ -1,3 +1,10 @@
+/**
+ * The node's local bookkeeping for trials. The first execution of a newly deployed program is its trial, and if that
+ * fails, consensus returns to the old program (src/consensus/trial.ts). Ledgers record only that it failed, so this
+ * file stores the local reason and the program's last lines of stderr for `status`. It also drops a stored approval
+ * that a later deploy has overtaken, so that a restarted node does not approve the failed program again.
+ */
+
 import { join } from 'node:path'
 import type { Logger } from 'pino'
 import * as v from 'valibot'
@@ -49,7 +56,8 @@ export class Trials implements LedgerListener {
     const last = findLastDeploy(await readDeployments(ledgers))
     if (isUndone(last)) trials.#undone = { hash: last.hash, seq: last.seq, result: last.trial }
     trials.#failure = await readStored(ledgers, META_FAILURE, FAILURE)
-    // A node that crashed at a deploy's ledger, or skipped it, still has its approval. The config no longer shows that.
+    // A node that crashed at a deploy's ledger, or skipped it, still holds its approval, and after a failed trial the
+    // config does not show the deploy. Approving the program in force withdraws that approval.
     const approvedAfter = await readStored(ledgers, META_APPROVED_AFTER, v.number())
     if (approvedAfter !== null && approvedAfter < last.seq)
       await approvals.add({ kind: 'program', hash: chain.agreed.program ?? ORIGINAL_PROGRAM }, chain.agreed)
@@ -64,13 +72,15 @@ export class Trials implements LedgerListener {
     return { ...this.#undone, reason: own?.reason ?? null, printed: own?.printed ?? [] }
   }
 
-  /** Must come before an approval is stored, so that only later deploys end that approval. */
+  /**
+   * Records the latest deploy. Call this before an approval is stored, so that only later deploys cancel that approval.
+   */
   async noteApproval(): Promise<void> {
     const { ledgers } = this.#options
     await writeStored(ledgers, META_APPROVED_AFTER, findLastDeploy(await readDeployments(ledgers)).seq)
   }
 
-  /** Runs the execution of a ledger. If it is a trial and fails, its reason and last words are kept. */
+  /** Runs a ledger's execution. If it is a trial and fails, stores the reason and the last lines of stderr. */
   async watch<Run extends { reason: string | null }>(
     { header: { seq }, config }: Ledger,
     execute: () => Promise<Run | null>
@@ -84,7 +94,7 @@ export class Trials implements LedgerListener {
     const after = await measure()
     // A log that has shrunk was rotated.
     const bytes = Math.min(PRINTED.bytes, after < before ? after : after - before)
-    // The byte before the new lines ends an old one, which the reader leaves out.
+    // Read one byte more: the reader drops its first line as incomplete, and that is then the end of an old line.
     const printed = bytes === 0 ? [] : await readLastLines(path, PRINTED.lines, bytes + 1).catch(() => [])
     this.#failure = { seq, reason: run.reason, printed }
     await writeStored(this.#options.ledgers, META_FAILURE, this.#failure)

@@ -1,4 +1,9 @@
-/** A claim proves that a node holds an invitation. It names that node, so no validator can use it for another. */
+/**
+ * Creates, sends and verifies claims. A claim proves that a node holds an invitation: it is a signature by the
+ * invitation's secret key over the network id and the new node's public key. Because it names that node, a validator
+ * that sees it cannot reuse it for another one. ../invitations.ts is the receiving side.
+ */
+
 import * as v from 'valibot'
 import { decodeCanonical, hashOf, hashToBytes, SIGNING_DOMAINS, signingBytes } from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
@@ -57,7 +62,11 @@ export function openClaim(
   throw new RequestError('refused', 'the claim is not valid')
 }
 
-/** A claim may be repeated, so one that got no answer is. @throws RequestError with the validator's reason */
+/**
+ * Sends a claim, and retries after a timeout. That is safe because claims are idempotent.
+ *
+ * @throws RequestError with the validator's reason
+ */
 export async function sendClaim(
   network: Pick<Network, 'request'>,
   peer: PublicKey,

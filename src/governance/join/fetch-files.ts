@@ -1,3 +1,9 @@
+/**
+ * Downloads a program's manifest and files from peers, both for `hp-p2p join` and for deployed programs. Small files
+ * are requested in batches, and large ones in pieces. Every file is verified against its hash in the manifest. `Fetch`
+ * chooses the peer for each request, and replaces one that is slow or fails. join-services.ts is the server.
+ */
+
 import { type FileHandle, open, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
@@ -109,7 +115,10 @@ export class FileFetch {
     return this.#get(file.path, (turn) => this.#askForPiece(turn, file, offset))
   }
 
-  /** Each source writes its own draft, and the first draft with the right hash becomes the file. */
+  /**
+   * Fetches a whole file from a single peer. Each peer's attempt has its own draft, and the first with the right hash
+   * is kept.
+   */
   async #getWhole(file: ContractFile, path: string, dir: string): Promise<void> {
     const drafts: string[] = []
     try {

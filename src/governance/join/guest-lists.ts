@@ -1,11 +1,20 @@
-/** Who may enter a closed network besides its validators. protocols/join.md has the rules. */
+/**
+ * Stores and merges the guest lists that say who may connect to a closed network besides its validators. Each validator
+ * (the host) has a list of its own, and a node admits the union of the current validators' lists. ../guests.ts
+ * exchanges the lists with peers.
+ *
+ * A validator that is removed must lose its access, even if it first came as a guest. So a key leaves all lists when it
+ * becomes a validator, and a list from a peer that has missed a change of the validators is ignored. "Guests" in
+ * protocols/join.md has the rules.
+ */
+
 import * as v from 'valibot'
 import type { Ledger, PublicKey } from '../../model/index.js'
 import { prefixOf } from '../../model/network-id.js'
 import type { Chain, LedgerListener } from '../../replication/driver/chain.js'
 import { type MetaStore, readStored, writeStored } from '../../replication/stored-json.js'
 
-/** A node has as many places for observers. */
+/** The most observers that one validator may host. It equals a node's limit on connected observers. */
 export const OBSERVERS_MAX = 128
 /** A list also has the holders of open invitations. */
 export const GUESTS_MAX = OBSERVERS_MAX + 256
@@ -39,8 +48,9 @@ export interface GuestListsOptions {
 }
 
 /**
- * A new node's ledgers may end before its inviter became a validator. It admits that node until it has come as far.
- * Nothing proves `untilSeq`, so the time of the join is a second bound. A liar would otherwise stay after its removal.
+ * Records the validator that invited this node. The new node's ledgers may end before the inviter became a validator,
+ * so the inviter is admitted until they reach `untilSeq`. That number is only the inviter's word, so the time of the
+ * join is a second bound. A lying inviter would otherwise stay admitted after its removal.
  */
 export function saveInviter(store: MetaStore, key: PublicKey, untilSeq: number): Promise<void> {
   return writeStored(store, META.inviter, { key, untilSeq, untilMs: Date.now() + CLOCK_SLACK_MS })
@@ -48,7 +58,9 @@ export function saveInviter(store: MetaStore, key: PublicKey, untilSeq: number):
 
 const isLive = ({ untilMs }: Guest): boolean => untilMs === 0 || Date.now() < untilMs
 
-/** Keeps this node's guests, and the last list of each other validator, which holds while that one is away. */
+/**
+ * Stores this node's guests, and the last list of each other validator, which stays valid while that one is offline.
+ */
 export class GuestLists implements LedgerListener {
   /** The holders of this node's open invitations. */
   invited: () => Guest[] = () => []
@@ -74,7 +86,7 @@ export class GuestLists implements LedgerListener {
     return lists
   }
 
-  /** What this node tells its peers. */
+  /** The list that this node sends to its peers. */
   get own(): GuestList {
     const { ledgers, chain } = this.#options
     const all = [...this.#observers.map((key) => ({ key, untilMs: 0 })), ...this.invited()]
@@ -94,7 +106,8 @@ export class GuestLists implements LedgerListener {
   /** The keys that this node admits besides the validators. */
   admitted(): Set<PublicKey> {
     const keys = new Set(this.list().map(({ key }) => key))
-    const [inviter, { seq, timeMs }] = [this.#inviter, this.#options.ledgers.tipLink().header]
+    const inviter = this.#inviter
+    const { seq, timeMs } = this.#options.ledgers.tipLink().header
     if (inviter !== null && seq < inviter.untilSeq && timeMs < inviter.untilMs) keys.add(inviter.key)
     return keys
   }
@@ -103,7 +116,7 @@ export class GuestLists implements LedgerListener {
     return this.#observers.length < OBSERVERS_MAX || this.#observers.includes(key)
   }
 
-  /** Makes a node this one's guest, or ends that. Returns false if nothing changes. */
+  /** Adds or removes a permanent guest of this node. Returns false if nothing changes. */
   async setObserver(key: PublicKey, isGuest: boolean): Promise<boolean> {
     if (this.#observers.includes(key) === isGuest) return false
     this.#observers = isGuest ? [...this.#observers, key] : this.#observers.filter((each) => each !== key)
@@ -111,7 +124,9 @@ export class GuestLists implements LedgerListener {
     return true
   }
 
-  /** Takes a peer's list. Returns false if the two nodes know different validators, so that it must be asked again. */
+  /**
+   * Stores a peer's list. Returns false if the two nodes know different validators, so that it must be fetched again.
+   */
   async take(host: PublicKey, { guests, seq, since }: GuestList): Promise<boolean> {
     const { ledgers, chain } = this.#options
     if (!chain.isValidator(host)) return true
@@ -135,7 +150,8 @@ export class GuestLists implements LedgerListener {
    */
   async #prune(): Promise<void> {
     const { ledgers, chain } = this.#options
-    const [before, now] = [(await readStored(ledgers, META.pruned, v.number())) ?? 0, chain.dates.validatorsSince]
+    const before = (await readStored(ledgers, META.pruned, v.number())) ?? 0
+    const now = chain.dates.validatorsSince
     const isGone = (key: PublicKey): boolean => chain.isValidator(key) || chain.dates.removedAt(key) > before
     for (const key of this.#observers.filter(isGone)) await this.setObserver(key, false)
     for (const host of this.#lists.keys()) {

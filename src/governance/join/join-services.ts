@@ -1,3 +1,10 @@
+/**
+ * What a running node serves to nodes that join: the files of its original program (protocol `contract`), and a
+ * starting point in the chain (protocol `start`). The starting point is a recent ledger, called the base, with the
+ * milestones before it. Milestones are the ledgers that changed the config, so they let the new node verify the base
+ * from the genesis without the ledgers between. protocols/join.md has the rules, and prepare.ts is the client.
+ */
+
 import type { Logger } from 'pino'
 import { messageOf } from '../../base/thrown.js'
 import { CodecError, checkInteger, decodeCanonical, encodeGenesis, LIMITS } from '../../codec/index.js'
@@ -16,7 +23,7 @@ const REQUEST_BYTES = 2048
 /** One request names at most this many files, whose paths take at most this many bytes. */
 export const BATCH = { files: 128, pathBytes: 32 * 1024 }
 const FILE_REQUEST_BYTES = REQUEST_BYTES + BATCH.pathBytes
-/** Building a manifest reads all of bin/. */
+/** How long the manifest is cached, because building it reads all of bin/. */
 const MANIFEST_KEPT_MS = 10_000
 /** A new node fetches files sequentially, and needs less than 100 MB/s. */
 const CONTRACT_RATE = { perSecond: 200, burst: 400 }
@@ -51,6 +58,7 @@ export interface FileService {
   piece(program: Uint8Array, paths: string[], offset: number): Promise<Uint8Array>
 }
 
+/** Registers a rate-limited protocol that serves a manifest and its files. Deployed programs use it too. */
 export async function serveFiles(network: Network, name: string, service: FileService): Promise<void> {
   const limits = {
     maxRequestBytes: FILE_REQUEST_BYTES,
@@ -80,7 +88,7 @@ class ContractService implements FileService {
   readonly #config: NodeConfig
   readonly #log: Logger
   #manifest: Promise<Uint8Array> | null = null
-  /** Any peer can ask again and again, and must not fill the log that way. */
+  /** The last warning about withheld files. It is not repeated, so that peers cannot fill the log by asking. */
   #lastWithheld = ''
 
   constructor(config: NodeConfig, log: Logger) {

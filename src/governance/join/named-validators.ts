@@ -1,3 +1,10 @@
+/**
+ * Protects a joining node against a long-range attack, in which a quorum of former validators signs a forged history.
+ * The operator may join with a full network id, which adds to the hash of the genesis the validators that were in force
+ * after a given ledger. This file checks that the fetched chain has exactly those validators there. If the chain does
+ * not reach that ledger yet, the check is deferred, and the node serves no users until it has passed.
+ */
+
 import type { Logger } from 'pino'
 import * as v from 'valibot'
 import type { LedgerStore } from '../../ledger/index.js'
@@ -12,8 +19,8 @@ const META = 'unchecked-id'
 type Start = Pick<LedgerStore, 'tip' | 'milestoneConfig' | 'getConfig' | 'getGenesis'> & MetaStore
 
 /**
- * A former quorum can sign a start of its own, but none that leads through the validators of a full id.
- * It can also offer a start that is too early to tell. The id is then stored, and the running node checks it.
+ * Checks the stored ledgers against the validators that a full id names. If the ledgers end too early to tell, the id
+ * is stored, and the running node checks it later.
  *
  * @returns a note for the operator in that case, or null
  * @throws NodeError
@@ -37,7 +44,7 @@ export async function checkNamedValidators(start: Start, id: string | null): Pro
 const describeWait = (since: number): string =>
   `the node serves no users until its ledgers have passed ledger ${since}, and show the validators that the id names`
 
-/** Keeps users from a joined node whose ledgers may still be a former quorum's invention. */
+/** Delays serving users while a joined node's ledgers could still be a former quorum's forgery. */
 export class JoinedId implements LedgerListener {
   #serve = async (): Promise<void> => {}
 
@@ -62,7 +69,10 @@ export class JoinedId implements LedgerListener {
     this.log.info(describeWait(this.#since))
   }
 
-  /** The founder can invent the ledger that puts the named validators in force, but not the next, which they sign. */
+  /**
+   * Runs the check one ledger after the named one. Former validators can forge the ledger that puts the named
+   * validators in force, but not the next, which those validators sign.
+   */
   async ledgerClosed(): Promise<void> {
     if (this.id === null || this.ledgers.tip().seq <= this.#since) return
     await checkNamedValidators(this.ledgers, this.id)

@@ -1,3 +1,10 @@
+/**
+ * The work of `hp-p2p join`: builds a new node's directory from the address of one existing node. It asks that peer for
+ * the genesis, connects as an observer, downloads the program, writes hp.cfg with a new key, and stores a verified
+ * starting ledger. The remaining ledgers and the state are fetched later, when the node runs. The directory is built
+ * under a temporary name and renamed at the end. protocols/join.md describes each step.
+ */
+
 import { rename } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
@@ -77,13 +84,13 @@ export interface JoinOptions {
   ledgers: number
   /** Further keys of hp.cfg. */
   config: Record<string, unknown>
-  /** Is shown the settings of the program in force before any file is fetched. Returns further keys of hp.cfg, or throws. */
+  /** Is called with the program's settings before any file is fetched. Returns further keys of hp.cfg, or throws. */
   decide?: (settings: string[]) => Record<string, unknown>
   /** True if the node starts right afterwards, so that its ports must be free. */
   willStart?: boolean
   log: Logger
   signal: AbortSignal
-  /** One sentence for each step. */
+  /** Receives a sentence of progress for each step. */
   onStep: (what: string) => void
 }
 
@@ -248,9 +255,9 @@ export function readInvitation(bytes: Uint8Array, address: string): Genesis {
 }
 
 /**
- * Starts a network that begins with the given address, and does not listen.
+ * Starts a temporary network layer that dials the given address and does not listen.
  *
- * @param onOtherBranch a peer accepts other recoveries than this operator
+ * @param onOtherBranch is called if a peer accepts other recoveries than this operator
  */
 function connect(
   dataDir: string,

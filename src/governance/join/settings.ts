@@ -1,4 +1,8 @@
-/** Both sides of the protocol `settings`, by which a joining node's operator learns what the running program asks for. */
+/**
+ * Both sides of the protocol `settings`. It returns the settings of the program that a peer runs, such as the resources
+ * that it asks for, so that a joining node's operator can grant or deny them before any file is fetched.
+ */
+
 import { messageOf } from '../../base/thrown.js'
 import { decodeCanonical } from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
@@ -9,7 +13,7 @@ import { checkSettings } from '../../programs/manifest.js'
 import { NodeError } from '../../replication/errors.js'
 import { JOIN_SERVICES } from '../../replication/fetch/services.js'
 
-/** This holds the most paths of the greatest length. */
+/** This is enough for the largest number of settings, each with a path of the greatest length. */
 const ANSWER_BYTES = 2 * 1024 * 1024
 const LIMITS = { maxRequestBytes: 16, maxResponseBytes: ANSWER_BYTES, rateLimit: { perSecond: 1, burst: 5 } }
 

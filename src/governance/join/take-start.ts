@@ -1,3 +1,8 @@
+/**
+ * The step of `hp-p2p join` that fetches the new node's starting point: a recent ledger (the base), with the certified
+ * config changes that lead to it from the genesis. The ledger store verifies them before it accepts them.
+ */
+
 import type { Logger } from 'pino'
 import { decodeLinkRecord, KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
 import type { PublicKey } from '../../model/index.js'
@@ -18,8 +23,8 @@ export interface TakeStartOptions {
 }
 
 /**
- * Gives an empty store a proven start. Another peer may replace the named one, unless it offers less history than is
- * wanted. Returns null if the node starts from the genesis.
+ * Initialises an empty store with a verified starting point. If the named peer is slow, another peer's answer may be
+ * used, unless it offers less history than is wanted. Returns null if the node starts from the genesis.
  *
  * @throws NodeError or LedgerStoreError
  */

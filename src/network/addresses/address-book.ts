@@ -1,3 +1,9 @@
+/**
+ * The persistent address book. For each node it holds a bounded list of addresses with their successes and failures,
+ * from which the dialer chooses. peers/contacts.ts validates addresses before they are added. A "transport" is a
+ * multiaddr without its final /p2p part.
+ */
+
 import type { Datastore } from 'interface-datastore'
 import type { Logger } from 'pino'
 import * as v from 'valibot'
@@ -16,8 +22,8 @@ const PREFIX = '/hp/addresses/'
 const Stored = v.array(v.object({ transport: v.pipe(v.string(), v.maxLength(256)), workedMs: v.number() }))
 
 /**
- * The addresses at which each node can be dialled. Addresses that worked survive a restart, and so do those of kept peers.
- * libp2p's peer store cannot serve here, because each peer overwrites its own entry.
+ * Addresses that have worked survive a restart, and so do all addresses of the peers passed to `keep`. libp2p's peer
+ * store cannot be used for this, because each peer overwrites its own entry there.
  */
 export class AddressBook {
   readonly #records: PeerRecords

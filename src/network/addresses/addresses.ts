@@ -1,3 +1,9 @@
+/**
+ * Parses, validates and classifies libp2p multiaddrs. Only the few forms that this node can dial are accepted, since
+ * addresses also come from untrusted peers. Throughout the network layer, a "transport" is a multiaddr without its
+ * final /p2p part, such as /ip4/192.0.2.1/tcp/22860/ws.
+ */
+
 import { isIP } from 'node:net'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from 'pino'
@@ -56,8 +62,12 @@ function checkParts(parts: readonly Part[], peerId: string | null): string | nul
 }
 
 /**
- * Takes `/(ip4|ip6|dns|dns4|dns6)/HOST/tcp/PORT[/ws|/wss|/tls/ws][/p2p/ID]`, `/dnsaddr/NAME[/p2p/ID]` and
- * `<direct address of a relay>/p2p/RELAY/p2p-circuit/p2p/ID` apart. Throws NetworkError 'bad-address' with what is wrong.
+ * Parses an address of one of these forms:
+ * - `/(ip4|ip6|dns|dns4|dns6)/HOST/tcp/PORT[/ws|/wss|/tls/ws][/p2p/ID]`
+ * - `/dnsaddr/NAME[/p2p/ID]`
+ * - `<direct address of a relay>/p2p/RELAY/p2p-circuit[/webrtc]/p2p/ID`
+ *
+ * Throws NetworkError 'bad-address' with the reason.
  */
 export function parseAddress(text: string, maxLength = DEFAULT_LIMITS.maxAddressLength): DialAddress {
   const fail = (why: string): never => {

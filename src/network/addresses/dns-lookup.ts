@@ -1,7 +1,12 @@
 /**
- * Resolves the names of peers from the hosts file and the DNS. Only unknown names go to getaddrinfo, one at a time.
- * That call blocks a pool thread while a name server is silent, which starves files and LevelDB, and delays exit.
+ * A replacement for `dns.lookup` when dialling peers. Node.js calls getaddrinfo on the thread pool, and each call
+ * blocks a thread while a name server does not answer. A few such dials would starve file access and LevelDB, and delay
+ * the process's exit.
+ *
+ * This resolver reads the hosts file and queries the DNS asynchronously, honouring `search` and `ndots`. Only names
+ * that neither knows go to getaddrinfo, one at a time.
  */
+
 import dns from 'node:dns'
 import { readFile } from 'node:fs/promises'
 import { isIP, type LookupFunction } from 'node:net'
@@ -39,8 +44,7 @@ export class NameResolver {
   }
 
   readonly lookup: LookupFunction = (name, options, callback) => {
-    const family =
-      options.family === 4 || options.family === 'IPv4' ? 4 : options.family === 6 || options.family === 'IPv6' ? 6 : 0
+    const family = familyNumberOf(options.family)
     this.find(name).then(
       (all) => {
         const fitting = all.filter((each) => family === 0 || each.family === family)
@@ -113,8 +117,14 @@ export class NameResolver {
   }
 }
 
+/** Returns 0 if any family will do. */
+function familyNumberOf(family: dns.LookupOptions['family']): 0 | 4 | 6 {
+  if (family === 4 || family === 'IPv4') return 4
+  return family === 6 || family === 'IPv6' ? 6 : 0
+}
+
 const names = new NameResolver()
-/** For `net.connect`: names as this system knows them. */
+/** The `lookup` option for `net.connect`. */
 export const { lookup } = names
 
 function fail(name: string, code: string, why: string): NodeJS.ErrnoException {

@@ -12,8 +12,8 @@ export function groupOf(remote: string): string {
 }
 
 /**
- * Returns the newest entry of the address with the most slots, or null if that address is not two ahead of the
- * newcomer's.
+ * Returns the newest entry of the address that holds the most slots. Returns null unless that address holds at least
+ * two more than the newcomer's.
  *
  * @param taken the entries that may be evicted, oldest first
  * @param newcomer its multiaddr, or null for a newcomer that always gets a slot

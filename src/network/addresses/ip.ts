@@ -1,3 +1,5 @@
+/** Helpers for IP addresses: telling public ones from private, loopback and multicast ones, and normalising them. */
+
 import { BlockList, isIP } from 'node:net'
 
 const special = new BlockList()

@@ -1,3 +1,8 @@
+/**
+ * Polls this machine's IP addresses. When one disappears, for example after a change of network, its connections are
+ * dead although TCP has not noticed yet. maintenance.ts then closes them, and checks the node's reachability again.
+ */
+
 import { networkInterfaces } from 'node:os'
 import { plainIp } from './ip.js'
 
@@ -13,7 +18,7 @@ function readOwnAddresses(): string[] {
   return lastRead
 }
 
-/** The IP addresses of this machine as of the last look, which is at most a second old in a running network. */
+/** The IP addresses of this machine as of the last poll, which is at most a second old in a running network. */
 export function ownAddresses(): string[] {
   return lastRead.length > 0 ? lastRead : readOwnAddresses()
 }
@@ -34,21 +39,21 @@ export class LocalAddresses {
   /** Runs every second. Returns true if the addresses have changed. */
   poll(): boolean {
     const own = new Set(this.#read().map(plainIp))
-    let isOther = false
+    let hasChanged = false
     for (const [address, misses] of this.#misses) {
       if (own.has(address)) continue
-      if (misses === 0) isOther = true
+      if (misses === 0) hasChanged = true
       this.#misses.set(address, Math.min(misses + 1, MISSES))
     }
     for (const address of own) {
-      if (this.#misses.get(address) !== 0) isOther = true
+      if (this.#misses.get(address) !== 0) hasChanged = true
       this.#misses.set(address, 0)
     }
     // IPv6 addresses rotate, and the old ones have no connections left.
     if (this.#misses.size > 1000) {
       for (const [address, misses] of this.#misses) if (misses >= MISSES) this.#misses.delete(address)
     }
-    return isOther
+    return hasChanged
   }
 
   /** An address that the machine never listed does not count as gone. Routers and containers produce such addresses. */

@@ -1,3 +1,8 @@
+/**
+ * Converts between a node's ed25519 key and libp2p's identity types. The key that signs a validator's votes is also its
+ * libp2p identity, so an encrypted connection proves which validator is at the other end.
+ */
+
 import { privateKeyFromRaw, publicKeyFromRaw } from '@libp2p/crypto/keys'
 import type { PeerId, PrivateKey } from '@libp2p/interface'
 import { peerIdFromPublicKey } from '@libp2p/peer-id'

@@ -3,7 +3,10 @@ import type { Logger } from 'pino'
 import * as v from 'valibot'
 import type { PublicKey } from '../../model/index.js'
 
-/** One JSON record for each peer, under a prefix of the peer store. Writes run in order, and a failure is only logged. */
+/**
+ * Stores one JSON record for each peer under a key prefix of the on-disk peer store. The address book and the bans use
+ * it. Writes run in order in the background, and a failure is only logged, because the node can do without them.
+ */
 export class PeerRecords {
   readonly #store: Datastore
   readonly #prefix: string

@@ -1,4 +1,8 @@
-/** The backoff for nodes that do not answer: quick retries at first, within a total rate of dials. */
+/**
+ * Computes how long the dialer waits before it retries a node, and how many dials run concurrently. The backoff is
+ * exponential, and also grows with the number of unreachable nodes, so that the total rate of dials is bounded in a
+ * large network. A trusted peer that was lost recently is retried "eagerly", because it is probably restarting.
+ */
 
 import type { Context } from '../context.js'
 import type { NetworkLimits } from '../limits.js'
@@ -6,7 +10,7 @@ import type { Members } from '../members.js'
 import type { Peers } from '../peers/peers.js'
 import type { Target } from './dial-target.js'
 
-/** 0 is a validator, 1 a configured peer, 2 any other node. A rank never waits for a higher number. */
+/** The priority of a dial: 0 for a validator, 1 for a configured peer, 2 for any other node. Each has its own queue. */
 export type Rank = 0 | 1 | 2
 
 /** For this long after a trusted peer is lost, or the network returns, retries are at most a second apart. */
@@ -32,12 +36,14 @@ function redialDelayMs(failures: number, waiting: number, isEager: boolean, limi
  * Untrusted nodes get few slots, because a peer can invent any number of them.
  */
 export function maxConcurrentDials(rank: Rank, { maxParallelDials }: NetworkLimits): number {
-  return Math.ceil([maxParallelDials / 4, maxParallelDials / 2, Math.min(6, maxParallelDials / 8)][rank] as number)
+  const byRank = { 0: maxParallelDials / 4, 1: maxParallelDials / 2, 2: Math.min(6, maxParallelDials / 8) }
+  return Math.ceil(byRank[rank])
 }
 
 export function rankOf({ key }: Target, members: Members, validators = members.validators()): Rank {
   if (key === null) return 1
-  return validators.includes(key) ? 0 : members.isConfigured(key) ? 1 : 2
+  if (validators.includes(key)) return 0
+  return members.isConfigured(key) ? 1 : 2
 }
 
 /** The delay before the next dial of `target`, which shares the dial rate with the other `targets`. */

@@ -1,3 +1,8 @@
+/**
+ * A single dial attempt for dialer.ts: connects to one address, waits for the hello handshake, and classifies the
+ * outcome, so that the dialer can decide whether to retry, or to forget the address.
+ */
+
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { PublicKey } from '../../model/index.js'
 import { isRelayed } from '../addresses/addresses.js'
@@ -12,9 +17,11 @@ import type { Target } from './dial-target.js'
 interface DialResult {
   /** The peer's key, if it has passed hello. */
   key: PublicKey | null
+  /** A connection was established, even if hello then failed. */
   connected: boolean
   /** Another node than the expected one answered. */
   wrongNode: boolean
+  /** The address leads to this node itself. */
   self: boolean
 }
 

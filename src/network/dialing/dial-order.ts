@@ -1,3 +1,9 @@
+/**
+ * Chooses which of a peer's addresses the dialer tries next. Addresses with fewer failures come first, and then those
+ * that have worked before. Any peer can report false addresses for a validator, so confirmed addresses get regular
+ * turns between the unconfirmed ones.
+ */
+
 import type { PublicKey } from '../../model/index.js'
 import type { AddressBook } from '../addresses/address-book.js'
 import { relayOf } from '../addresses/addresses.js'

@@ -1,4 +1,4 @@
-/** Limits parallel dials. The other targets wait in order of arrival. */
+/** Limits the number of concurrent dials of one priority for dialer.ts. The other targets wait in order of arrival. */
 export class DialQueue<T> {
   readonly #max: number
   readonly #waiting = new Set<T>()

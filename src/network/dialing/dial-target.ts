@@ -1,3 +1,8 @@
+/**
+ * The state that dialer.ts keeps for each node that it tries to reach, and the explanation for a node without any known
+ * address.
+ */
+
 import type { PublicKey } from '../../model/index.js'
 
 /** A node to reach, by key, or by a configured address whose key we do not know yet. */
@@ -8,6 +13,9 @@ export interface Target {
   failures: number
   /** How often a due dial has waited for a connection that was under way. */
   yields: number
+  /**
+   * No dial starts before this time, for example during a ban. All times here are by performance.now(), except `atMs`.
+   */
   notBeforeMs: number
   timer: NodeJS.Timeout | null
   dialling: boolean
@@ -18,6 +26,7 @@ export interface Target {
   lostMs: number
   /** When the period of quick retries began. */
   eagerMs: number
+  /** When a newly reported address last reset the backoff. */
   newsMs: number
   lastError: { text: string; atMs: number } | null
 }

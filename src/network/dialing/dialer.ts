@@ -1,7 +1,17 @@
 /**
- * Keeps the node connected: dials configured addresses, members of the UNL and other known nodes, at once and then with
- * back-off. libp2p 3 dials nobody by itself, and its reconnect queue uses addresses that identify overwrites.
+ * Keeps the node connected by dialling the validators, the configured addresses and other known nodes, with backoff.
+ * libp2p 3 dials nobody by itself, and its reconnect queue uses addresses that identify overwrites.
+ *
+ * Each node to reach is a `Target`, named by its key, or by a configured address until its key is known. A target waits
+ * for its timer, then for a slot in the queue of its rank, and then tries its addresses one by one. If all fail, the
+ * timer is set again. Trusted targets (validators and configured peers) are retried for ever, and others are forgotten
+ * after repeated failures.
+ *
+ * The backoff is cut short on any sign that a dial may now succeed: a new address, a newly connected relay, or the
+ * return of another peer that was lost at about the same time. See backoff.ts for the delays, dial-order.ts for the
+ * choice of address, and turns.ts for which of two nodes dials first.
  */
+
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { PublicKey } from '../../model/index.js'
@@ -25,7 +35,7 @@ export interface DialerParts extends TurnParts {
 const SLOW_DIAL_MS = 1000
 /** Newly reported addresses reset a peer's backoff at most this often. */
 const NEWS_INTERVAL_MS = 2000
-/** A longer timer would end at once. */
+/** `setTimeout` fires immediately for a longer delay. */
 const TIMER_MAX_MS = 2 ** 31 - 1
 /** Peers lost within this time of each other were probably lost for the same reason. */
 const ONE_CAUSE_MS = 30_000
@@ -136,7 +146,7 @@ export class Dialer {
     }
   }
 
-  /** This machine is online again, so all trusted peers are dialled at once. */
+  /** This machine is online again, so all trusted peers are dialled immediately. */
   networkBack(): void {
     this.#hurry(Number.NEGATIVE_INFINITY)
   }
@@ -169,11 +179,12 @@ export class Dialer {
     if (best?.transport !== current.transport) current.turn.abort(new Error('a better address is known'))
   }
 
-  /** The last connection of the peer has gone: dial it at once, or after the other side's turn. */
+  /** The peer's last connection has closed. Redials it immediately, or after a delay if the peer should dial first. */
   lost(peer: PublicKey): void {
     const target = this.#target(peer)
     target.failures = 0
-    target.lostMs = target.eagerMs = performance.now()
+    target.lostMs = performance.now()
+    target.eagerMs = target.lostMs
     if (!target.dialling) this.#schedule(target, this.#turns.delayMs(peer))
   }
 
@@ -194,7 +205,7 @@ export class Dialer {
     this.#unschedule(target)
   }
 
-  /** Also cancels a postponement. */
+  /** Clears the peer's failures and any postponement, and schedules a dial. */
   resetBackoff(peer: PublicKey): void {
     const target = this.#targets.get(peer)
     if (target !== undefined) {
@@ -205,6 +216,7 @@ export class Dialer {
     this.wake(peer)
   }
 
+  /** Suspends dials to the peer for a time, for example after a refusal or a ban. */
   postpone(peer: PublicKey, delayMs: number, why: string): void {
     const target = this.#target(peer)
     target.notBeforeMs = performance.now() + delayMs
@@ -315,6 +327,7 @@ export class Dialer {
     this.#schedule(target, backoffMs(this.#parts, this.#targets.values(), target))
   }
 
+  /** Tries the addresses of a node whose key is known. Returns true once it is connected. */
   async #dialKnown(target: Target, key: PublicKey): Promise<boolean> {
     target.tried.clear()
     let unconfirmed = 0
@@ -354,6 +367,7 @@ export class Dialer {
     return false
   }
 
+  /** Dials a configured address without a peer id, and binds it to the key that answers. Returns true on success. */
   async #dialUnknown(target: Target): Promise<boolean> {
     const transport = target.id
     let key = this.#parts.peers.findByAddress(transport)

@@ -1,3 +1,12 @@
+/**
+ * The failure detector for connections. As a peer stays silent, it is first pinged, then dialled on a second
+ * connection, then reported as unreached, and finally disconnected (the thresholds are in ../limits.ts).
+ *
+ * The list of unreached validators goes to the peers in each status, and they then forward gossip between this node and
+ * those validators. Silence is measured with `activeNow`, which stops while this process is stalled, so that an
+ * overloaded node does not blame its peers.
+ */
+
 import { BoundedMap } from '../../base/collections/index.js'
 import type { PublicKey } from '../../model/index.js'
 import type { Context } from '../context.js'
@@ -19,23 +28,24 @@ const STABLE_MS = 120_000
 /** A missing validator is logged at this interval, after an initial delay. */
 const LOG_MISSING_MS = 60_000
 const LOG_MISSING_AFTER_MS = 10_000
-/** After this time without a further validator, the missing validators are taken for unreachable. */
+/** After this time without a further validator, the missing validators count as unreachable. */
 const CONNECTING_MS = 1500
-/** A large network gets longer, because its handshakes run side by side and all end late. */
+/** A large network gets longer, because its handshakes run concurrently and all finish late. */
 const CONNECTING_MS_PER_VALIDATOR = 250
 
 interface Redial {
   sinceMs: number
+  /** The earliest time of the next redial, or 0 while the current silence lasts. */
   nextMs: number
   count: number
 }
 
-/** Finds dead connections, and tracks the validators that this node cannot reach. All times are of `activeNow`. */
+/** Detects dead connections, and tracks the validators that this node cannot reach. */
 export class Liveness {
   readonly #parts: LivenessParts
   readonly #pinging = new Map<PublicKey, Promise<number>>()
   #unreached: PublicKey[] = []
-  /** The most validators that were connected at once. A validator that comes and goes does not raise it. */
+  /** The most validators that were connected at the same time. A validator that comes and goes does not raise it. */
   #peak = { count: -1, atMs: Number.NEGATIVE_INFINITY }
   readonly #redials: BoundedMap<PublicKey, Redial>
   /** When each missing validator is logged next. */
@@ -95,7 +105,7 @@ export class Liveness {
     this.#parts.dialer.redialStale(publicKey)
   }
 
-  /** Tells the operator why a validator is not connected. */
+  /** Logs why each missing validator is not connected. */
   #logMissing(nowMs: number): void {
     const { self, log, peers, dialer } = this.#parts
     const missing = this.#parts.members.validators().filter((key) => key !== self && peers.get(key) === undefined)

@@ -1,4 +1,12 @@
-/** Decides which of two nodes dials. A second connection would cost both a handshake, only to be closed. */
+/**
+ * Avoids simultaneous dials between two nodes, since the second connection would cost both a handshake only to be
+ * closed. The node with the lower key dials immediately, and the other waits one "turn" (`dialTurnDelayMs`).
+ *
+ * A starting validator waits longer in a large network, because the others may be starting too and have many dials to
+ * make. If it is instead rejoining a running network, they may have backed off. So it dials a few validators ("scouts")
+ * immediately, and stops waiting as soon as one turns out to be ahead of it.
+ */
+
 import type { PublicKey } from '../../model/index.js'
 import type { AddressBook } from '../addresses/address-book.js'
 import type { Context } from '../context.js'
@@ -11,7 +19,7 @@ export interface TurnParts extends Context {
 
 /**
  * Anybody can keep a handshake open, so a target waits this many turns at most in its whole life. A larger network gets
- * one turn for each validator, because its handshakes run side by side and all end late.
+ * one turn for each validator, because its handshakes run concurrently and all finish late.
  */
 const YIELDS_MAX = 5
 
@@ -30,13 +38,14 @@ export class Turns {
     this.#parts = parts
   }
 
-  /** Returns the validators to dial at once. They may have backed off while this node was away. */
+  /** Returns the validators to dial immediately. They may have backed off while this node was away. */
   start(): PublicKey[] {
     const { self, limits, members, book, options } = this.#parts
     const validators = members.validators()
     if (members.isValidator(self))
       this.#firstEndMs = performance.now() + (limits.dialTurnDelayMs * validators.length) / DIALS_PER_TURN
-    // The book lacks the validators that have always dialled first, so the ledgers tell that this node has run before.
+    // The address book may lack validators that always dialled first, so stored ledgers also count as a sign of an
+    // earlier run.
     const isBack = options.node.describe().seq > 0
     const known = validators.filter((key) => key < self && (isBack || book.has(key)))
     // The nearest keys differ from node to node, so no validator gets the scouts of all.

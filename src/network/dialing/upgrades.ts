@@ -1,3 +1,9 @@
+/**
+ * Upgrades relayed connections to direct ones. While a peer is connected only through a relay, its direct addresses are
+ * dialled with growing delays. After a success, peers/peers.ts makes the new connection the primary one, and
+ * gossip/monitor.ts closes the relayed one.
+ */
+
 import type { PublicKey } from '../../model/index.js'
 import type { AddressBook } from '../addresses/address-book.js'
 import { withPeerId } from '../addresses/addresses.js'
@@ -34,7 +40,7 @@ export class Upgrades {
     this.#parts = parts
   }
 
-  /** Begins what is due; called every second. */
+  /** Starts the attempts that are due. Runs every second. */
   check(): void {
     const nowMs = performance.now()
     const relayed = new Map(
@@ -60,7 +66,7 @@ export class Upgrades {
     }
   }
 
-  /** New addresses of the peer are known. */
+  /** Resets the peer's backoff, because new addresses of it are known. */
   retry(peer: PublicKey): void {
     const attempt = this.#attempts.get(peer)
     if (attempt === undefined) return

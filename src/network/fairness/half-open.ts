@@ -1,7 +1,9 @@
 /**
- * Inbound sockets that are not libp2p connections yet. At its limit libp2p refuses new sockets, so silent sockets could
- * lock everybody out. Here a new socket evicts the oldest socket of the address that has the most.
+ * A bounded pool of inbound sockets that have not completed libp2p's handshake. At its own limit libp2p refuses new
+ * sockets, so an attacker's idle sockets could lock everybody out. In this pool a new socket instead evicts the oldest
+ * socket of the IP address that has the most.
  */
+
 import type { Socket } from 'node:net'
 import { FairQueue } from '../../base/collections/index.js'
 import { addressGroupOf } from '../../base/rates/address.js'

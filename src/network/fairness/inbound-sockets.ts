@@ -1,3 +1,10 @@
+/**
+ * Protects the peer port against floods of connections, before any peer is identified. An inbound socket passes three
+ * bounded stages: `silent` until it sends its first bytes, a queue that limits the rate of handshakes while the node is
+ * serving users, and `handshaking` until libp2p has a connection. The IP addresses of trusted peers have their own set
+ * of stages, so that a flood from elsewhere cannot keep a validator from connecting.
+ */
+
 import type { Socket } from 'node:net'
 import { AcceptQueue } from '../../base/rates/accept-queue.js'
 import { addressGroupOf } from '../../base/rates/address.js'
@@ -9,7 +16,7 @@ import { HalfOpenSockets } from './half-open.js'
 import type { TimeSharing } from './time-sharing.js'
 import type { TrustedIps } from './trusted-ips.js'
 
-/** The limit while users wait. A handshake costs two milliseconds or more. */
+/** The limit while the node is serving users. A handshake costs two milliseconds or more. */
 const HANDSHAKES_PER_SECOND = 50
 /** A dialer gives up after five seconds, the handshake included. */
 const MAX_WAIT_MS = 2000

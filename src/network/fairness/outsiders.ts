@@ -1,7 +1,10 @@
 /**
- * The sockets of peers that are not known to be trusted. While users wait, these sockets share a budget of time.
- * When the budget is spent they are paused, and backpressure keeps the data with the senders.
+ * Limits the CPU time that untrusted peers ("outsiders") can take from a node that is serving users. All their sockets
+ * share one budget. The time from the arrival of their bytes to the end of that turn of the event loop is charged to
+ * it. When the budget is spent, the sockets are paused, and TCP backpressure leaves the data with the senders. An idle
+ * node throttles nobody.
  */
+
 import type { Socket } from 'node:net'
 import { TimeShare } from '../../base/rates/time-share.js'
 import type { Context } from '../context.js'
@@ -10,7 +13,7 @@ import type { Context } from '../context.js'
 const TURN_MS = 5
 /** A shorter pause is not worth a timer. */
 const REST_MIN_MS = 2
-/** The pause is capped, so that an honest peer is heard now and then. */
+/** The pause is capped, so that an honest peer is still read occasionally. */
 const REST_MAX_MS = 1000
 /** A socket is not paused within its first bytes, which the handshake needs to identify the peer. */
 const NEWCOMER_BYTES = 8 * 1024
@@ -22,7 +25,7 @@ export class Outsiders {
   readonly #sockets = new Set<Socket>()
   #turnMs: number | null = null
   /** The timer is null until the length of the pause is known. */
-  #resting: { timer: NodeJS.Timeout | null; paused: Socket[] } | null = null
+  #pause: { timer: NodeJS.Timeout | null; paused: Socket[] } | null = null
   #isOver = false
 
   constructor({ options, limits }: Context) {
@@ -38,11 +41,11 @@ export class Outsiders {
     socket.once('close', () => this.#sockets.delete(socket))
   }
 
-  /** The socket belongs to a trusted peer. */
+  /** Stops throttling a socket that has turned out to belong to a trusted peer. */
   release(socket: Socket): void {
     if (!this.#sockets.delete(socket)) return
     socket.off('data', this.#onData)
-    const paused = this.#resting?.paused ?? []
+    const paused = this.#pause?.paused ?? []
     if (paused.includes(socket)) {
       paused.splice(paused.indexOf(socket), 1)
       socket.resume()
@@ -65,8 +68,8 @@ export class Outsiders {
     if (this.#turnMs === null) {
       this.#turnMs = nowMs
       setImmediate(() => this.#endTurn())
-    } else if (nowMs - this.#turnMs > TURN_MS && this.#resting === null && this.#options.node.isBusy?.()) {
-      this.#resting = { timer: null, paused: this.#pauseAll([]) }
+    } else if (nowMs - this.#turnMs > TURN_MS && this.#pause === null && this.#options.node.isBusy?.()) {
+      this.#pause = { timer: null, paused: this.#pauseAll([]) }
     }
   }
 
@@ -75,14 +78,14 @@ export class Outsiders {
     this.#turnMs = null
     const restMs = !this.#isOver && this.#options.node.isBusy?.() ? this.time.spend(tookMs) : 0
     // Sockets that have passed `NEWCOMER_BYTES` are paused too.
-    if (this.#resting !== null) this.#pauseAll(this.#resting.paused)
-    if (this.#resting?.timer) return
+    if (this.#pause !== null) this.#pauseAll(this.#pause.paused)
+    if (this.#pause?.timer) return
     if (restMs < REST_MIN_MS) {
       this.#resume()
       return
     }
-    this.#resting ??= { timer: null, paused: this.#pauseAll([]) }
-    this.#resting.timer = setTimeout(() => this.#resume(), Math.min(restMs, REST_MAX_MS))
+    this.#pause ??= { timer: null, paused: this.#pauseAll([]) }
+    this.#pause.timer = setTimeout(() => this.#resume(), Math.min(restMs, REST_MAX_MS))
   }
 
   /** A socket that is paused for another reason is left alone. */
@@ -96,10 +99,10 @@ export class Outsiders {
   }
 
   #resume(): void {
-    if (this.#resting === null) return
-    clearTimeout(this.#resting.timer ?? undefined)
-    const { paused } = this.#resting
-    this.#resting = null
+    if (this.#pause === null) return
+    clearTimeout(this.#pause.timer ?? undefined)
+    const { paused } = this.#pause
+    this.#pause = null
     // The order is random, or the oldest sockets would always use up the budget.
     for (let left = paused.length; left > 0; left--) {
       paused.splice(Math.floor(Math.random() * left), 1)[0]?.resume()

@@ -1,3 +1,9 @@
+/**
+ * Assigns peers to budgets of CPU time, so that they cannot slow down a node that is serving users. Each trusted peer
+ * has its own budget for the answers to its requests. All other peers share one, which also covers reading their
+ * sockets (outsiders.ts). "Time" in protocols/network.md lists the shares.
+ */
+
 import type { Connection } from '@libp2p/interface'
 import { PeerTimes } from '../../base/rates/peer-rates.js'
 import type { TimeShare } from '../../base/rates/time-share.js'
@@ -14,7 +20,7 @@ export interface TimeSharingParts extends Context {
   peers: Peers
 }
 
-/** Divides the node's time among peers while users wait. See "Time" in protocols/network.md. */
+/** Chooses the budget for each peer and socket. */
 export class TimeSharing {
   readonly outsiders: Outsiders
   readonly #parts: TimeSharingParts

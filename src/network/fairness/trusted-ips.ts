@@ -12,8 +12,9 @@ export interface TrustedIpsParts extends Context {
 }
 
 /**
- * The IP addresses of trusted peers. Sockets from these addresses do not compete with strangers, who may have more
- * addresses than there are slots.
+ * The IP addresses at which validators and configured peers were seen or are configured. Before its handshake, a socket
+ * can be judged only by its address. inbound-sockets.ts gives these addresses their own slots, because strangers may
+ * have more addresses than there are slots.
  */
 export class TrustedIps {
   readonly #parts: TrustedIpsParts

@@ -1,3 +1,10 @@
+/**
+ * Routes gossip around a missing connection. Authors send each message directly to their peers, and there is no mesh,
+ * so two validators without a connection (a "cut") would not hear each other. Each node reports the validators that it
+ * cannot reach, and up to three validators that reach both ends forward each message across. intake.ts asks this file
+ * for every accepted message while there is a cut.
+ */
+
 import type { PublicKey } from '../../model/index.js'
 
 /** Several nodes forward each message, because one of them may be silent or hostile. */

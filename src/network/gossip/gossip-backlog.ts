@@ -1,3 +1,7 @@
+/**
+ * Bounds the total memory of the gossip that waits to be sent to slow peers. gossip.ts applies it to non-validators.
+ */
+
 import type { PeerOutbox } from './outbox.js'
 
 /** The memory overhead of each buffered piece. */

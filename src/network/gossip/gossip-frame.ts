@@ -1,9 +1,13 @@
 /**
+ * Validates and splits the protobuf frames (RPCs) of gossipsub before the library sees them, so that gossip-reader.ts
+ * can process and charge each field separately. It also encodes the frames that this node writes itself.
+ *
  * Fault: `decodeRpcLimits` bounds each list but not how often a field repeats, so one frame can make gossipsub create
- * millions of objects. It also drops a malformed frame without telling who sent it.
+ * millions of objects. It also drops a malformed frame without reporting who sent it.
  * Repair: a frame is checked and split into its fields before gossipsub gets them.
  * Test: gossip-frame.test.ts.
  */
+
 import { RPC } from '@libp2p/gossipsub/message'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { encodeVarint } from '../wire/chunks.js'
@@ -11,7 +15,7 @@ import { encodeVarint } from '../wire/chunks.js'
 const SUBSCRIPTION = 1
 const MESSAGE = 2
 const CONTROL = 3
-/** Our own field, which gossipsub's specification leaves unused. */
+/** Our own field, unused in gossipsub's specification. It carries the sender's newest ledger, its "tip". */
 const TIP = 1000
 /** The wire type of a length-delimited field. */
 const BYTES = 2

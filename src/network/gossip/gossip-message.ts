@@ -1,4 +1,8 @@
-/** The layout of our messages inside gossipsub's data field. */
+/**
+ * The layout of our messages inside gossipsub's data field: a byte for the topic, a nonce of four bytes, and the
+ * content. A message's id is the hash of those bytes, so equal content is deduplicated unless the nonce differs.
+ */
+
 import { randomInt } from 'node:crypto'
 import type { RPC } from '@libp2p/gossipsub/message'
 import { blake3Hex } from '../../crypto/index.js'

@@ -1,3 +1,8 @@
+/**
+ * The priority queue for one peer's outbound gossip. Consensus messages overtake those of the party line, which is the
+ * topic `npl` on which the contract's instances message each other during an execution.
+ */
+
 import { type Chunk, endsWith } from '../wire/chunks.js'
 
 /** The party line may send this fraction of the bytes that overtake it, so that consensus cannot starve it. */
@@ -12,6 +17,7 @@ export class SendQueue {
   readonly #partyLineTopic: Uint8Array
   #urgent: Chunk[] = []
   #partyLine: Chunk[] = []
+  /** How many bytes the party line may send ahead of consensus messages, earned by being overtaken. */
   #owedBytes = 0
   #bytes = 0
 

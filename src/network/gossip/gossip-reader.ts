@@ -1,3 +1,9 @@
+/**
+ * The read loop of one inbound gossip stream. It splits each frame, hands the parts to intake.ts, and charges their
+ * cost to the sender's budget of CPU time. When the budget is spent it stops reading, so backpressure slows a flooding
+ * peer without dropping its messages or delaying those of others.
+ */
+
 import { setTimeout as delay, setImmediate as turn } from 'node:timers/promises'
 import type { Stream } from '@libp2p/interface'
 import { messageOf, toError } from '../../base/thrown.js'

@@ -1,4 +1,12 @@
-/** Publishes on the gossip topics, and connects each admitted peer's gossip streams to gossipsub. */
+/**
+ * The broadcast service, with two topics: `consensus`, and `npl` for messages between the contract's instances. It uses
+ * libp2p's gossipsub for subscriptions, deduplication and the repair of losses, but owns the network streams itself, in
+ * order to apply backpressure and to move a peer's gossip to another connection.
+ *
+ * Inbound, a frame passes gossip-reader.ts, intake.ts and gossipsub (gossipsub.ts), and reaches the topic's handler.
+ * Outbound, gossipsub writes to each peer's outbox.ts. Only peers that have passed the hello handshake take part.
+ */
+
 import { type GossipSubComponents, TopicValidatorResult } from '@libp2p/gossipsub'
 import { RPC } from '@libp2p/gossipsub/message'
 import type { Connection, Startable, Stream } from '@libp2p/interface'
@@ -95,7 +103,8 @@ export class Gossip implements Startable {
     const publish = () => this.#pubsub.publish(this.#topics[topic], data)
     clearTimeout(this.#deferred[topic])
     if (deferred.length === 0) return await this.#inOrder(publish)
-    // gossipsub publishes to all or none, so the peers that wait get a copy in advance.
+    // gossipsub publishes to all subscribers or none. So the peers that are not deferred get a direct copy now, and the
+    // real publication follows later.
     const waiting = this.subscribers(topic).filter((key) => !deferred.includes(key))
     const publishLate = async (): Promise<void> => {
       // If one of them has sent its copy back, gossipsub takes the message for a duplicate.
@@ -165,13 +174,14 @@ export class Gossip implements Startable {
     cutSlowest(outboxes, limits.maxUnsentGossipBytes)
   }
 
-  /** gossipsub's caches expire by the wall clock and keep growing after it steps back, so a new one takes over. */
+  /** gossipsub's caches expire by the wall clock and keep growing after it steps back, so it is then replaced. */
   async followClock(): Promise<void> {
     const aheadMs = Date.now() - performance.now()
     const hasSteppedBack = this.#clockAheadMs - aheadMs > CLOCK_STEP_MS
     this.#clockAheadMs = aheadMs
     if (!hasSteppedBack) return
-    const [old, next] = [this.#pubsub, this.#createPubsub()]
+    const old = this.#pubsub
+    const next = this.#createPubsub()
     await next.start()
     this.#pubsub = next
     for (const { peer, outbox } of this.#peers.values())

@@ -1,4 +1,8 @@
-/** gossipsub with its options, and the view of libp2p that it is given. Only its exported interface is used. */
+/**
+ * Configures libp2p's gossipsub, and isolates it from the network: it is given in-memory streams, whose other ends
+ * gossip.ts connects to the real ones. Only the library's exported interface is used.
+ */
+
 import {
   type GossipSub,
   type GossipSubComponents,
@@ -44,7 +48,7 @@ const OPTIONS: Partial<GossipsubOpts> = {
  * gossipsub, connected to each admitted peer by one stream in memory.
  *
  * On libp2p's streams it would serve anybody, buffer without backpressure, wait for a slow peer before it opens the next
- * peer's stream, and stay on a peer's first connection. GossipReader and Outbox therefore stand between.
+ * peer's stream, and stay on a peer's first connection. GossipReader and PeerOutbox therefore sit in between.
  * Test: stock-gossipsub.test.ts.
  */
 export class Pubsub {

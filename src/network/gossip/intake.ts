@@ -1,3 +1,12 @@
+/**
+ * The inbound path of gossip between gossip-reader.ts and the node. `take` checks a message's form and passes it to
+ * gossipsub, which drops duplicates and calls `validate` for each new one. `validate` runs the topic's handler,
+ * penalises the sender of a rejected message, and forwards an accepted one to peers that its sender cannot reach.
+ *
+ * This file also computes what each message has cost in CPU time, and holds the budgets that pay for it: one for each
+ * validator, and one shared by all other peers.
+ */
+
 import { type Message, TopicValidatorResult } from '@libp2p/gossipsub'
 import type { PeerId } from '@libp2p/interface'
 import { PeerTimes } from '../../base/rates/peer-rates.js'
@@ -15,7 +24,10 @@ import { UnreadBudget } from './unread.js'
 /** The approximate cost of a frame's part without its handler, on a modest machine. */
 const PART_MS = 0.05
 const BYTE_MS = 5e-6
-/** gossipsub learns within this time that a message is accepted. A busy network has withdrawn most messages by then. */
+/**
+ * gossipsub is told of accepted messages up to this much later. In a busy network most are obsolete by then, and are
+ * never announced to peers.
+ */
 const OFFER_DELAY_MS = 250
 
 export interface IntakeParts extends Context {
@@ -34,7 +46,7 @@ function costOf(bytes: Uint8Array): number {
   return PART_MS + bytes.byteLength * BYTE_MS
 }
 
-/** Leads inbound gossip into gossipsub, and from there to the topics' handlers. It also keeps the senders' budgets. */
+/** Passes inbound gossip to gossipsub, and from there to the topics' handlers. */
 export class Intake {
   readonly #parts: IntakeParts
   readonly #handlers = new Map<Topic, GossipHandler>()
@@ -42,7 +54,7 @@ export class Intake {
   readonly #outsiders: TimeShare
   /** What `validate` adds to the cost of the message that `take` is waiting for. */
   readonly #handlerMs = new Map<PublicKey, number>()
-  /** The calls that tell gossipsub of the messages that were accepted last. */
+  /** The pending validation results. Resolving one lets gossipsub announce that message to peers. */
   readonly #offers: Record<Topic, ((result: TopicValidatorResult) => void)[]> = { consensus: [], npl: [] }
   #offerTimer: NodeJS.Timeout | null = null
   readonly unread: UnreadBudget
@@ -63,7 +75,7 @@ export class Intake {
     }
   }
 
-  /** Each topic has one handler, whose verdict decides whether the sender is penalised. */
+  /** Each topic has one handler, whose result decides whether the sender is penalised. */
   on(topic: Topic, handler: GossipHandler): () => void {
     if (this.#handlers.has(topic)) throw new Error(`the topic ${topic} has a handler already`)
     this.#handlers.set(topic, handler)

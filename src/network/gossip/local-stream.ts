@@ -3,7 +3,10 @@ import { AbstractStream, type SendResult } from '@libp2p/utils'
 import type { Uint8ArrayList } from 'uint8arraylist'
 import type { Chunk } from '../wire/chunks.js'
 
-/** A libp2p stream whose other end is in this process. It buffers nothing, and passes each write on in one piece. */
+/**
+ * A libp2p stream whose other end is in this process. gossipsub.ts gives one to the library for each peer, in place of
+ * the network stream. It buffers nothing, and passes each write on in one piece.
+ */
 export class LocalStream extends AbstractStream {
   readonly #onSend: (data: Chunk) => void
 

@@ -1,3 +1,9 @@
+/**
+ * A watchdog for gossip streams. A connection can be alive while its gossip is not, which would silently cut a
+ * validator off from consensus. If a peer is "mute", meaning not subscribed to any topic, its streams are reopened, and
+ * if that fails it is disconnected. This file also closes a relayed connection once a direct one has taken over.
+ */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BoundedMap } from '../../base/collections/index.js'
 import type { PublicKey } from '../../model/index.js'
@@ -64,7 +70,7 @@ export class GossipMonitor {
     for (const key of this.#mute.keys()) if (peers.get(key) === undefined) this.#mute.delete(key)
   }
 
-  /** Opens the gossip streams anew when they carry nothing; true when that has not helped. */
+  /** Reopens a mute peer's gossip streams from time to time. Returns true once that has failed for too long. */
   #isMuteTooLong(peer: Peer, isSubscribed: boolean, nowMs: number): boolean {
     const { publicKey, primary } = peer
     if (isSubscribed) {

@@ -1,3 +1,9 @@
+/**
+ * The sending side of gossip for one peer. It owns the outbound stream, queues frames by priority while that stream is
+ * congested (gossip-order.ts), resets it if the peer reads too slowly, and can move to another connection without
+ * losing queued frames.
+ */
+
 import type { Connection, Stream } from '@libp2p/interface'
 import { toError } from '../../base/thrown.js'
 import type { Topic } from '../types.js'

@@ -1,3 +1,8 @@
+/**
+ * Bounds the memory of inbound gossip that is buffered but not yet processed, over all non-validators together. Many
+ * peers could otherwise each send most of a large frame and never finish it. gossip-reader.ts reports the sizes.
+ */
+
 import type { Stream } from '@libp2p/interface'
 
 type Abortable = Pick<Stream, 'abort'>

@@ -1,4 +1,8 @@
-/** DCUtR: two peers that met through a relay tell each other their addresses and dial at one time. */
+/**
+ * Wraps libp2p's hole punching (DCUtR), in which two peers that met through a relay exchange their addresses and dial
+ * each other simultaneously, to get a direct connection through their NATs.
+ */
+
 import { type DCUtRServiceComponents, dcutr } from '@libp2p/dcutr'
 import type { Connection, Startable } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
@@ -6,7 +10,7 @@ import { resumeReading } from '../wire/frames.js'
 import { afterHello, type HelloGate, interceptStreams, withOverrides } from '../wire/registrar.js'
 
 /**
- * Fault: DCUtR closes the relayed connection at once, and the messages in flight on it are lost.
+ * Fault: DCUtR closes the relayed connection immediately, and the messages in flight on it are lost.
  * Repair: DCUtR cannot close it. gossip/monitor.ts does so when the connection has drained.
  * Test: hole-punching.test.ts.
  */

@@ -1,4 +1,8 @@
-/** `os.networkInterfaces()` throws while the process has no free descriptor. Two libraries do not expect that. */
+/**
+ * Workarounds for two libraries that crash the process when it runs out of file descriptors, because they do not expect
+ * `os.networkInterfaces()` to throw.
+ */
+
 import type { PeerDiscovery, Startable, Transport } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { internalsOf } from '../../base/internals.js'

@@ -1,3 +1,8 @@
+/**
+ * Patches libp2p's TCP and WebSocket listeners, so that each inbound socket passes our own admission control
+ * (../fairness/inbound-sockets.ts) before libp2p spends a handshake on it.
+ */
+
 import type { Server, Socket } from 'node:net'
 import type { Libp2p, Listener } from '@libp2p/interface'
 import { internalsOf } from '../../base/internals.js'
@@ -20,7 +25,7 @@ interface Components {
 /** Decides when an inbound socket reaches libp2p. */
 export interface SocketGate {
   accept(socket: Socket, isWebSocket: boolean): void
-  /** The other side has spoken. `begin` hands the socket to libp2p. */
+  /** The dialler has sent its first bytes. `begin` hands the socket to libp2p. */
   queueHandshake(socket: Socket, isWebSocket: boolean, begin: () => void): void
 }
 

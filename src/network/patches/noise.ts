@@ -1,3 +1,8 @@
+/**
+ * Patches the encrypted stream of @libp2p/noise after its handshake. The keys and ciphers stay the library's, but the
+ * reading and writing of records is replaced, to batch small writes and to bound the memory that a peer can occupy.
+ */
+
 import type { MessageStream } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
 import type { AbstractMessageStream } from '@libp2p/utils'
@@ -11,7 +16,7 @@ import { type Framing, Splitter } from '../wire/splitter.js'
 
 const LENGTH_BYTES = 2
 const MAX_PLAINTEXT_BYTES = 0xffff - TAG_BYTES
-/** A batch of this size is written at once, so that the sender learns of backpressure. */
+/** A batch of this size is written immediately, so that the sender learns of backpressure. */
 const BATCH_BYTES = 16 * 1024
 /** Streams pause under backpressure, so an honest peer has at most a few windows and control frames waiting. */
 const WAITING_MAX = { chunks: 16_384, bytes: 128 * 1024 * 1024 }

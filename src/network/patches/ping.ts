@@ -1,3 +1,8 @@
+/**
+ * Both sides of pinging, with workarounds for libp2p: a ping service that a peer cannot flood, and the function with
+ * which ../dialing/liveness.ts measures the round trip on one particular connection.
+ */
+
 import { randomBytes } from 'node:crypto'
 import type { Connection, StreamMessageEvent } from '@libp2p/interface'
 import { type PingComponents, ping } from '@libp2p/ping'

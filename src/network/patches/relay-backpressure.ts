@@ -1,8 +1,12 @@
 /**
+ * Adds backpressure to libp2p's circuit relay server, which pipes a source stream and a destination stream together
+ * ("joins" them) for two peers that cannot connect directly.
+ *
  * Fault: libp2p's relay buffers all that one side sends, however slowly the other reads. Two peers can fill its memory.
  * Repair: the sender is paused, and streams that are never joined are bounded and closed.
  * Test: stock-relay.test.ts, relay-backpressure.test.ts.
  */
+
 import type { Connection, Stream, StreamMessageEvent } from '@libp2p/interface'
 import { messageStreamToDuplex } from '@libp2p/utils'
 import { internalsOf } from '../../base/internals.js'
@@ -31,7 +35,8 @@ interface RelayServer {
 export function addBackpressure<T extends object>(relay: T): T {
   const server = internalsOf<T & RelayServer>('@libp2p/circuit-relay-v2', relay, ['onHop', 'handleConnect', 'stopHop'])
   const onHop = server.onHop.bind(server)
-  const [handleConnect, stopHop] = [server.handleConnect.bind(server), server.stopHop.bind(server)]
+  const handleConnect = server.handleConnect.bind(server)
+  const stopHop = server.stopHop.bind(server)
   /** The source of each chunk in transit. */
   const origins = new WeakMap<object, Flow>()
   const unjoined = new Unjoined()

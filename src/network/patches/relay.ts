@@ -1,4 +1,9 @@
-/** Both sides of libp2p's circuit relay v2, restricted to peers that have passed hello. */
+/**
+ * Configures and patches both sides of libp2p's circuit relay v2, by which a node behind a NAT is reached through a
+ * public node at which it holds a reservation. Both sides serve only peers that have passed the hello handshake.
+ * ../reach/relays.ts decides which relays to use.
+ */
+
 import {
   type CircuitRelayTransportComponents,
   circuitRelayServer,

@@ -1,3 +1,8 @@
+/**
+ * Reaches into a libp2p connection for its TCP socket. The limits for each IP address, the throttling of strangers and
+ * the detection of NAT need the socket or its real addresses.
+ */
+
 import type { Socket } from 'node:net'
 import type { Connection } from '@libp2p/interface'
 import { internalsOf } from '../../base/internals.js'

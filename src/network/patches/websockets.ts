@@ -1,7 +1,9 @@
 /**
- * The repairs of @libp2p/websockets. They apply to this node's sockets alone, not to those of a host program.
+ * Patches the transport @libp2p/websockets, to bound the size of messages and to prevent leaked sockets and crashes.
+ * The patches apply only to this node's sockets, not to those of a program that embeds it.
  * Test: websockets.test.ts.
  */
+
 import { once } from 'node:events'
 import { ConnectionFailedError, type Listener, type Transport, type Upgrader } from '@libp2p/interface'
 import { type WebSocketsComponents, webSockets } from '@libp2p/websockets'
@@ -26,7 +28,7 @@ const ABNORMAL_CLOSURE = 1006
 /**
  * Fault: `abort()` closes with code 1006. A WebSocket refuses that code and stays open for ever.
  * Upstream: https://github.com/libp2p/js-libp2p/pull/3625
- * Repair: that code ends the socket at once.
+ * Repair: that code terminates the socket immediately.
  *
  * Fault: an accepted WebSocket gets no error listener, so an invalid frame of its peer ends the process.
  * Repair: every socket has a listener. ws closes the socket after an error.

@@ -1,3 +1,5 @@
+/** A polyfill of `Promise.withResolvers`, which libp2p needs and Node.js 20 lacks. */
+
 interface Resolvers<T> {
   promise: Promise<T>
   resolve: (value: T | PromiseLike<T>) => void

@@ -1,8 +1,11 @@
 /**
+ * Replaces the frame decoder of the stream multiplexer yamux, so that a peer cannot exhaust this node's memory.
+ *
  * Fault: the decoder of @libp2p/yamux buffers a frame of up to 4 GiB, and keeps each of its pieces apart.
  * Repair: `Splitter` replaces the decoder, and a frame beyond the largest window aborts the connection.
  * Test: yamux.test.ts.
  */
+
 import type { StreamMuxer } from '@libp2p/interface'
 import { internalsOf } from '../../base/internals.js'
 import { type Chunk, flatten } from '../wire/chunks.js'

@@ -1,3 +1,8 @@
+/**
+ * Patches the flow control of the stream multiplexer yamux. Its receive windows grow too readily, which on a slow link
+ * queues seconds of bulk data ahead of consensus votes.
+ */
+
 import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import { type YamuxMuxerInit, yamux } from '@libp2p/yamux'
 import { internalsOf } from '../../base/internals.js'

@@ -9,7 +9,7 @@ const PREFIX = '/hp/bans/'
 const Stored = v.object({
   reason: v.pipe(v.string(), v.maxLength(256)),
   untilMs: v.number(),
-  /** Earlier versions did not write it down. */
+  /** Earlier releases did not store this field. */
   durationMs: v.optional(v.number(), Number.POSITIVE_INFINITY)
 })
 
@@ -25,7 +25,7 @@ export class BanStore {
 
   async load(): Promise<void> {
     for await (const [peer, { reason, untilMs, durationMs }] of this.#records.read(Stored)) {
-      // A machine without a clock of its own may start in the past.
+      // A machine without a hardware clock may boot with a time in the past, which must not lengthen the ban.
       const leftMs = Math.min(untilMs - Date.now(), durationMs)
       if (leftMs > 0) this.#scores.ban(peer, leftMs, reason)
       else this.remove(peer)

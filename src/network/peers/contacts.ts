@@ -1,4 +1,8 @@
-/** Checks the addresses that peers report, of themselves and of each other, and enters them in the address book. */
+/**
+ * Validates the addresses that peers report, for themselves and for other nodes, and adds them to the address book.
+ * Reports are untrusted, so this file limits how many unknown nodes one peer may introduce, and accepts DNS names only
+ * from trusted peers. A "transport" is a multiaddr without its final /p2p part.
+ */
 
 import { BoundedMap } from '../../base/collections/index.js'
 import type { PublicKey } from '../../model/index.js'
@@ -31,7 +35,10 @@ export class Contacts {
     parts.peers.events.on('status', ({ publicKey }) => this.#keepValidator(publicKey, false))
   }
 
-  /** A node that others have always dialled must find them by itself once it has moved, or has a new key. */
+  /**
+   * Persists a validator's addresses even if this node has never dialled it. After a change of its own address or key,
+   * this node must find the validators itself.
+   */
   #keepValidator(peer: PublicKey, isChanged: boolean): void {
     if (this.#parts.members.isValidator(peer)) this.#parts.book.keep(peer, isChanged)
   }

@@ -1,3 +1,9 @@
+/**
+ * Opens the LevelDB that holds the known addresses and the bans. Its contents are expendable, so damage must never keep
+ * the node from starting. Some damage crashes the process inside LevelDB, so the attempts to open it are counted in a
+ * file, and two crashes in a row count as damage too.
+ */
+
 import { appendFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'

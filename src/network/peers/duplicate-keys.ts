@@ -1,12 +1,13 @@
 /**
- * Detects two nodes that use the same key. Each start of a node has a random instance id.
- * An instance that returns after another was seen must be running beside it; a restart never looks like that.
+ * Detects two running nodes that use the same key, usually because a directory was copied. Each run of a node sends a
+ * random instance id in its hello. After a restart the old id never appears again, so a sequence such as A, B, A, B
+ * shows that both instances are alive.
  */
 
 import { BoundedMap } from '../../base/collections/index.js'
 import type { PublicKey } from '../../model/index.js'
 
-/** The verdict code for a duplicate key. An accepting verdict can carry it too. */
+/** The code for a duplicate key in the reply to a hello. A reply that accepts the peer can carry it too. */
 export const DUPLICATE_KEY = 'twin'
 /** The remedy for the operators of both nodes, and of their peers. */
 export const DUPLICATE_KEY_ADVICE =
@@ -16,7 +17,7 @@ export const DUPLICATE_KEY_ADVICE =
 const INSTANCES_MAX = 4
 /** A late hello of a stopped node can look like one return. */
 const RETURNS = 2
-/** Without a further return for this long, one of the two is taken to have stopped. */
+/** Without a further return for this long, one of the two is assumed to have stopped. */
 const FORGET_MS = 600_000
 
 interface Met {

@@ -1,4 +1,8 @@
-/** Tells a peer why its connection is being closed. */
+/**
+ * The goodbye protocol: a best-effort message that tells a peer why its connection is being closed, so that it can show
+ * the reason to its operator and need not redial immediately.
+ */
+
 import type { Connection, Stream } from '@libp2p/interface'
 import { Goodbye } from '../../codec/pb/network.js'
 import { Deadline, raceAbort } from '../wire/deadline.js'
@@ -9,7 +13,7 @@ import { GOODBYE_PROTOCOL } from './hello.js'
 const TIMEOUT_MS = 1000
 const MAX_BYTES = 1024
 
-/** Says why, if the peer listens, and aborts the connection. */
+/** Sends the reason, waits at most a second for its delivery, and aborts the connection. */
 export async function sayGoodbye(connection: Connection, code: string, reason: string): Promise<void> {
   const deadline = new Deadline(TIMEOUT_MS, undefined, true)
   try {
@@ -24,7 +28,7 @@ export async function sayGoodbye(connection: Connection, code: string, reason: s
   }
 }
 
-/** Null when the peer ended the stream without a word. Throws CodecError and RequestError for what is malformed or late. */
+/** Returns null if the peer sent no message. Throws CodecError or RequestError if it is malformed or late. */
 export async function readGoodbye(stream: Stream): Promise<{ code: string; reason: string } | null> {
   const deadline = new Deadline(TIMEOUT_MS, undefined, true)
   try {

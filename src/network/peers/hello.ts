@@ -1,4 +1,12 @@
-/** Hello is the first exchange on a connection. It identifies both nodes, and checks that they share a network. */
+/**
+ * The hello handshake, which is the first exchange on every connection. Each side describes itself and its network, and
+ * then sends its decision to accept or refuse the other (the message `Verdict` on the wire). No gossip or request is
+ * served before both have accepted.
+ *
+ * This file has the encoding, the exchange, and the comparison of networks and versions. ../protocols/greeter.ts runs
+ * it, and acts on the outcome.
+ */
+
 import type { Stream } from '@libp2p/interface'
 import { messageOf } from '../../base/thrown.js'
 import { bytesToHex, CodecError, checkInteger } from '../../codec/canonical.js'
@@ -21,9 +29,9 @@ const MAX_TOLD_ADDRESSES = 32
 
 export interface HelloDecision {
   accepted: boolean
-  /** 'ok', 'other-network', 'banned', 'full', 'restricted', 'version' */
+  /** One of 'ok', 'other-network', 'version', 'recovery', 'banned', 'full', 'restricted' and 'twin'. */
   code: string
-  /** Words for the operator of the node that receives it: 'your UNL differs'. */
+  /** The reason, worded for the operator of the receiving node, such as 'your UNL differs'. */
   reason: string
 }
 
@@ -131,7 +139,7 @@ function sentence(whose: string, things: string[]): string {
   return `${whose} ${list} ${things.length === 1 ? 'differs' : 'differ'}`
 }
 
-/** What to tell the peer, or null when it may stay. 'your UNL differs' */
+/** Returns the refusal for a peer with an incompatible version or of another network, or null. */
 export function judgeHello(ours: HelloInfo, theirs: HelloInfo): HelloDecision | null {
   const gap = checkVersionOverlap(ours, theirs)
   if (gap !== null) return { accepted: false, code: 'version', reason: gap }
@@ -150,8 +158,9 @@ export function describeHelloFailure(error: unknown): string {
 }
 
 /**
- * Both sides of the exchange on one stream. The dialler sends its hello, the other one answers with its own; then each
- * sends its verdict. Throws for anything malformed, late or missing. `decide` is called once with the peer's hello.
+ * Runs either side of the exchange on one stream. The dialler sends its hello, the listener answers with its own, and
+ * then each sends its decision. `decide` is called once with the peer's hello. Throws for anything malformed, late or
+ * missing.
  */
 export async function exchangeHello(
   stream: Stream,

@@ -1,3 +1,8 @@
+/**
+ * The records of the peer table in peers.ts. A `Link` is one libp2p connection with the state of its hello handshake. A
+ * `Peer` is a node that has passed hello on at least one link.
+ */
+
 import type { Connection } from '@libp2p/interface'
 import type { PublicKey } from '../../model/index.js'
 import { isRelayed } from '../addresses/addresses.js'
@@ -17,7 +22,7 @@ export interface Peer {
   clockOffsetMs: number
   /** A time of `activeNow`. */
   lastHeardMs: number
-  /** Both gossip topics were seen subscribed. */
+  /** True once the peer has subscribed to both gossip topics. */
   ready: boolean
 }
 
@@ -35,11 +40,12 @@ export interface Link {
   /** Counts the streams that the peer opened before hello was complete. */
   earlyStreams: number
   clockOffsetMs: number
+  /** Resolves with the peer's key once hello has succeeded, or with null if the link closes first. */
   admitted: Promise<PublicKey | null>
   settle: (key: PublicKey | null) => void
   /** True if this node's hello on the link reported no other working connection. */
   saidAlone: boolean
-  /** The status that this node's hello has told on the link, until a status request replaces it. */
+  /** The status that this node sent in its hello on the link, until a status request replaces it. */
   greeting: PeerStatus | null
   /** Cancels the hello timeout. */
   cancelTimer: () => void

@@ -10,7 +10,10 @@ interface LastError {
   refusal?: Refusal
 }
 
-/** Traffic counters and last errors of peers, connected or not, for the operator. */
+/**
+ * Bounded diagnostics that outlive a peer's connections: its traffic counters, last error and last wire version. The
+ * operator sees them in `hp-p2p peers`, above all for peers that are not connected.
+ */
 export class PeerNotes {
   /** The bytes of all peers since the start, including forgotten peers. */
   readonly total = { in: 0, out: 0 }

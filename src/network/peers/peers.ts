@@ -1,4 +1,12 @@
-/** The peer table: the connections of this node, and the primary connection of each peer. */
+/**
+ * The peer table, which is the network layer's record of who is connected. It tracks every connection as a `Link`, and
+ * makes its node a `Peer` once the hello handshake has succeeded. The other components follow its events.
+ *
+ * A peer can have several links for a while: after simultaneous dials, after a restart that left a dead connection, or
+ * when a direct connection replaces a relayed one. Exactly one is the primary link, which new gossip and requests use.
+ * The peer is removed when its last link closes, or when this node disconnects it.
+ */
+
 import type { Connection } from '@libp2p/interface'
 import type { Emitter } from '../../base/collections/index.js'
 import type { PublicKey } from '../../model/index.js'
@@ -17,7 +25,7 @@ export interface PeersParts extends Context {
   scores: PeerScores
 }
 
-/** The parts of the network hear of a peer here, before the node does. */
+/** Events for the network layer's own components, which receive them before the rest of the node. */
 interface PeerEvents {
   connect: Peer
   disconnect: Peer
@@ -29,7 +37,7 @@ interface PeerEvents {
   ban: { publicKey: PublicKey; reason: string; durationMs: number }
 }
 
-/** Two connections that begin within this time are taken for simultaneous dials. */
+/** Two connections that begin within this time count as simultaneous dials. */
 const SIMULTANEOUS_MS = 3000
 /** Streams of one connection that may come before its hello is complete: each can hold a window of unread bytes. */
 const MAX_EARLY_STREAMS = 8
@@ -154,7 +162,7 @@ export class Peers {
     return link === undefined || link.isLeaving ? null : peer
   }
 
-  /** Registers a new connection, which is cut unless it passes hello in time. */
+  /** Registers a new connection, which is aborted unless it passes hello in time. */
   open(connection: Connection, publicKey: PublicKey): Link {
     const link = createLink(connection, publicKey)
     link.cancelTimer = setActiveTimeout(() => {
@@ -204,7 +212,7 @@ export class Peers {
     this.#parts.events.emit('peer:banned', { publicKey, reason })
   }
 
-  /** Says goodbye with a reason, then closes every connection of the peer; from now on nothing is taken from it. */
+  /** Sends a goodbye with the reason, and closes all the peer's connections. Nothing more is accepted from them. */
   disconnect(publicKey: PublicKey, code: string, reason: string): void {
     this.notes.remember(publicKey, reason)
     for (const link of this.#links.values()) {
@@ -218,7 +226,7 @@ export class Peers {
     this.#remove(peer, reason)
   }
 
-  /** Aborts the link without waiting for libp2p's close event, so that `admit` returns at once. */
+  /** Aborts the link without waiting for libp2p's close event, so that `admit` returns immediately. */
   cut(link: Link, reason: Error): void {
     link.connection.abort(reason)
     this.onClose(link.connection)
@@ -272,10 +280,9 @@ export class Peers {
   }
 
   /**
-   * Handles a second connection. Old connections are dead if the peer has restarted, or if either side finds them
-   * stale.
-   * Otherwise both sides dialled at once. Only the node with the lower key closes one, or both connections might be
-   * closed.
+   * Handles a second connection to a peer. The old ones are dead if the peer has restarted, or if either side finds
+   * them stale. A direct connection replaces a relayed one. Otherwise both sides dialled simultaneously, and only the
+   * node with the lower key closes one, because both connections might be closed if each side chose.
    */
   #addLink(peer: Peer, link: Link, hello: HelloInfo): void {
     const restarted = peer.hello.instance !== hello.instance

@@ -6,8 +6,8 @@ import type { Key } from 'interface-datastore'
 const PEERS_MAX = 1000
 
 /**
- * The datastore of libp2p's peer store. The default one has no bound, and anybody can make new keys.
- * This one keeps the node's own record, which identify answers from, and those of the peers that were used last.
+ * An in-memory LRU datastore for libp2p's own peer store. The default one is unbounded, so anybody could fill it by
+ * connecting with new keys. The node's own record is never evicted, because identify answers from it.
  */
 export class RecentPeers extends MemoryDatastore {
   readonly #ownName: string

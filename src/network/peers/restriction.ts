@@ -1,4 +1,9 @@
-/** With `restrict`, a node admits only validators, guests and listed observers, and describes its network to nobody else. */
+/**
+ * The access rule of a closed network. With `restrict` in hp.cfg, a node admits only validators, their guests and the
+ * listed observers. Everybody else is a "stranger", and must learn nothing about the network or this node's addresses
+ * from the protocols that run before admission.
+ */
+
 import type { Connection } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 import type { PublicKey } from '../../model/index.js'
@@ -34,8 +39,8 @@ export function hiddenFromStrangers<T extends { registrar: Registrar }>(rules: R
 }
 
 /**
- * Repeats what the stranger has said about the network. A hello must precede the verdict, and an empty one would make
- * the stranger tell its operator that the networks differ.
+ * Builds a hello that reveals nothing, by echoing the stranger's own description of the network. The protocol requires
+ * a hello before the refusal, and an empty one would make the stranger report that the networks differ.
  */
 export function helloForStranger({ publicKey, instance, timeMs }: HelloInfo, theirs: HelloInfo): HelloInfo {
   return { ...theirs, publicKey, instance, timeMs, agent: '', addresses: [], observed: '', alone: false, relay: false }

@@ -1,4 +1,10 @@
-/** Runs hello on each new connection, enters accepted peers in the table, and records refusals and goodbyes. */
+/**
+ * Drives each new connection through the hello handshake (../peers/hello.ts), and decides whether to accept the peer. A
+ * peer is refused if it is a stranger to a closed network, is on another branch after a recovery, has an incompatible
+ * version or another network, is banned, duplicates a connected key, or finds no free slot. Accepted peers enter the
+ * peer table. Refusals and goodbyes are logged, and delay the next dial.
+ */
+
 import type { Connection, Stream } from '@libp2p/interface'
 import { toError } from '../../base/thrown.js'
 import type { PublicKey } from '../../model/index.js'
@@ -82,7 +88,7 @@ export class Greeter {
     const link = peers.open(connection, publicKey)
     if (connection.direction === 'inbound') return
     if (!admission.isRestricted(publicKey)) return void tasks.run(this.#greet(link))
-    // The dialler speaks first, and would describe its network to a node that it is going to refuse.
+    // The dialler sends its hello first, and would describe its network to a node that it is going to refuse.
     this.#refused(publicKey, RESTRICTED, 'us')
     peers.cut(link, new Error(RESTRICTED.reason))
   }
@@ -148,7 +154,7 @@ export class Greeter {
         (ours, theirs) => {
           link.clockOffsetMs = theirs.timeMs - Date.now()
           this.#parts.peers.notes.rememberWireVersion(theirs.publicKey, newestOf(theirs))
-          // Any other verdict would tell a stranger how its guesses about the network differ from the truth.
+          // Any other refusal would tell a stranger how its guesses about the network differ from the truth.
           return isStranger ? RESTRICTED : this.#decide(ours, theirs, remoteOf(link.connection))
         },
         deadline
@@ -161,7 +167,7 @@ export class Greeter {
         link.greeting = statusOf(ours)
         const peer = this.#parts.peers.accept(link, theirs)
         if (peer !== null) this.#parts.admission.makeRoomFor(peer)
-        // The network may have moved on during the exchange.
+        // The network's wire version may have risen during the exchange.
         this.#dropIfOutdated(theirs)
         return
       }
@@ -178,7 +184,7 @@ export class Greeter {
   }
 
   #decide(ours: HelloInfo, theirs: HelloInfo, remote: string): HelloDecision {
-    // This comes before the versions, so that an older release hears of the recovery too.
+    // This comes before the versions, so that an older release learns of the recovery too.
     const branch = ours.networkId === theirs.networkId ? this.#parts.options.node.judgeBranch?.(theirs) : null
     if (typeof branch === 'string') return { accepted: false, code: 'recovery', reason: branch }
     const judged = judgeHello(ours, theirs)
@@ -250,7 +256,7 @@ export class Greeter {
     }
     const { limits, dialer, peers, events } = this.#parts
     // The duplicate may be the same node before a power loss. Its old connection counts as dead after the shorter time.
-    // A closed node may admit this one at any moment, and knows no address at which to tell it.
+    // A closed node may admit this one at any moment, and knows no address at which to notify it.
     const isBrief = decision.code === DUPLICATE_KEY || (by === 'peer' && decision.code === RESTRICTED.code)
     const delayMs = isBrief ? limits.suspectPeerAfterMs : limits.mismatchRedialMs
     dialer.postpone(publicKey, delayMs, peers.notes.lastError(publicKey)?.text ?? decision.reason)

@@ -1,7 +1,10 @@
 /**
- * Tells a stranger which network this node belongs to. A joining node needs that before it can say hello.
- * protocols/join.md has the wire format.
+ * Both sides of the first step of `hp-p2p join`. The hello handshake requires the network id, which a new node does not
+ * have yet, so these protocols hand out the genesis without it (the message `Invitation`). They are open to anybody and
+ * therefore rate-limited. A closed network answers only a node that proves that it holds an invitation from a
+ * validator. protocols/join.md has the wire format.
  */
+
 import { circuitRelayTransport } from '@libp2p/circuit-relay-v2'
 import { identify } from '@libp2p/identify'
 import type { Connection, Stream, StreamHandler } from '@libp2p/interface'
@@ -50,6 +53,7 @@ async function readOne(stream: Stream, maxBytes: number, deadline: Deadline) {
   return frame
 }
 
+/** The server side of both protocols. */
 export class Inviter {
   readonly #invitation: () => Uint8Array
   readonly #isStranger: (connection: Connection) => boolean

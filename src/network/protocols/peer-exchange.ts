@@ -1,4 +1,8 @@
-/** The `peers` protocol: nodes tell each other the addresses of their peers. */
+/**
+ * Peer discovery by the `peers` protocol, in which a node asks a peer for the addresses of that peer's peers. One
+ * configured address is thus enough to find the whole network. A few peers are asked after they connect, a few in each
+ * regular round, and more often while validators are missing. The answers go to the address book and the dialer.
+ */
 
 import { TokenBucket } from '../../base/rates/token-bucket.js'
 import { PeerList } from '../../codec/pb/network.js'
@@ -152,7 +156,7 @@ export class PeerExchange {
 
   #hear(reporter: Peer, about: PublicKey, addresses: readonly string[]): void {
     const { peers, contacts, dialer, upgrades } = this.#parts
-    // A peer with a working direct connection tells its addresses itself.
+    // A peer with a working direct connection reports its addresses itself.
     if (peers.get(about)?.primary.relayed === false && peers.isResponsive(about)) return
     const isNews = this.#isWanted(about) ? contacts.hear(reporter, about, addresses) : null
     if (isNews === null) return

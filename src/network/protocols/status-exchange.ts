@@ -1,4 +1,13 @@
-/** The `status` protocol: peers tell each other their last ledger, their addresses, whom they cannot reach, and their handicaps. */
+/**
+ * The `status` protocol, which keeps peers informed of this node's last ledger, its addresses, the validators that it
+ * cannot reach, and its reasons for not voting. Peers use that to catch up, to forward gossip, and for diagnosis.
+ *
+ * A full status is a request, which the peer acknowledges with its own status. Usually only the last ledger has
+ * changed, and then a "tip" with just its number and hash goes over the gossip stream instead, which is far cheaper.
+ * For that, this file remembers on each connection what the peer already knows. Tips are not acknowledged, so the last
+ * one is followed by a full status.
+ */
+
 import { setTimeout as delay } from 'node:timers/promises'
 import { PeerRates } from '../../base/rates/peer-rates.js'
 import { bytesToHex, checkInteger } from '../../codec/canonical.js'
@@ -143,7 +152,7 @@ export class StatusExchange {
     return status
   }
 
-  /** Returns what the peer has been told on the link, or null if that is uncertain. */
+  /** Returns the status that the peer knows from this link, or null if that is uncertain. */
   #knownOn(link: Link): PeerStatus | null {
     return this.#acknowledged.get(link) ?? link.greeting
   }

@@ -1,3 +1,5 @@
+/** Finds the local router, and this machine's address towards it, for the port forwarding in port-mapping.ts. */
+
 import { execFile } from 'node:child_process'
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'

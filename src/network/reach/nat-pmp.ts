@@ -40,7 +40,7 @@ export class NatPmp {
     return [...answer.subarray(8, 12)].join('.')
   }
 
-  /** Asks for the same port outside; the router may give another one. A lifetime of 0 takes the mapping back. */
+  /** Asks for the same port outside; the router may give another one. A lifetime of 0 deletes the mapping. */
   async map(port: number, lifetimeS: number, signal: AbortSignal): Promise<PmpMapping> {
     const request = Buffer.alloc(12)
     request[1] = OP_MAP_TCP

@@ -5,7 +5,10 @@ import { activeNow } from '../wire/active-clock.js'
 /** If no peer has answered a dial-back for this long, the node uses relays to be safe. */
 const DIAL_BACK_WAIT_MS = 15_000
 
-/** Whether other nodes can dial this node, and what follows from that. Unless the operator says so, reachability.ts finds out. */
+/**
+ * Holds whether other nodes can dial this one (`public`) or not (`private`), and derives from that whether it needs
+ * relays, offers to be one, or asks the router to forward ports. Unless hp.cfg sets the state, reachability.ts does.
+ */
 export class NatStatus {
   readonly #options: Context['options']
   readonly #startedMs = activeNow()
@@ -15,8 +18,16 @@ export class NatStatus {
   constructor({ options }: Context) {
     const { reachability, announce } = options
     this.#options = options
-    this.source = reachability !== 'auto' ? 'config' : announce.length > 0 ? 'announce' : 'peers'
-    this.state = reachability !== 'auto' ? reachability : announce.length > 0 ? 'public' : 'unknown'
+    if (reachability !== 'auto') {
+      this.source = 'config'
+      this.state = reachability
+    } else if (announce.length > 0) {
+      this.source = 'announce'
+      this.state = 'public'
+    } else {
+      this.source = 'peers'
+      this.state = 'unknown'
+    }
   }
 
   /** Others reach this node through relays only, as far as we know. */

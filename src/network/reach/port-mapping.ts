@@ -1,4 +1,8 @@
-/** Asks the router to forward the ports for peers: by NAT-PMP of the default gateway, else by UPnP. */
+/**
+ * Asks the local router to forward the peer ports, so that a node behind a NAT can be dialled directly. It tries
+ * NAT-PMP first and then UPnP, renews the mappings every minute, and removes them when the node stops.
+ */
+
 import { networkInterfaces } from 'node:os'
 import { messageOf } from '../../base/thrown.js'
 import { isPublicIp } from '../addresses/ip.js'
@@ -37,7 +41,7 @@ interface Router {
   protocol: 'nat-pmp' | 'upnp'
   externalIp(signal: AbortSignal): Promise<string>
   map(port: number, signal: AbortSignal): Promise<{ externalPort: number; lifetimeS: number }>
-  /** Takes back what was mapped. */
+  /** Removes the mappings. */
   stop(ports: number[], signal: AbortSignal): Promise<void>
 }
 
@@ -75,7 +79,7 @@ export class PortMapper {
       .map(({ externalHost, externalPort, suffix }) => `/ip4/${externalHost}/tcp/${externalPort}${suffix}`)
   }
 
-  /** Looks for a router, or renews what it forwards, when it is time; called every second while that is wanted. */
+  /** Searches for a router or renews the mappings, if that is due. Runs every second while mappings are wanted. */
   check(): void {
     if (this.#work !== null || performance.now() < this.#nextMs || this.#stopping.signal.aborted) return
     this.#work = this.#renew().finally(() => {
@@ -83,12 +87,12 @@ export class PortMapper {
     })
   }
 
-  /** The mappings may be stale. */
+  /** Brings the next renewal forward, because the mappings may be stale. */
   renewSoon(): void {
     this.#nextMs = Math.min(this.#nextMs, this.#renewedMs + SOON_MS)
   }
 
-  /** Takes the mappings back. */
+  /** Stops renewing, and removes the mappings from the router. */
   async stop(): Promise<void> {
     this.#stopping.abort(new Error('the node stops'))
     await this.#work
@@ -105,9 +109,9 @@ export class PortMapper {
     const errors: string[] = []
     let mapped: Mapped[] = []
     let lifetimeS = LEASE_S
-    for (const find of this.#router === null
-      ? [() => this.#findPmp(), () => this.#findUpnp()]
-      : [async () => this.#router as Router]) {
+    const finders =
+      this.#router === null ? [() => this.#findPmp(), () => this.#findUpnp()] : [async () => this.#router as Router]
+    for (const find of finders) {
       try {
         const router = await find()
         this.#router = router

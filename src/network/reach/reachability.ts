@@ -1,7 +1,12 @@
 /**
- * Finds out whether this node can be dialled, by asking peers to dial back. libp2p's AutoNAT needs four public peers in
- * different networks, which a small network lacks. A peer dials only the asker's own IP address, never a third party.
+ * Finds out whether this node can be dialled from outside, by asking peers to dial it back (both sides of the protocol
+ * `dial-back`). libp2p's AutoNAT needs four public peers in different networks, which a small network lacks.
+ *
+ * In each round up to three peers are asked, preferably trusted ones. If most reach this node it is public. Otherwise
+ * it becomes private: immediately behind a NAT, and else after two failed rounds. The result goes to nat-status.ts. A
+ * peer dials only the requester's own IP address, so the protocol cannot be aimed at a third party.
  */
+
 import { DialBack, DialBackResult } from '../../codec/pb/network.js'
 import type { PublicKey } from '../../model/index.js'
 import { ipOf, needsRelay, parseAddress, withPeerId } from '../addresses/addresses.js'
@@ -84,7 +89,7 @@ export class Reachability {
     this.#failedRounds = 0
   }
 
-  /** Asks a peer when it is time; called every second. */
+  /** Asks the next peer, if that is due. Runs every second. */
   check(): void {
     if (this.#parts.nat.source !== 'peers' || this.#asking !== null) return
     if (this.#listening().length === 0) {
@@ -94,7 +99,7 @@ export class Reachability {
     const delayMs =
       this.#parts.limits.reachabilityDelayMs * (this.#parts.liveness?.isConnecting ? CONNECTING_DELAYS : 1)
     // A node behind a NAT does not wait, because it may need a relay soon.
-    if (activeNow() - this.#startedMs < delayMs && this.#isSeenAsIs()) return
+    if (activeNow() - this.#startedMs < delayMs && this.#isWithoutNat()) return
     const nowMs = performance.now()
     const asked = this.#chooseAsked()
     this.#countAccepted(asked)
@@ -124,7 +129,7 @@ export class Reachability {
     this.#parts.tasks.run(this.#asking)
   }
 
-  /** A peer that has lately dialled this node, with no router in between, has shown all that a dial-back could. */
+  /** Counts recent inbound connections as successful dial-backs, provided that no NAT is in between. */
   #countAccepted(asked: Peer[]): void {
     const diallers = asked.filter(({ publicKey, primary: { connection, verifiedMs } }) => {
       const isNew = !this.#answers.has(publicKey) && activeNow() - (verifiedMs ?? 0) < ROUND_MS
@@ -132,7 +137,7 @@ export class Reachability {
     })
     // More answers than a round renews would outvote the later rounds for ever.
     diallers.splice(Math.max(0, ASKED_PEERS - this.#answers.size))
-    if (diallers.length === 0 || !this.#isSeenAsIs()) return
+    if (diallers.length === 0 || !this.#isWithoutNat()) return
     for (const { publicKey } of diallers) this.#answers.set(publicKey, { reached: true, atMs: performance.now() })
     this.#confirmIfReached()
   }
@@ -173,7 +178,7 @@ export class Reachability {
   natKind(): ReachabilityInfo['natKind'] {
     const observations = this.#observations()
     if (observations.length === 0) return 'unknown'
-    if (this.#isSeenAsIs()) return 'none'
+    if (this.#isWithoutNat()) return 'none'
     const ports = observations.flatMap(({ observed, peer }) => {
       const local = peer.primary.connection.direction === 'outbound' ? localPortOf(peer.primary.connection) : null
       return local === null ? [] : [Number(observed.split('/')[4]) === local]
@@ -189,8 +194,8 @@ export class Reachability {
     })
   }
 
-  /** The peers see this node at addresses of its own machine: no router translates them. */
-  #isSeenAsIs(): boolean {
+  /** True if the peers see this node at its machine's own addresses, which means that there is no NAT. */
+  #isWithoutNat(): boolean {
     const own = new Set(ownAddresses())
     const observations = this.#observations()
     return observations.length > 0 && observations.every(({ observed }) => own.has(ipOf(observed) as string))
@@ -226,7 +231,7 @@ export class Reachability {
       this.#failedRounds = Math.min(this.#failedRounds + 1, 10)
       this.#roundStartMs = nowMs
     }
-    if (this.#failedRounds >= FAILED_ROUNDS || !this.#isSeenAsIs()) this.#decide('private')
+    if (this.#failedRounds >= FAILED_ROUNDS || !this.#isWithoutNat()) this.#decide('private')
   }
 
   #decide(state: 'public' | 'private'): void {

@@ -1,7 +1,9 @@
 /**
- * A node that cannot be dialled holds reservations at several relays and announces addresses through them.
- * This file chooses the relays among the connected peers, and replaces a lost relay at once.
+ * Makes a node behind a NAT reachable through relays. It chooses a few relays among the directly connected peers,
+ * preferring validators, holds a reservation at each, and supplies the relayed addresses that the node announces. A
+ * lost relay is replaced immediately.
  */
+
 import type { CircuitRelayTransportComponents } from '@libp2p/circuit-relay-v2'
 import type { Transport } from '@libp2p/interface'
 import { BoundedMap } from '../../base/collections/index.js'

@@ -1,4 +1,5 @@
-/** SSDP, the search of UPnP: asks the local network for a router that forwards ports. */
+/** SSDP, the discovery step of UPnP: searches the local network by multicast for a router that can forward ports. */
+
 import { createSocket } from 'node:dgram'
 import { raceAbort } from '../wire/deadline.js'
 

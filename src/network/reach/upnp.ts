@@ -1,7 +1,9 @@
 /**
- * Asks a router by UPnP to forward TCP ports. Every version of the service has the three actions that are used here.
- * The existing libraries search on every network card, and accept unbounded answers. The maintained ones need version 2.
+ * A minimal UPnP client that asks a router to forward TCP ports, by three SOAP actions that every version of the
+ * service has. The existing libraries are not used, because they search on every network card and accept unbounded
+ * answers, and the maintained ones need version 2.
  */
+
 import { randomInt } from 'node:crypto'
 import { request } from 'node:http'
 import { isIPv4 } from 'node:net'
@@ -113,7 +115,7 @@ export class UpnpRouter {
     await this.#call('AddPortMapping', mapping, signal)
   }
 
-  /** The values are ours: none has a character that XML would read. */
+  /** Calls a SOAP action. The values come from this node and need no XML escaping. */
   async #call(action: string, values: Record<string, string | number>, signal: AbortSignal): Promise<string> {
     const { type, control } = this.#service
     const parts = Object.entries(values).map(([name, value]) => `<${name}>${value}</${name}>`)

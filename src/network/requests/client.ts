@@ -1,4 +1,9 @@
-/** Sends requests to peers, each on its own stream. protocols/network.md has the wire format. */
+/**
+ * The client side of request/response between peers. Each request opens its own stream and sends one message. The
+ * answer is a series of messages, and then an end or error frame. Every phase has a timeout, and a malformed or
+ * oversized answer lowers the peer's score. protocols/network.md has the wire format.
+ */
+
 import type { Stream } from '@libp2p/interface'
 import { Failure } from '../../codec/pb/network.js'
 import type { PublicKey } from '../../model/index.js'
@@ -34,7 +39,7 @@ export class RequestClient {
     this.#parts = parts
   }
 
-  /** One message out, one back. Throws RequestError. */
+  /** Sends a request whose answer is a single message. Throws RequestError. */
   async request(peer: PublicKey, name: string, body: Uint8Array, options: RequestOptions = {}): Promise<Uint8Array> {
     let answer: Uint8Array | null = null
     const totalMs = options.timeouts?.totalMs ?? this.#parts.limits.totalTimeoutMs
@@ -167,7 +172,7 @@ export class RequestClient {
   }
 }
 
-/** Marks an error that the peer itself reported: its code says nothing against the peer. */
+/** Marks an error that the peer reported in an error frame. It is not penalised, whatever the code. */
 const REMOTE = Symbol('reported by the peer')
 
 function decodeFailure(body: Uint8Array): RequestError {

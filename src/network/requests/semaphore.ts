@@ -1,3 +1,5 @@
+/** First-in, first-out semaphores with abortable waits, with which server.ts limits concurrent answers. */
+
 /** Grants at most `max` permits at a time, in order of arrival. */
 export class Semaphore {
   readonly #max: number

@@ -1,4 +1,10 @@
-/** Answers the requests of peers, within limits on their rate, concurrency and time. */
+/**
+ * The server side of request/response between peers. Other parts of the node register a handler for each protocol, and
+ * this file protects them from abuse. Before a handler runs, the peer must have passed the hello handshake, be within
+ * its limits on rate and concurrency, and have CPU time left in its budget (../fairness/time-sharing.ts). The handler's
+ * messages are then streamed with backpressure, and its errors become error frames.
+ */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Connection, Stream } from '@libp2p/interface'
 import { PeerRates } from '../../base/rates/peer-rates.js'
@@ -12,7 +18,9 @@ import { FRAME_END, FRAME_ERROR, FRAME_MESSAGE, FrameReader, finishStream } from
 import { KeyedSemaphore, Semaphore } from './semaphore.js'
 import { MAX_STREAMS, MAX_WORDS, protocolId, type RequestParts, sendFrame } from './shared.js'
 
-/** Answers with one message, or with many; throws RequestError 'refused' with words that the peer may read. */
+/**
+ * Answers with one message or a stream of them. To decline, it throws RequestError 'refused', whose text the peer gets.
+ */
 export type RequestHandler = (
   request: Uint8Array,
   from: PublicKey,
@@ -23,7 +31,7 @@ export interface HandlerOptions {
   maxRequestBytes?: number
   /** The limit for each message of the answer. */
   maxResponseBytes?: number
-  /** Requests of one peer. */
+  /** The rate limit for each peer. */
   rateLimit?: { perSecond: number; burst: number }
   /** Time the handler may take for each message of its answer. */
   handlerTimeoutMs?: number
@@ -66,7 +74,7 @@ export class RequestServer {
     this.#parts = parts
   }
 
-  /** Serves a protocol; throws when it is served already. Returns a function that ends it. */
+  /** Registers a protocol's handler, and returns a function that removes it. Throws if the protocol has one already. */
   async handle(
     name: string,
     version: number,
@@ -274,7 +282,7 @@ export class RequestServer {
         if (this.#parts.time.answerTime(peer) === null) return
         await sleep(Math.min(restMs, REST_MAX_MS), undefined, { signal })
       }
-      // The charge keeps the whole queue from waking at once.
+      // The charge keeps the whole queue from waking together.
       time.spend(WAKE_MS)
     } finally {
       for (const end of ends) end()

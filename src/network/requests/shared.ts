@@ -1,4 +1,8 @@
-/** What the request client and the request server share. */
+/**
+ * What the request client and the request server share: the naming of protocols, and sending a frame while accounting
+ * for its bytes and CPU time.
+ */
+
 import type { Stream } from '@libp2p/interface'
 import type { PublicKey } from '../../model/index.js'
 import type { Context } from '../context.js'

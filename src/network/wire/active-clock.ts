@@ -1,6 +1,7 @@
 /**
- * A clock that stops while this process is stalled by overload, suspension or its own work. Peers are timed by it,
- * because during a stall their bytes may be waiting in our buffers. The whole process shares the clock.
+ * A monotonic clock that stops while this process is stalled by overload, suspension or its own work. Timeouts on peers
+ * use it, because during a stall their bytes may be waiting in our buffers, and the node would otherwise drop healthy
+ * peers afterwards. A timer ticks every 100 ms, and each tick adds at most 150 ms. The process has one such clock.
  */
 
 const TICK_MS = 100
@@ -16,7 +17,7 @@ function read(nowMs: number): number {
   return activeMs + Math.min(Math.max(0, nowMs - tickedMs), MAX_STEP_MS)
 }
 
-/** The next step; exported for tests alone. */
+/** Advances the clock by one tick. It is exported only for tests. */
 export function tickActiveClock(nowMs: number): void {
   activeMs = read(nowMs)
   tickedMs = nowMs
@@ -29,7 +30,8 @@ export function activeNow(nowMs = performance.now()): number {
 
 /** Returns a function that undoes this start. The clock runs until every start is undone. */
 export function startActiveClock(): () => void {
-  if (users++ === 0) {
+  users++
+  if (users === 1) {
     // The clock must not fall behind the values that it returned while stopped.
     tickedMs = performance.now()
     activeMs = Math.max(activeMs, tickedMs)
@@ -40,7 +42,8 @@ export function startActiveClock(): () => void {
   return () => {
     if (isOver) return
     isOver = true
-    if (--users > 0 || timer === null) return
+    users--
+    if (users > 0 || timer === null) return
     clearInterval(timer)
     timer = null
   }

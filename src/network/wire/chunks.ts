@@ -1,3 +1,5 @@
+/** Helpers for the bytes on libp2p's streams, which arrive either as one array or as a list of arrays. */
+
 import type { Uint8ArrayList } from 'uint8arraylist'
 
 /** Bytes as libp2p's streams pass them on. */

@@ -1,3 +1,8 @@
+/**
+ * Timeouts and cancellation for network operations, as AbortSignals. They run on the clock of active-clock.ts, so time
+ * in which this process was stalled does not count against a peer.
+ */
+
 import { setMaxListeners } from 'node:events'
 import { activeNow } from './active-clock.js'
 

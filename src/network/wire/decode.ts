@@ -1,3 +1,5 @@
+/** Helpers for decoding what peers say about themselves, and for making their text safe to log and display. */
+
 import { toCodecError } from '../../codec/canonical.js'
 import type { MessageType } from '../../codec/protobuf/message-type.js'
 import type { Limits } from '../../codec/protobuf/schema.js'
@@ -26,7 +28,7 @@ export function wellFormed(text: string): string {
   return Buffer.from(text).toString()
 }
 
-/** The text goes to logs and terminals. */
+/** Truncates a peer's text, and replaces all but printable ASCII, because it goes to logs and terminals. */
 export function printable(text: string, max: number): string {
   return text.slice(0, max).replace(/[^\x20-\x7e]/g, '?')
 }

@@ -1,7 +1,11 @@
 /**
- * A frame is its length as a varint, a byte for its kind, and a body.
- * The stream helpers of @libp2p/utils are of no use for it: they read without backpressure, and `onDrain()` waits only once.
+ * Reads and writes length-prefixed frames on libp2p streams, with size limits, deadlines and backpressure. All our
+ * protocols use them. A frame is its length as a varint, a byte for its kind (message, end or error), and a body.
+ *
+ * The stream helpers of @libp2p/utils cannot be used, because they read without backpressure, and `onDrain()` waits
+ * only once.
  */
+
 import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { RequestError } from '../errors.js'
@@ -17,7 +21,7 @@ export interface Frame {
   body: Uint8Array
 }
 
-/** More unread bytes than this, beyond the frame being read, and the sender is told to wait. */
+/** The stream is paused when more than this many bytes are buffered beyond the frame being read. */
 const PAUSE_ABOVE_BYTES = 256 * 1024
 /** After a pause, one yamux window of up to 16 MiB may still arrive. */
 export const STREAM_BUFFER_BYTES = 20 * 1024 * 1024
@@ -56,9 +60,11 @@ export class FrameReader {
   }
 
   /**
-   * The next frame; null when the peer ended its side between two frames. Throws RequestError 'too-large' as soon as a
-   * length above `maxBytes` is read, 'closed' when the stream ends inside a frame or is reset, 'bad-response' for a
-   * broken length, and the reason of the deadline as it is. Every byte that arrives starts the deadline anew.
+   * Returns the next frame, or null if the peer closed its side between two frames. Arriving bytes refresh the
+   * deadline.
+   *
+   * Throws RequestError 'too-large' as soon as a length above `maxBytes` is read, 'closed' if the stream ends inside a
+   * frame or is reset, and 'bad-response' for a malformed length. If the deadline aborts, its reason is thrown.
    */
   async read(maxBytes: number, deadline: Deadline): Promise<Frame | null> {
     // The frame's kind takes one more byte.
@@ -137,7 +143,7 @@ export class FrameReader {
 
   readonly #onMessage = ({ data: chunk }: StreamMessageEvent): void => {
     this.#buffer.append(chunk)
-    // A peer may send one byte at a time.
+    // Merge many tiny chunks, because a peer that sends one byte at a time would otherwise multiply the memory used.
     if (++this.#pieces > MANY_PIECES && this.#pieces * PIECE_BYTES > this.#buffer.byteLength) {
       this.#buffer = new Uint8ArrayList(this.#buffer.slice())
       this.#pieces = 0
@@ -145,11 +151,11 @@ export class FrameReader {
     this.#deadline?.refresh()
     this.#onBytes?.(chunk.byteLength)
     // The pause is deferred, because a running `resume` would undo it.
-    if (this.#hasMuch()) queueMicrotask(() => this.#hasMuch() && this.#stream.pause())
+    if (this.#shouldPause()) queueMicrotask(() => this.#shouldPause() && this.#stream.pause())
     this.#wake?.()
   }
 
-  #hasMuch(): boolean {
+  #shouldPause(): boolean {
     return this.#buffer.byteLength > (this.#length ?? 0) + PAUSE_ABOVE_BYTES && this.#stream.readStatus === 'readable'
   }
 
@@ -190,8 +196,8 @@ async function waitWritable(stream: Stream, signal: AbortSignal): Promise<void> 
 }
 
 /**
- * Sends one frame and waits for the peer to take it, save one window. Throws RequestError 'closed', or the reason of the
- * deadline, which starts anew with every piece that the peer takes.
+ * Sends one frame, and waits until the peer has read all but one flow-control window of it. Progress refreshes the
+ * deadline. Throws RequestError 'closed', or the deadline's reason.
  */
 export async function writeFrame(stream: Stream, kind: number, body: Uint8Array, deadline: Deadline): Promise<void> {
   const { signal } = deadline
@@ -215,8 +221,8 @@ export async function writeFrame(stream: Stream, kind: number, body: Uint8Array,
 const CLOSE_WAIT_MS = 2000
 
 /**
- * Ends our side and waits shortly for the other one; then aborts. A stream of which one side stays open counts
- * towards the 64 that libp2p allows for each protocol.
+ * Closes our side of the stream, waits briefly for the peer to close its side, and otherwise aborts it. A half-closed
+ * stream would count towards the 64 that libp2p allows for each protocol.
  */
 export async function finishStream(stream: Stream): Promise<void> {
   try {

@@ -1,3 +1,8 @@
+/**
+ * Intercepts the inbound streams of libp2p's stock services, such as the relay and identify, by handing them a wrapped
+ * registrar. That lets this node apply its own admission rules and limits to them without forking the libraries.
+ */
+
 import type { Connection, Stream, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
 import { toError } from '../../base/thrown.js'

@@ -1,3 +1,5 @@
+/** A frame splitter with bounded overhead, which replaces the decoders of Noise and yamux (see ../patches). */
+
 const EMPTY = new Uint8Array(0)
 
 export interface Framing {

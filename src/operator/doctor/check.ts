@@ -1,3 +1,7 @@
+/**
+ * Helpers for the checks of `hp-p2p doctor`. Each check yields a name, a severity, a finding and an optional remedy.
+ */
+
 import type { CheckState, DoctorCheck } from '../../admin/index.js'
 import { errorCodeOf, isDiskFull } from '../../base/thrown.js'
 import { explainNoRoom } from '../../state/index.js'

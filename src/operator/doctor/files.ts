@@ -1,3 +1,8 @@
+/**
+ * The checks of `hp-p2p doctor` on the node's directory: the vote journal, hp.cfg and its permissions, leftovers of
+ * repairs, and symbolic links. They apply to running and stopped nodes alike.
+ */
+
 import { readlink, stat } from 'node:fs/promises'
 import { join, relative } from 'node:path'
 import type { DoctorCheck } from '../../admin/index.js'
@@ -53,7 +58,7 @@ export async function examineSetAside(dir: string): Promise<DoctorCheck[]> {
   return [check('repairs', 'note', found, advice)]
 }
 
-/** Others must not read the secret key. */
+/** Checks that only its owner can read hp.cfg, which holds the secret key. */
 export async function examineSecret(dir: string): Promise<DoctorCheck> {
   const { config } = contractPaths(dir)
   const { mode } = await stat(config)

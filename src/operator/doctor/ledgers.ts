@@ -1,3 +1,5 @@
+/** The check of `hp-p2p doctor` that verifies the newest stored ledgers, to detect damage on disk. */
+
 import type { DoctorCheck } from '../../admin/index.js'
 import { isDamage } from '../../ledger/errors.js'
 import { type LedgerStore, LedgerStoreError, verifyChain } from '../../ledger/index.js'

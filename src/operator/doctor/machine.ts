@@ -1,4 +1,7 @@
-/** What a node needs of its machine. */
+/**
+ * The checks of `hp-p2p doctor` on the machine: the version of Node.js, the limit on open files, free disk space and
+ * inodes, and the latency of fsync.
+ */
 
 import { randomBytes } from 'node:crypto'
 import { open, unlink } from 'node:fs/promises'
@@ -96,7 +99,7 @@ async function examineSync(folder: string): Promise<DoctorCheck> {
 async function timeSyncs(folder: string): Promise<number[]> {
   const path = join(folder, `.doctor-${randomBytes(8).toString('hex')}`)
   return await withOpen(open(path, 'wx', 0o600), async (file) => {
-    // The file is unlinked at once, so that even a kill leaves nothing behind.
+    // The file is unlinked immediately, so that even a kill leaves nothing behind.
     await unlink(path)
     const times: number[] = []
     const startMs = performance.now()

@@ -1,3 +1,8 @@
+/**
+ * The checks of `hp-p2p doctor` on a running node's connectivity: its ports, whether others can dial it, NAT and
+ * relays, connections to validators, bans, and its clock compared with those of its peers.
+ */
+
 import type { DoctorCheck } from '../../admin/index.js'
 import { abbreviate, formatCount } from '../../base/format.js'
 import type { PeerInfo, ReachabilityInfo } from '../../network/index.js'
@@ -122,7 +127,8 @@ function examineClock(peers: PeerInfo[]): DoctorCheck {
   if (offsets.length === 0) return check('clock', 'note', 'no connected peer to compare it with')
   const sorted = offsets.sort((a, b) => a - b)
   const middle = sorted[Math.floor(sorted.length / 2)] as number
-  const [least, most] = [sorted[0] as number, sorted.at(-1) as number]
+  const least = sorted[0] as number
+  const most = sorted.at(-1) as number
   const found = `the peers' median clock is ${Math.abs(middle)} ms ${middle < 0 ? 'behind' : 'ahead'} (${least} to ${most} ms, ${formatCount(sorted.length, 'peer')})`
   if (Math.abs(middle) < CLOCK_ODD_MS) return check('clock', 'ok', found)
   const advice = 'set the clock of this machine by NTP (`timedatectl set-ntp true`)'

@@ -1,3 +1,8 @@
+/**
+ * The checks of `hp-p2p doctor` on the program: resources that it asks for but is not granted, known faults, and files
+ * of bin/ that joining nodes would not receive.
+ */
+
 import type { DoctorCheck } from '../../admin/index.js'
 import { messageOf } from '../../base/thrown.js'
 import type { FaultReport } from '../../programs/known-faults.js'

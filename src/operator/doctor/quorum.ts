@@ -1,3 +1,5 @@
+/** The checks of `hp-p2p doctor` on the quorum. They also warn when one more failure would halt the network. */
+
 import type { DoctorCheck, Finding, NodeStatus } from '../../admin/index.js'
 import { check } from './check.js'
 

@@ -1,4 +1,9 @@
-/** Checks for what harms users or data while the ledgers go on. `status` and the log show their findings too. */
+/**
+ * The checks of `hp-p2p doctor` for risks that do not stop consensus, and so would go unnoticed: an expiring TLS
+ * certificate, too few nodes with the full history, and data exposed by an open network. `status` and the log show
+ * these findings too.
+ */
+
 import type { DoctorCheck } from '../../admin/index.js'
 import { abbreviate } from '../../base/format.js'
 import type { PeerInfo } from '../../network/index.js'
@@ -17,7 +22,10 @@ export function examineCertificate(chain: Buffer | string | undefined): DoctorCh
 
 type Keeper = Pick<PeerInfo, 'publicKey' | 'inUnl' | 'connected' | 'fullHistory'>
 
-/** Says nothing while it cannot know: an absent validator or a peer of an older release may keep the history too. */
+/**
+ * Warns if fewer than two nodes keep the full history. It reports nothing if that is unknown, because an absent
+ * validator or a peer of an older release may keep it.
+ */
 export function examineHistory(isOwnFull: boolean, peers: Keeper[]): DoctorCheck[] {
   const others = peers.filter(({ connected, inUnl }) => connected || inUnl)
   if (others.length === 0 || others.some(({ fullHistory }) => fullHistory === null)) return []

@@ -1,3 +1,8 @@
+/**
+ * `hp-p2p doctor` for a running node, which runs these checks itself when asked through the admin API or the console.
+ * stopped.ts is the counterpart for a node that does not answer.
+ */
+
 import type { DoctorCheck, DoctorReport, NodeStatus } from '../../admin/index.js'
 import { abbreviate } from '../../base/format.js'
 import { contractPaths } from '../../config/index.js'
@@ -68,7 +73,8 @@ function examineSync({ sync, role, seq, version }: NodeStatus): DoctorCheck {
   const advice = SYNC_ADVICE[sync]
   const found = `hp-p2p ${version} runs as ${role}, ${sync}, ledger ${seq}`
   const isBad = sync === 'waiting-for-quorum' || sync === 'stalled' || sync === 'diverged'
-  return check('node', advice === null ? 'ok' : isBad ? 'problem' : 'note', found, advice)
+  if (advice === null) return check('node', 'ok', found)
+  return check('node', isBad ? 'problem' : 'note', found, advice)
 }
 
 function examineTime({ timeAheadMs }: NodeStatus): DoctorCheck {

@@ -1,3 +1,5 @@
+/** The checks of `hp-p2p doctor` on the contract's isolation: the bubblewrap sandbox and the limit on processes. */
+
 import type { DoctorCheck } from '../../admin/index.js'
 import type { ContractRunner, ProcessBound, SandboxFact } from '../../contract/index.js'
 import { check } from './check.js'
@@ -15,7 +17,10 @@ export function examineSurroundings({ sandbox, capabilities, worldLack }: Contra
   ]
 }
 
-/** Nothing that the operator could install would bring a sandbox or a control group. */
+/**
+ * Reports the POSIX fallback, as on macOS. Nothing that the operator could install there provides a sandbox or a
+ * cgroup.
+ */
 function examinePosixFallback(lack: string, { mode }: SandboxFact): DoctorCheck {
   if (mode === 'on') return check('sandbox', 'problem', lack, 'set `sandbox` to auto, or run the node on Linux')
   return check('sandbox', 'warning', lack, 'run only contracts that you trust here, and all others on Linux')

@@ -1,3 +1,9 @@
+/**
+ * `hp-p2p doctor` for a node that does not answer, usually to find out why it does not start. The command itself takes
+ * the directory's lock, and checks hp.cfg, the ports, the stored ledgers, the journal, the sandbox and the machine. A
+ * failed check is reported, and the others still run. running.ts is the counterpart for a running node.
+ */
+
 import { mkdtemp, readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -30,13 +36,13 @@ import { examineSurroundings } from './sandbox.js'
 
 const log = pino({ level: 'silent' })
 
-/** What the ledgers tell. `program` is the deployed program in force. */
+/** What was read from the ledger store. `program` is the deployed program in force. */
 interface Stored {
   networkId?: string
   program?: Hash | undefined
 }
 
-/** Looks at a contract directory whose node does not answer, and at the machine. */
+/** Examines a contract directory whose node does not answer, and the machine. */
 export async function examineDirectory(dir: string): Promise<DoctorReport> {
   const checks: DoctorCheck[] = []
   const config = await examineConfig(dir, checks)
@@ -123,7 +129,7 @@ async function examinePorts(config: NodeConfig, checks: DoctorCheck[]): Promise<
   }
 }
 
-/** An empty or unreadable store tells nothing. */
+/** Checks the ledger store. The result is empty if the store is empty or unreadable. */
 async function examineStore(dir: string, config: NodeConfig | null, checks: DoctorCheck[]): Promise<Stored> {
   const { ledgers } = contractPaths(dir)
   // Opening a store that cannot be examined says what is wrong with it.

@@ -1,3 +1,8 @@
+/**
+ * Observes consensus and execution for the web console and the Prometheus metrics. It keeps a summary of the latest
+ * ledgers and of each validator's part in them, and emits the events that metrics.ts counts.
+ */
+
 import { EventEmitter } from 'node:events'
 import { BoundedMap } from '../../base/collections/index.js'
 import type { LedgerRow, Participation } from '../../console/index.js'
@@ -37,6 +42,7 @@ function withRow(rows: LedgerRow[], row: LedgerRow): LedgerRow[] {
 /** Keeps the recent ledgers in memory, so that an open console reads no disk. Its events feed the metrics. */
 export class Activity extends EventEmitter<ActivityEvents> implements LedgerListener, ExecutionObserver {
   ledgers: LedgerRow[] = []
+  /** The latest ledgers that had inputs, a result other than `ok`, or a different result on this node. */
   eventful: LedgerRow[] = []
   readonly participation = new Map<PublicKey, Participation[]>()
   readonly #node: NodeView
@@ -97,7 +103,10 @@ export class Activity extends EventEmitter<ActivityEvents> implements LedgerList
     if (row.inputs > 0 || row.differed || (row.result ?? 'ok') !== 'ok') this.eventful = withRow(this.eventful, row)
   }
 
-  /** A certificate may hold only the first quorum of votes, so the proposals tell better who keeps up. */
+  /**
+   * Records each validator's participation. It goes by proposals, because a certificate may hold only the first quorum
+   * of votes.
+   */
   #tally({ header }: Ledger, beganMs: number): void {
     const proposers = new Set(header.proposals.map((hash) => this.#node.pool.whole(hash)?.signed.key))
     // A fetched ledger comes without its proposals.

@@ -1,3 +1,9 @@
+/**
+ * Runs the HTTP server for the web console, the Prometheus metrics and the health probes. With `adminport` in hp.cfg it
+ * listens permanently. Without it, `hp-p2p console` opens a loopback port for the console alone, which is closed again
+ * when no sign-in link or session is valid.
+ */
+
 import { answerProbe, type Health } from '../../admin/health.js'
 import { AdminError, type AdminSource, type ConsoleLink } from '../../admin/index.js'
 import { type ConsoleServer, type ConsoleSource, openConsoleServer } from '../../console/index.js'
@@ -9,13 +15,13 @@ import { createConsoleSource } from './overview.js'
 const UNUSED_CHECK_MS = 60_000
 const PROBE_MS = 100
 
-/** Owns the node's HTTP port. Without `adminport`, a private port is open only while a link or a session is valid. */
+/** Owns the HTTP server of the console and the metrics. */
 export class Monitoring {
   readonly #node: NodeView
   readonly #source: ConsoleSource
   #server: ConsoleServer | null = null
   #timer: NodeJS.Timeout | undefined
-  /** Requests take turns, so that two commands cannot open two ports. */
+  /** Serialises the requests for links, so that two commands cannot open two ports. */
   #turn: Promise<unknown> = Promise.resolve()
 
   private constructor(node: NodeView, source: ConsoleSource) {

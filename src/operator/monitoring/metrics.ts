@@ -1,3 +1,8 @@
+/**
+ * The node's Prometheus metrics. The counters and histograms here are updated by events. At each scrape they are merged
+ * with the process's metrics and with the values that readings.ts samples.
+ */
+
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client'
 import type { AdminSource } from '../../admin/index.js'
 import type { NodeView } from '../node-view.js'
@@ -26,7 +31,7 @@ export function createMetrics(node: NodeView, admin: AdminSource, activity: Acti
   countReads(events, node)
   const sample = createSampler(node, admin)
   return cached(SCRAPE_MS, async () => {
-    // A new registry has no series of peers that have left.
+    // Each scrape gets a new registry, so that the series of departed peers disappear.
     const registry = Registry.merge([events, processMetrics])
     for (const reading of await sample()) addReading(registry, reading)
     return await registry.metrics()

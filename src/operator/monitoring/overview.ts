@@ -1,3 +1,8 @@
+/**
+ * Builds the data that the web console shows. The overview may be shown without signing in, whereas the details and
+ * logs are for the operator. Results are cached briefly, so that more open browsers add no work for the node.
+ */
+
 import { join } from 'node:path'
 import type { AdminSource, DoctorCheck, NodeStatus } from '../../admin/index.js'
 import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEYS, contractPaths, readNodeNames } from '../../config/index.js'

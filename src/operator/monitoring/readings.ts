@@ -1,4 +1,8 @@
-/** The metrics that are read off the node at each scrape. */
+/**
+ * The Prometheus metrics that are sampled from the node at each scrape, such as its sync state, peers and disk space.
+ * Each reading is a name, a help text and a value. metrics.ts renders them, and has the event-driven metrics.
+ */
+
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { AdminSource, Finding, NodeStatus, SyncState } from '../../admin/index.js'

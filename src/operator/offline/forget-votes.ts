@@ -1,3 +1,9 @@
+/**
+ * The work of `hp-p2p forget-votes`. A validator records what it signs in a journal, so that it never contradicts
+ * itself. If it loses that record, it abstains until ledgers have closed without it. When too many validators abstain,
+ * none can close, and this command is the operator's way out, at the risk of a fork.
+ */
+
 import { withStoppedLedgers } from '../../backup/stores.js'
 import { commandLog } from '../../base/command-log.js'
 import { exists } from '../../base/files.js'

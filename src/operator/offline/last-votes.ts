@@ -1,4 +1,9 @@
-/** Reads what a stopped validator's journal says about the ledger after its last one. */
+/**
+ * Reads from a stopped validator's journal how it voted on the ledger after its last stored one. `hp-p2p recover` needs
+ * this, because the lost validators may have closed that ledger and answered users from it. If this validator was
+ * locked on a set of proposals, the result that they agree on is recomputed here (see recovery-plan.ts).
+ */
+
 import { readFile } from 'node:fs/promises'
 import { ifThere } from '../../base/files.js'
 import { shellWord } from '../../base/shell-word.js'
@@ -25,7 +30,10 @@ export interface LastVotes {
   locked: RecoveredResult | null
 }
 
-/** @param config in force after `last` @throws NodeError if the journal is damaged */
+/**
+ * @param config the config in force after `last`
+ * @throws NodeError if the journal is damaged
+ */
 export async function readVotes(dir: string, last: LedgerLink, config: ConsensusConfig): Promise<LastVotes> {
   const bytes = await ifThere(readFile(contractPaths(dir).journal))
   if (bytes === null) return { newestSeq: 0, locked: null }

@@ -1,4 +1,13 @@
-/** The work of `hp-p2p recover`, on a stopped node. Each step can be repeated after a crash. */
+/**
+ * The work of `hp-p2p recover`, the last resort when a quorum of validators is lost for good. A recovery is a ledger
+ * that installs a new validator list (UNL) without a quorum's signatures. A node accepts it only if its operator has
+ * named its hash in hp.cfg.
+ *
+ * The survivor with the newest ledger runs `recover`: first to see the hash, and then with that hash to write the
+ * ledger. The other nodes run `acceptRecoveries`, and fetch it from peers. Both work on a stopped node, and can be
+ * repeated after a crash.
+ */
+
 import { hasLedgers, withCommandLock } from '../../admin/index.js'
 import { withLedgerStore, withStoppedLedgers } from '../../backup/stores.js'
 import { commandLog } from '../../base/command-log.js'
@@ -107,7 +116,8 @@ export interface AcceptReport {
 /**
  * Names recoveries in hp.cfg, so that the node takes them from its peers.
  *
- * @param discard sets the ledgers aside, unless they hold these recoveries. Recoveries of the abandoned branch go with them.
+ * @param discard sets the stored ledgers aside, unless they hold these recoveries. The recoveries of that abandoned
+ *   branch are then removed from hp.cfg.
  * @throws AdminError if the node runs; LedgerStoreError; ConfigError
  */
 export async function acceptRecoveries(dir: string, accepted: Hash[], discard: boolean): Promise<AcceptReport> {

@@ -1,3 +1,10 @@
+/**
+ * Builds the recovery ledger for `hp-p2p recover` (see recover.ts). Each ledger records the result of executing the one
+ * before it, so the recovery must choose the result of the survivor's last ledger. It must not contradict what users
+ * may have been told, so it is refused if this node lacks that result, or if its journal shows a newer ledger or a
+ * state that this node does not have.
+ */
+
 import { shellWord } from '../../base/shell-word.js'
 import {
   ATTEMPTS_MAX,

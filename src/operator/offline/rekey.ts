@@ -1,4 +1,8 @@
-/** Gives a directory with ledgers a key that can vote at once. Without a journal, the key would seem to have lost it. */
+/**
+ * The work of `hp-p2p rekey`: gives a directory that already has ledgers a new key. It also starts an empty vote
+ * journal for that key. Otherwise the node would assume that it had lost its journal, and would abstain from voting.
+ */
+
 import { hasLedgers } from '../../admin/index.js'
 import { withLedgerStore } from '../../backup/stores.js'
 import { contractPaths, type RekeyResult, replaceKey } from '../../config/index.js'
@@ -20,7 +24,10 @@ export async function rekeyContractDir(dir: string): Promise<RekeyResult> {
   return result
 }
 
-/** Only the command that has just made the key may call this. */
+/**
+ * Starts the journal of a key that has never signed anything. Only the command that has just made the key may call
+ * this.
+ */
 export async function adoptNewKey(dir: string, key: PublicKey): Promise<void> {
   if (!(await hasLedgers(dir))) return
   await withLedgerStore(dir, (ledgers) => beginJournal(ledgers, contractPaths(dir).journal, key))

@@ -89,7 +89,7 @@ class Node {
     return (this.handlers.get(name) as Handler)(body, from)
   }
 
-  /** Takes a milestone as a returning node does, without telling the followers of the ledgers. */
+  /** Takes a milestone as a returning node does, without notifying the ledger listeners. */
   skipTo(unl: string[]): void {
     const { dates } = this.chain
     this.chain.agreed = { ...GENESIS.config, unl }
@@ -260,7 +260,7 @@ it('shuts out an inviter that has claimed ledgers which never come', async () =>
   expect(other.guests.has(bob)).toBe(false)
 })
 
-it('hears at once of an expulsion by a host that has come back without a disconnect', async () => {
+it('learns immediately of an expulsion by a host that has come back without a disconnect', async () => {
   const { host, other, take } = await createPair('observer')
   await take(ann)
   await host.start()

@@ -50,7 +50,7 @@ describe('a node that restricts itself', { timeout: 60_000 }, () => {
     expect(node.network.connected()).toContain(listed.network.publicKey)
   })
 
-  it('and a new member that it has refused before meet at once', async () => {
+  it('and a new member that it has refused before meet immediately', async () => {
     const [own, other] = createKeyPairs(2) as [KeyPair, KeyPair]
     const node = await startNode(own, { validators: () => [own.publicKey], restrict: true })
     const stranger = await startNode(other, { validators: () => [own.publicKey], peers: [node.address] })
@@ -61,7 +61,7 @@ describe('a node that restricts itself', { timeout: 60_000 }, () => {
 })
 
 describe('bans', { timeout: 60_000 }, () => {
-  it('cut a peer at once and for good, last over a restart, and end when they are lifted', async () => {
+  it('disconnect a peer immediately and for good, last over a restart, and end when they are lifted', async () => {
     const nodes = await startCluster(3)
     const [a, b] = nodes as [(typeof nodes)[0], (typeof nodes)[0]]
     const key = b.network.publicKey

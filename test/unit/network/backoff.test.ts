@@ -11,7 +11,7 @@ import { createKeyPairs, createLog, fakeParts } from './helpers.js'
 const [own, ...keys] = createKeyPairs(201).map(({ publicKey }) => publicKey) as [PublicKey, ...PublicKey[]]
 const addressOf = (key: PublicKey): string => `/ip4/10.0.0.1/tcp/${keys.indexOf(key) + 1}/ws`
 
-/** Nodes of which those in `alive` answer while the network works; others refuse at once, or never say anything. */
+/** Nodes of which those in `alive` answer while the network works; others refuse immediately, or never say anything. */
 class World {
   readonly alive = new Set<PublicKey>()
   readonly connected = new Set<PublicKey>()
@@ -89,7 +89,7 @@ describe('nodes that do not answer are dialled', () => {
     expect(await world.rate(300)).toBeLessThan(2.5)
   })
 
-  it('all at once when one of those that were lost with them is back', async () => {
+  it('all immediately when one of those that were lost with them is back', async () => {
     const world = new World()
     for (const key of keys) {
       world.alive.add(key)
@@ -137,7 +137,7 @@ describe('nodes that do not answer are dialled', () => {
     for (const key of members) expect(world.connected.has(key)).toBe(true)
   })
 
-  it('at once when this machine has a way to others again', async () => {
+  it('immediately when this machine has a way to others again', async () => {
     const world = new World()
     for (const key of keys) world.dialer.addConfigured({ transport: addressOf(key), peerId: null })
     await world.rate(600)

@@ -118,7 +118,7 @@ describe('the turn to dial', () => {
     it.each([
       { peerSeq: seq + 1, dials: 3 },
       { peerSeq: seq + 2, dials: 15 }
-    ])('comes at once if a peer shows that the network runs: %o', async ({ peerSeq, dials }) => {
+    ])('comes immediately if a peer shows that the network runs: %o', async ({ peerSeq, dials }) => {
       const { dialled, events } = start(seq)
       await vi.advanceTimersByTimeAsync(10)
       events.emit('connect', { publicKey: [...dialled][0], hello: { seq: peerSeq } } as Peer)
@@ -179,7 +179,7 @@ describe('the dialer', () => {
     expect(dialled.has(member)).toBe(false)
   })
 
-  it('dials at once who was refused, then came, and is lost', async () => {
+  it('immediately dials a peer that was refused, then came, and is lost', async () => {
     const { dialer, book, dialled } = startDialer()
     book.add(member, ['/ip4/127.0.0.1/tcp/1'])
     dialer.postpone(member, 60_000, 'it is of another network')

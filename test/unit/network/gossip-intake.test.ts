@@ -31,7 +31,7 @@ function listen({ network }: TestNode): string[] {
 describe('the cost of a message', () => {
   const HANDLER_MS = 40
 
-  async function costOf(verdict: GossipValidation): Promise<number> {
+  async function costOf(validation: GossipValidation): Promise<number> {
     let nowMs = 0
     const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
     onTestFinished(() => clock.mockRestore())
@@ -48,7 +48,7 @@ describe('the cost of a message', () => {
     })
     intake.on('consensus', () => {
       nowMs += HANDLER_MS
-      return verdict
+      return validation
     })
     return await intake.take(from, splitFrame(encodeRpc('vote'))[0]!)
   }
@@ -112,12 +112,14 @@ describe('gossipsub in a node', { timeout: 60_000 }, () => {
 
   it('sends a deferred message although a peer that got it early has sent it back', async () => {
     const limits = { deferredGossipMs: 3_600_000 }
-    const [author, patient] = (await startCluster(2, { limits })) as [TestNode, TestNode]
-    const [echoes, got] = [listen(author), listen(patient)]
+    const [author, deferredPeer] = (await startCluster(2, { limits })) as [TestNode, TestNode]
+    const [echoes, got] = [listen(author), listen(deferredPeer)]
     const stream = await (await startAttacker(author, true)).openGossip()
     const timers = vi.spyOn(globalThis, 'setTimeout')
     onTestFinished(() => timers.mockRestore())
-    await author.network.publish('consensus', Buffer.from('attestation'), { deferred: [patient.network.publicKey] })
+    await author.network.publish('consensus', Buffer.from('attestation'), {
+      deferred: [deferredPeer.network.publicKey]
+    })
     const [endDelay] = timers.mock.calls.find(([, ms]) => ms === limits.deferredGossipMs)!
     stream.send(withLength(encodeRpc('attestation')))
     await until('it has come back', () => echoes.length === 1)
@@ -145,7 +147,7 @@ describe('gossipsub in a node', { timeout: 60_000 }, () => {
       return process.memoryUsage().heapUsed
     }
     const before = await measureHeapAfter(2000)
-    // An id takes about 150 bytes, and gossipsub's record of a verdict 320 more.
+    // An id takes about 150 bytes, and gossipsub's record of a validation result 320 more.
     expect(((await measureHeapAfter(2000 + COUNT)) - before) / COUNT).toBeLessThan(320)
   })
 

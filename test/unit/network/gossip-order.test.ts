@@ -12,7 +12,7 @@ import { createKeyPairs, startNode, until } from './helpers.js'
 const KIB = 1024
 const TOPIC = '/hp/aa/npl/1'
 
-/** Takes so many bytes and then no more until it is opened anew. */
+/** Takes so many bytes and then no more until it is reopened. */
 class NarrowStream extends MemoryStream {
   readonly sent = new Uint8ArrayList()
   #room = 0

@@ -58,14 +58,14 @@ describe('connections that do not finish their handshake', { timeout: 60_000 }, 
       const node = await startNode(pair, { listen, limits: LIMITS })
       const address = node.network.addresses()[0] as string
       const port = Number(address.split('/')[4])
-      const patient = openSilent(port, '127.0.0.77')
-      await new Promise((resolve) => patient.socket.once('connect', resolve))
+      const idle = openSilent(port, '127.0.0.77')
+      await new Promise((resolve) => idle.socket.once('connect', resolve))
       const flood = Array.from({ length: 50 }, () => openSilent(port, '127.0.0.66'))
       await until(
         'the limit',
         () => flood.filter(({ isClosed }) => isClosed()).length === 50 - LIMITS.maxPendingConnections + 1
       )
-      expect(patient.isClosed()).toBe(false)
+      expect(idle.isClosed()).toBe(false)
       expect(flood.at(-1)?.isClosed()).toBe(false)
       // As many as there is room for wait still, and a newcomer gets in.
       const newcomer = await startNode(good, { peers: [address] })
@@ -124,7 +124,7 @@ describe('streams before hello', { timeout: 60_000 }, () => {
     const protocol = `/hp/${target.options.networkId}/echo/1`
     const first = await Promise.all(Array.from({ length: 6 }, () => attacker.connection.newStream(protocol)))
     const opening = Array.from({ length: 40 }, () => attacker.connection.newStream(protocol))
-    // One that is reset at once may not even seem to be open.
+    // One that is reset immediately may not even seem to be open.
     const rest = (await Promise.allSettled(opening)).flatMap((each) =>
       each.status === 'fulfilled' ? [each.value] : []
     )

@@ -37,7 +37,7 @@ async function punch(create: (components: DCUtRServiceComponents) => unknown): P
   return steps
 }
 
-it('unpatched, DCUtR closes the relayed connection at once', async () => {
+it('unpatched, DCUtR closes the relayed connection immediately', async () => {
   expect(await punch(dcutr())).toEqual(['dial', 'close'])
 })
 

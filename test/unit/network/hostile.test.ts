@@ -222,7 +222,7 @@ describe('a peer that says no hello', { timeout: 60_000 }, () => {
     await expectHonestGoOn(honest)
   })
 
-  it('or one that does not decode, is cut at once', async () => {
+  it('or one that does not decode, is disconnected immediately', async () => {
     const honest = await startHonest()
     const attacker = await startAttacker(honest.target, false)
     const stream = await attacker.connection.newStream('/hp/hello/1')

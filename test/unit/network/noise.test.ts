@@ -71,7 +71,7 @@ it.each([
   }
 })
 
-it('writes the messages of one tick, and their length, at once', async () => {
+it('writes the messages of one tick, and their length, in one write', async () => {
   const { sender, out, deliver } = await connect()
   for (const text of ['a', 'b', 'c']) sender.send(Buffer.from(text))
   await turn()

@@ -123,7 +123,7 @@ describe('a damaged peer store', () => {
     expect(new Set(sizes).size).toBe(1)
   })
 
-  it('is begun anew when two processes in a row ended while they opened it', async () => {
+  it('is reset when two processes in a row died while they opened it', async () => {
     const { path, store } = await makeStore()
     for (const [ends, isTrusted] of [
       [1, true],

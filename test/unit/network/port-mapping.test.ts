@@ -69,7 +69,7 @@ describe('port mapping', { timeout: 30_000 }, () => {
     ])
   })
 
-  it('asks anew when something speaks for it, and tells the new address outside', async () => {
+  it('renews when the mapping may be stale, and announces the new external address', async () => {
     let ip = [203, 0, 113, 7]
     const router = await startRouter((request) => answerFrom(ip, (port) => port)(request))
     let changes = 0
@@ -121,7 +121,7 @@ describe('port mapping', { timeout: 30_000 }, () => {
     ).rejects.toThrow('EINVAL')
   })
 
-  it('asks again when a datagram is lost, and passes over garbage', async () => {
+  it('asks again when a datagram is lost, and ignores garbage', async () => {
     const good = answerFrom([203, 0, 113, 7], (port) => port)
     const router = await startRouter((request, count) => {
       if (count < 3)

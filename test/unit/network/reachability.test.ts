@@ -92,7 +92,7 @@ describe('whether others can dial this node', () => {
     }
   )
 
-  it('is judged anew by dial-backs, however many peers have once dialled it', async () => {
+  it('is judged again by dial-backs, however many peers have once dialled it', async () => {
     vi.useFakeTimers({ toFake: ['performance'] })
     onTestFinished(() => void vi.useRealTimers())
     const members = createKeyPairs(9).map(({ publicKey }) => publicKey)
@@ -128,7 +128,7 @@ describe('whether others can dial this node', () => {
     expect(asked).toHaveLength(2)
   })
 
-  it('asks no peer more often than peers allow, though it fails at once or this machine changes its addresses', async () => {
+  it('asks no peer more often than peers allow, though it fails immediately or this machine changes its addresses', async () => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
     onTestFinished(() => void vi.useRealTimers())
     const asked = new Map<PublicKey, number>()

@@ -4,7 +4,7 @@ import { KeyedSemaphore, Semaphore } from '../../../src/network/requests/semapho
 const signal = new AbortController().signal
 
 describe('turns', () => {
-  it('are handed on in the order of arrival, no more at once than allowed', async () => {
+  it('are handed on in the order of arrival, no more at a time than allowed', async () => {
     const turns = new Semaphore(1)
     const order: number[] = []
     const end = await turns.take(signal)

@@ -90,7 +90,7 @@ async function forgetSubscriptions({ gossip, options }: Parts, peer: string): Pr
 }
 
 describe('a connection without gossip', { timeout: 60_000 }, () => {
-  it('has its gossip streams opened anew and is not cut', async () => {
+  it('has its gossip streams reopened and is not disconnected', async () => {
     const [one, two] = createKeyPairs(2)
     if (one === undefined || two === undefined) throw new Error('unreachable')
     const target = await startNode(two, { validators: () => [one.publicKey, two.publicKey] })

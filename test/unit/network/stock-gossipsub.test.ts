@@ -101,7 +101,7 @@ describe('unpatched, gossipsub', { timeout: 60_000 }, () => {
     expect(validated).toBe(1)
   })
 
-  it('keeps a record of each verdict, and none of a message whose verdict never comes, whose copies it drops', async () => {
+  it('keeps a record of each validation result, and none of a message whose result never comes, whose copies it drops', async () => {
     const { pubsub, asTarget } = await startStockPeer()
     const validated: string[] = []
     pubsub.topicValidators.set(nameOf('npl'), (_, { data }) => {
@@ -113,7 +113,7 @@ describe('unpatched, gossipsub', { timeout: 60_000 }, () => {
     for (const text of ['ignored', 'open', 'open', 'last']) stream.send(gossipFrame('npl', Buffer.from(text)))
     await until('the last one', () => validated.includes('last') && deliveryRecords.queue.length > 0)
     expect(validated).toEqual(['ignored', 'open', 'last'])
-    // One is of the verdict, and one of the copy.
+    // One is of the result, and one of the copy.
     expect(deliveryRecords.queue.length).toBe(2)
   })
 

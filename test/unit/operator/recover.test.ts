@@ -304,7 +304,7 @@ describe('two nodes', () => {
     expect(findGap({ seq: 9, recoveries: awaited }, { seq: 9 })).toEqual({ hash: ONE, seq: 0, isAbandoned: false })
   })
 
-  it('tell each other in words that fit a verdict', () => {
+  it('tell each other in words that fit a refusal at hello', () => {
     for (const isAbandoned of [false, true]) {
       expect(describeGap({ hash: ONE, seq: Number.MAX_SAFE_INTEGER, isAbandoned }, true).length).toBeLessThanOrEqual(
         256

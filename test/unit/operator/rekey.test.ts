@@ -32,7 +32,7 @@ beforeEach(async () => {
 })
 afterEach(() => top.remove())
 
-it('a new key may vote at once, even if the old key had lost its journal', async () => {
+it('a new key may vote immediately, even if the old key had lost its journal', async () => {
   await rekeyContractDir(dir)
   expect(await startsWithLoss()).toBe(false)
   await rm(contractPaths(dir).journal)

@@ -73,7 +73,7 @@ describe('an approval of a program that then fails', () => {
     expect((await start()).approvals.own).toEqual([])
   })
 
-  it('can be given anew, and then outlives a restart', async () => {
+  it('can be given again, and then outlives a restart', async () => {
     const { append, start } = rig()
     const node = await start()
     await node.approve(A)
