@@ -1,4 +1,8 @@
-/** The node itself: the only place that knows all the parts. */
+/**
+ * The entry point through which the commands and the package's exports use a node. `startNode` runs the node of a
+ * contract directory and returns a small handle to it. `openOfflineLedgers` reads the ledgers of a stopped node.
+ * `node.ts` builds the parts.
+ */
 
 import type { Logger } from 'pino'
 import type { AdminSource, LedgerRef, StateRootView, SyncState } from '../admin/index.js'
@@ -71,7 +75,11 @@ export async function startNode({ config, log }: StartOptions): Promise<RunningN
   return { admin, progress, stop, stopped: lifecycle.stopped }
 }
 
-/** The ledgers of a contract directory whose node does not run. @param accepted recoveries beside those of hp.cfg */
+/**
+ * Locks the contract directory of a stopped node, and opens its ledgers.
+ *
+ * @param accepted recoveries to accept besides those in hp.cfg
+ */
 export async function openOfflineLedgers(
   dir: string,
   accepted: readonly Hash[] = []

@@ -1,3 +1,9 @@
+/**
+ * Builds the options of the network layer for `node.ts`: where to listen, and the callbacks through which that layer
+ * asks the node what to tell peers about itself and which peers to admit. `handicaps` is the wire's name for a
+ * validator's reasons for not voting.
+ */
+
 import type { Logger } from 'pino'
 import { VERSION } from '../base/package.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
@@ -11,7 +17,6 @@ import { describeNetwork } from '../replication/genesis.js'
 import { keepsFullHistory } from '../replication/history/full-history.js'
 import type { UserInputs } from '../replication/inputs/user-inputs.js'
 
-/** Where the node listens, and what it tells peers about itself. */
 export function networkOptions(
   config: NodeConfig,
   disk: Disk,

@@ -1,7 +1,9 @@
 /**
- * The composition root. It builds each part from the finished parts above it, and no data passes through it.
+ * The composition root. `assemble` builds every part of a node from the parts before it, connects them, and starts
+ * them. No data passes through this file at run time. The parts stop in the reverse order of their `onStop` calls.
  *
  * An input goes: UserInputs -> ProposalSource -> ConsensusDriver -> Chain -> Executor -> Answers.
+ * docs/development/architecture.md follows requests through the files.
  */
 
 import type { Logger } from 'pino'
@@ -144,7 +146,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   )
   const catchUp = createCatchUp({ ...base, driver, recoveries: disk.recoveries })
   const closes = new CloseTimes()
-  const taken = new DedupLogKeeper({ ...consensus, driver })
+  const dedupLog = new DedupLogKeeper({ ...consensus, driver })
 
   // New programs and new validators
   const programs = await openPrograms({ ...baseFor('deploy'), approvals })
@@ -189,7 +191,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   lifecycle.onStop('reads', () => reads.stop())
   lifecycle.onStop('consensus', () => driver.stop())
   lifecycle.onStop('forwarding', () => forwarding.stop())
-  lifecycle.onStop('taken batches', () => taken.stop())
+  lifecycle.onStop('taken batches', () => dedupLog.stop())
   lifecycle.onStop('catch-up', () => catchUp.stop())
   lifecycle.onStop('check of the ledgers', () => scrub.stop())
   lifecycle.onStop('check of the state', () => stateScrub.stop())
@@ -201,7 +203,8 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
 
   nonVotingReasons.connect({ network, driver, executor, programs, backlog })
 
-  // These two lines close the circle: what consensus draws on, and what follows from each closed ledger, in order.
+  // The driver and the chain were built before the parts that they call, so they are connected now. The listeners run
+  // in this order for each closed ledger.
   driver.connect({ source, executor, catchUp })
   chain.addListeners(
     joinedId,
@@ -219,7 +222,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     approvals,
     invitations,
     guests,
-    taken,
+    dedupLog,
     createJournalTrust(disk, driver, log),
     ...(hpPort === undefined ? [] : [hpPort.events])
   )
@@ -229,7 +232,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   network.on('peer:ready', ({ publicKey }) => void driver.greet(publicKey))
   await forwarding.start()
   await proofs.start()
-  await taken.start()
+  await dedupLog.start()
   await signed.serve()
   await serve(network, pool, ledgers)
   await serveState(network, state, (peer) => chain.isValidator(peer))

@@ -1,3 +1,9 @@
+/**
+ * Reads the events of past ledgers, for subscribers who resume from an old cursor. A contract's events are stored as
+ * one entry of a ledger's outputs, under a reserved key. If this node lacks those outputs, it fetches them from peers.
+ * The event log in `src/users/events` is the caller.
+ */
+
 import type { Logger } from 'pino'
 import { messageOf } from '../../base/thrown.js'
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
@@ -26,7 +32,7 @@ export function agreedRootOf({ status, outputsRoot }: AgreedResult): Hash {
   return status === 'ok' ? outputsRoot : EMPTY_OUTPUTS_ROOT
 }
 
-/** Takes events from the stored outputs, and only from those that have the root in the next ledger. */
+/** Only returns events from outputs that match the agreed outputs root in the next ledger's header. */
 export class StoredEvents implements EventArchive {
   readonly #options: StoredEventsOptions
   /** Ledgers are read in order, so each header is needed twice. */
@@ -47,7 +53,8 @@ export class StoredEvents implements EventArchive {
 
   read(seq: number): Promise<{ timeMs: number; list: Uint8Array } | null> {
     return this.#unlessFaulty(seq, async () => {
-      const [own, next] = [await this.#headerOf(seq), await this.#headerOf(seq + 1)]
+      const own = await this.#headerOf(seq)
+      const next = await this.#headerOf(seq + 1)
       if (own === null || next === null) return null
       const outputs = await this.#options.ledgers.executions.outputs(seq, agreedRootOf(next.result))
       return outputs && { timeMs: own.timeMs, list: eventsIn(outputs) }
@@ -74,7 +81,7 @@ export class StoredEvents implements EventArchive {
     return header
   }
 
-  /** A damaged old ledger costs its events, and must not end the node. */
+  /** A damaged old ledger only loses its events, and must not stop the node. */
   async #unlessFaulty<Result>(seq: number, work: () => Promise<Result | null>): Promise<Result | null> {
     const { signal, log } = this.#options
     try {

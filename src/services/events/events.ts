@@ -1,3 +1,9 @@
+/**
+ * Connects replication to the event subscriptions in `src/users/events`. A contract can emit events during an
+ * execution. Once its result is agreed or certain, this file appends them to the event log, from which the hub streams
+ * them to subscribers over WebSocket and HTTP. See protocols/events.md.
+ */
+
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import type { NodeConfig } from '../../config/index.js'
 import type { Ledger } from '../../model/index.js'
@@ -20,7 +26,6 @@ export interface EventsOptions extends StoredEventsOptions {
   users: { readonly isBusy: boolean; readonly owesAnswers: boolean }
 }
 
-/** Hands the events of each final result to the subscribers' hub. */
 export class Events implements LedgerListener {
   readonly hub: EventHub
   readonly #log: EventLog
@@ -29,7 +34,8 @@ export class Events implements LedgerListener {
 
   private constructor(options: EventsOptions, archive: StoredEvents, head: Head) {
     const { config, chain, ledgers, users, log } = options
-    // The node counts as busy for a second after each input, which is the very time in which its events go out.
+    // This does not use `users.isBusy`, which stays true for a second after each input and would throttle that input's
+    // own events.
     const isBusy = (): boolean => users.owesAnswers || ledgers.tip().seq > this.#log.head.seq + 1
     const findLag = ({ seq, timeMs }: Head): string | null => {
       const ageMs = Date.now() - (timeMs ?? 0)
@@ -60,13 +66,16 @@ export class Events implements LedgerListener {
     }
   }
 
-  /** The result is agreed or certain. A ledger may come again, and late. */
+  /** Call this when a result is agreed or certain. The same ledger may be reported again, and out of order. */
   settled(settlement: Settlement): void {
     const { seq, timeMs } = settlement.ledger.header
     this.#log.settled(seq, timeMs, eventsIn(settlement.status === 'ok' ? settlement.outputs : []))
   }
 
-  /** The executor settles no ledger that it skips, so a ledger without outputs is known from the next one. */
+  /**
+   * The executor does not report ledgers for which the contract did not run. The next header shows that they have no
+   * events.
+   */
   ledgerClosed({ header }: Ledger): void {
     const { seq, timeMs } = this.#tip
     this.#tip = header

@@ -1,3 +1,8 @@
+/**
+ * A subscription may begin with a read of the contract's state, so that the client gets a snapshot and then exactly the
+ * events after it. This file runs that read, and formats its answer as members of the JSON message `state`.
+ */
+
 import { isUtf8 } from 'node:buffer'
 import { fitsJsonBounds, isJson } from '../../base/json.js'
 import { answerOfRead, encodeLine } from '../../client/frames.js'
@@ -25,7 +30,10 @@ export async function readState(
   return { members: membersOf(kind, bytes), seq: answer.seq }
 }
 
-/** What a contract marks as JSON goes into the message as it is only if it is JSON, or it could forge other messages. */
+/**
+ * Returns the JSON member for an answer. JSON from the contract is embedded verbatim only after validation, because it
+ * could otherwise forge other messages.
+ */
 function membersOf(kind: string, bytes: Buffer): string {
   if (kind === 'bytes' || !isUtf8(bytes)) return `"bytes":"${bytes.toString('base64')}"`
   const text = bytes.toString('latin1')

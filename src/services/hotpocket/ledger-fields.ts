@@ -1,3 +1,8 @@
+/**
+ * Presents a ledger with the field names and hashes that HotPocket 0.6 clients expect in ledger events and query
+ * results.
+ */
+
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import { blake3Hex } from '../../crypto/index.js'
 import type { Hash, Ledger, LedgerInput } from '../../model/index.js'
@@ -11,8 +16,9 @@ export function shownHash(seq: number, hash: Hash): Buffer {
 }
 
 /**
- * The id of a request over HTTP would confirm a guess of a password in it. A sole batch is therefore named by its claim.
- * Release 0.3 makes a batch without a nonce instead, which is named by its signature, as HotPocket's inputs are.
+ * Returns the hash under which an input is shown. The id of an HTTP request is a hash of its content, and would confirm
+ * a guess of a password in it. An idempotent batch is therefore shown by its deduplication key. Release 0.3 makes a
+ * batch with a zero nonce instead, which is shown by the hash of its signature, as HotPocket's inputs are.
  */
 export function shownIdOf(input: LedgerInput): Hash {
   if (input.kind !== 'batch') return input.id

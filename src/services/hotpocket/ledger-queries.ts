@@ -1,3 +1,9 @@
+/**
+ * Answers the ledger queries of HotPocket 0.6 clients from the ledger store, optionally with a ledger's inputs and
+ * outputs. Unless the contract's mode is public, users see only the content of their own. Queries run one at a time,
+ * round-robin by user, within a fixed share of the node's time.
+ */
+
 import type { Logger } from 'pino'
 import { FairQueue } from '../../base/collections/index.js'
 import { TimeShare } from '../../base/rates/time-share.js'
@@ -40,7 +46,6 @@ interface Job {
 
 const isIdempotent = (input: LedgerInput): boolean => input.kind === 'batch' && input.batch.claim !== undefined
 
-/** Answers ledger queries one at a time, with the users taking turns. */
 export class LedgerQueries {
   readonly #options: LedgerQueriesOptions
   readonly #waiting = new FairQueue<PublicKey, Job>()

@@ -1,3 +1,9 @@
+/**
+ * Reports this node's status to HotPocket 0.6 clients in that protocol's terms. It answers their `stat` and `lcl` (last
+ * closed ledger) requests, and publishes events when a ledger closes or the validator list, sync state or connectivity
+ * changes.
+ */
+
 import type { NodeConfig } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { Ledger } from '../../model/index.js'
@@ -13,7 +19,7 @@ import { HP_VERSION, keyBytes, type Message } from '../../users/hotpocket/values
 import type { Reads } from '../../users/index.js'
 import { ledgerFields, shownHash } from './ledger-fields.js'
 
-const WATCH_MS = 1000
+const POLL_MS = 1000
 const PEERS_SHOWN = 100
 const DIRECT_ADDRESS = /^\/(?:ip4|ip6|dns[46]?)\/([\w.:-]+)\/tcp\/(\d+)(?!.*p2p-circuit)/
 
@@ -31,20 +37,21 @@ export interface NodeReportOptions {
   signal: AbortSignal
 }
 
-/** The node's status in HotPocket's terms, on request and as events. */
 export class NodeReport implements LedgerListener {
   readonly #node: NodeReportOptions
   readonly #audience: Audience
-  /** What subscribers were told last. */
+  /** The values that were last published, so that only changes are sent. */
   readonly #lastAnnounced: { unl: string; vote: string; connectivity: string }
-  /** Kept until the next watch, because listing the peers costs far more than asking for them. */
+  /**
+   * The peers' addresses, cached until the next poll. Listing them costs the node far more than a request costs a user.
+   */
   #addresses: string[] | null = null
 
   constructor(node: NodeReportOptions, audience: Audience) {
     this.#node = node
     this.#audience = audience
     this.#lastAnnounced = { unl: node.chain.agreed.unl.join(), vote: 'unknown', connectivity: '' }
-    const timer = setInterval(() => this.#watch(), WATCH_MS)
+    const timer = setInterval(() => this.#poll(), POLL_MS)
     node.signal.addEventListener('abort', () => clearInterval(timer))
   }
 
@@ -73,25 +80,25 @@ export class NodeReport implements LedgerListener {
   ledgerClosed(ledger: Ledger): void {
     this.#audience.publish('ledger_event', () => ({ event: 'ledger_created', ledger: ledgerFields(ledger) }))
     const unl = ledger.config?.unl
-    if (unl !== undefined && this.#isNews('unl', unl.join())) {
+    if (unl !== undefined && this.#noteChange('unl', unl.join())) {
       this.#audience.publish('unl_change', () => ({ unl: unl.map(keyBytes) }))
     }
   }
 
-  #watch(): void {
+  #poll(): void {
     this.#addresses = null
     const vote = this.#voteStatus()
-    if (this.#isNews('vote', vote))
+    if (this.#noteChange('vote', vote))
       this.#audience.publish('ledger_event', () => ({ event: 'vote_status', vote_status: vote }))
     const health = {
       event: 'connectivity',
       peer_count: this.#node.network.connected().length,
       weakly_connected: this.#lacksQuorum()
     }
-    if (this.#isNews('connectivity', JSON.stringify(health))) this.#audience.publish('health_event', () => health)
+    if (this.#noteChange('connectivity', JSON.stringify(health))) this.#audience.publish('health_event', () => health)
   }
 
-  #isNews(subject: 'unl' | 'vote' | 'connectivity', value: string): boolean {
+  #noteChange(subject: 'unl' | 'vote' | 'connectivity', value: string): boolean {
     const before = this.#lastAnnounced[subject]
     this.#lastAnnounced[subject] = value
     return before !== value

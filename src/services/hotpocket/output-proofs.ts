@@ -1,3 +1,13 @@
+/**
+ * HotPocket 0.6 clients can demand that an output is signed by most validators. This file assembles the parts that
+ * provide those signatures for the users on `hpport`:
+ * - `OutputSigner` signs the Merkle root of each execution's outputs.
+ * - `SignatureExchange` streams such signatures between nodes.
+ * - `OutputQueue` holds each output until enough signatures have arrived, and then sends it.
+ *
+ * Every node has these parts, because it signs for the users of other nodes too. No ledger or execution waits for them.
+ */
+
 import { type LedgerStore, orNull } from '../../ledger/index.js'
 import type { Ledger, PublicKey } from '../../model/index.js'
 import type { LedgerListener } from '../../replication/driver/chain.js'
@@ -15,10 +25,6 @@ export type OutputProofsOptions = OutputSignerOptions &
     lifecycle: Pick<Lifecycle, 'fail'>
   }
 
-/**
- * Outputs with the validators' signatures, for the users on `hpport`. Every node has this part, because it signs for
- * the users of other nodes too. No ledger and no execution waits for it.
- */
 export class OutputProofs implements LedgerListener {
   readonly audience = new Audience(() => this.#exchange.update())
   readonly #options: OutputProofsOptions
@@ -54,7 +60,7 @@ export class OutputProofs implements LedgerListener {
     this.#signer.settled(result)
   }
 
-  /** Queues the outputs of the connected users who may hear them, and returns those users. */
+  /** Queues the outputs of the connected users who pass `mayHear`, and returns those users. */
   deliver(result: SettledOutputs, mayHear: (user: PublicKey) => boolean): PublicKey[] {
     const { ledgers, lifecycle, signal } = this.#options
     if (this.audience.isEmpty || signal.aborted) return []

@@ -1,3 +1,11 @@
+/**
+ * Holds the outputs for HotPocket 0.6 clients until the next ledger has closed and 80 % of the validators have signed
+ * them. It then sends them in ledger order, each with its Merkle path and the signatures.
+ *
+ * An output is sent with fewer signatures if no more can be expected, if three seconds have passed, or if the queue is
+ * full. Clients that check proofs drop such an output, so the operator is warned.
+ */
+
 import type { Logger } from 'pino'
 import { LIMITS, splitOutput } from '../../codec/index.js'
 import { type Signer, verifySignature } from '../../crypto/index.js'
@@ -11,7 +19,7 @@ import { KEPT_LEDGERS } from './wire.js'
 
 /** Clients that check proofs want signatures from this share of the UNL. */
 const NEEDED_PERCENT = 80
-/** An agreed output waits this long for a validator that is in touch. */
+/** An agreed output waits this long for the signature of a reachable validator. */
 export const SIGNATURE_WAIT_MS = 3000
 const WARN_EVERY_MS = 60_000
 
@@ -36,7 +44,6 @@ interface Entry {
   afterwards: (() => void)[]
 }
 
-/** Holds outputs until they have their signatures, and sends them in the order of their ledgers. */
 export class OutputQueue {
   readonly #options: OutputQueueOptions
   readonly #entries: Entry[] = []

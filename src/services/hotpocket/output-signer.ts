@@ -1,3 +1,9 @@
+/**
+ * Makes this node's signatures for HotPocket's output proofs. It signs the Merkle root of an execution's outputs, and
+ * only once that result is agreed or certain. The work is lazy: nothing is hashed or signed until a user or a peer
+ * needs it.
+ */
+
 import { BoundedMap, Changes } from '../../base/collections/index.js'
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import type { Signer } from '../../crypto/index.js'
@@ -14,7 +20,6 @@ export interface OutputSignerOptions {
   chain: Pick<Chain, 'agreed'>
 }
 
-/** Signs the output roots of settled executions. Nothing is hashed or signed before a user or a peer needs it. */
 export class OutputSigner implements SignatureSource {
   readonly changes = new Changes()
   readonly isLive = true

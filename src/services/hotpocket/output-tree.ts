@@ -1,3 +1,9 @@
+/**
+ * HotPocket's Merkle tree over the outputs of one execution, with one leaf per user and a last leaf for the state root.
+ * Validators sign its root, and each user gets the path from their own leaf. HotPocket 0.6 clients recompute the root,
+ * so the tree's shape is fixed by them.
+ */
+
 import { splitOutput } from '../../codec/index.js'
 import { blake3, createHasher } from '../../crypto/index.js'
 import type { ConsensusConfig, Hash, PublicKey, UserOutput } from '../../model/index.js'
@@ -15,7 +21,6 @@ export function outputHashOf(user: PublicKey, messages: Uint8Array[]): Buffer {
   return hasher.digest()
 }
 
-/** HotPocket's hash tree over the outputs of one execution and the state after it. Validators sign its root. */
 export class OutputTree {
   readonly root: Buffer
   /** From the leaves up, without the root. */

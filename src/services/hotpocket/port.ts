@@ -1,4 +1,8 @@
-/** Connects the HotPocket 0.6 user protocol to the node's parts. */
+/**
+ * Builds the backend of `hpport`, the TLS port on which clients written for HotPocket 0.6 connect. The protocol itself
+ * is in `src/users/hotpocket`. This file connects its requests to the node's inputs, reads, status and ledger queries.
+ */
+
 import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { LIMITS } from '../../codec/index.js'
@@ -26,7 +30,7 @@ export interface PortParts extends NodeReportOptions {
 }
 
 export interface PreparedPort extends HotPocketPort {
-  /** Tells subscribers of each ledger. */
+  /** Notifies subscribers of each closed ledger. */
   events: LedgerListener
 }
 

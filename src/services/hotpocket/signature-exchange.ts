@@ -1,3 +1,10 @@
+/**
+ * Exchanges the validators' signatures of output roots, which HotPocket 0.6 clients check. While this node has such
+ * clients, it keeps one stream (`SignatureFeed`) open to each validator. It also serves streams to peers, with its own
+ * signatures or, as a relay, with those of a validator that the peer cannot reach. See "Output signatures" in
+ * protocols/sync.md.
+ */
+
 import type { Logger } from 'pino'
 import type { PublicKey } from '../../model/index.js'
 import { type Network, RequestError } from '../../network/index.js'
@@ -30,7 +37,6 @@ export interface SignatureExchangeOptions {
   log: Logger
 }
 
-/** Streams signatures of output roots to the peers that ask, and asks the validators while this node has users. */
 export class SignatureExchange {
   readonly #options: SignatureExchangeOptions
   readonly #feeds = new Map<PublicKey, SignatureFeed>()
@@ -47,7 +53,7 @@ export class SignatureExchange {
     signal.addEventListener('abort', () => {
       for (const source of [own, ...this.#feeds.values()]) source.changes.notify()
     })
-    // A validator that has returned is asked at once.
+    // A validator that has reconnected is asked immediately.
     network.on('peer:ready', ({ publicKey }) => this.#feeds.get(publicKey)?.changes.notify())
     const rateLimit = { perSecond: 2 * RELAYED_MAX, burst: 8 * RELAYED_MAX }
     const limits = { maxRequestBytes: MESSAGE_BYTES, maxResponseBytes: MESSAGE_BYTES, rateLimit }
@@ -97,7 +103,8 @@ export class SignatureExchange {
     }
     const feed = validator === self ? null : this.#feedFor(validator)
     const source = feed ?? own
-    const [name, answer] = [peer + validator, { source }]
+    const name = peer + validator
+    const answer = { source }
     this.#answers.set(name, answer)
     feed?.start(Math.max(Math.min(from, own.newest), own.newest - KEPT_LEDGERS))
     const endMs = performance.now() + STREAM_MS

@@ -1,3 +1,9 @@
+/**
+ * Receives one validator's stream of output signatures, directly or through a relaying peer, and keeps the recent ones
+ * by ledger. It reconnects for as long as the signatures are wanted. They are not verified here: `OutputQueue` does
+ * that when it uses one.
+ */
+
 import type { Logger } from 'pino'
 import { BoundedMap, Changes } from '../../base/collections/index.js'
 import { messageOf } from '../../base/thrown.js'
@@ -21,7 +27,7 @@ const TIMEOUTS = { firstByteMs: TIMEOUT_MS, silenceMs: TIMEOUT_MS, totalMs: TIME
 export interface SignatureFeedOptions {
   validator: PublicKey
   network: Pick<Network, 'requestStream' | 'report'>
-  /** This node's own signatures, which say how far it has come. */
+  /** This node's own signatures, which show how far its execution has come. */
   own: Pick<SignatureSource, 'newest' | 'changes'>
   isWanted(): boolean
   /** The validator itself, a peer that reaches it, or null. */
@@ -31,7 +37,6 @@ export interface SignatureFeedOptions {
   log: Logger
 }
 
-/** Follows another validator's signatures for as long as they are wanted. The caller must verify them. */
 export class SignatureFeed implements SignatureSource {
   readonly changes = new Changes()
   readonly #options: SignatureFeedOptions

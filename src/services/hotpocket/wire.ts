@@ -1,4 +1,7 @@
-/** The request protocol in which validators hand out their signatures of output roots. See protocols/sync.md. */
+/**
+ * The messages and limits of the `output-signatures` request, in which a validator streams its signatures of output
+ * roots to nodes that serve HotPocket 0.6 clients. See protocols/sync.md.
+ */
 
 import type { Changes } from '../../base/collections/index.js'
 import {

@@ -1,4 +1,10 @@
-/** Finds out whether a program reads frames, if its contract.json does not say. */
+/**
+ * Detects whether a program expects framed messages, as all programs that use a contract library do, or plain lines.
+ * The HTTP API must know this to pass a request's body on, and contract.json need not say. It first probes the program
+ * with an empty read. If reads cannot run, it searches the program's files for a string that every library contains.
+ * See "The form of a message" in protocols/http.md.
+ */
+
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { createKeyPair } from '../../crypto/index.js'
@@ -17,15 +23,15 @@ const FOREIGN = new RegExp(`(^|/)node_modules/(?!hp-p2p/)|^${PAGE_FOLDER}/`)
 /** A library answers every read with this one frame, whatever its handler does, unless it is in raw mode. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: RS begins a frame.
 const ANSWER_OF_READ = /^\x1e- (text|json|bytes|error) [^\x1e\n]*\n$/
-const ASKING_MS = 20_000
+const PROBE_TIMEOUT_MS = 20_000
 
 /**
- * Lets the program show whether it speaks frames, by an empty read. Returns null if it never will, because this node
- * serves no reads or the program fails in them. Rejects if it may later.
+ * Sends an empty read, and returns whether the answer is a frame. Returns null if this node serves no reads or the
+ * program fails in them. Rejects on a temporary failure.
  */
 export async function answersInFrames(reads: Pick<Reads, 'read'>): Promise<boolean | null> {
   try {
-    const output = await withDeadline(ASKING_MS, undefined, (signal) =>
+    const output = await withDeadline(PROBE_TIMEOUT_MS, undefined, (signal) =>
       reads.read(createKeyPair().publicKey, Buffer.from('\n'), signal)
     )
     return ANSWER_OF_READ.test(Buffer.concat(output).toString('latin1'))

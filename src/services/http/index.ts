@@ -1,4 +1,11 @@
-/** Gives the users' port its HTTP: the API, and the program's page. */
+/**
+ * Assembles what the users' port serves over HTTP. The server and the handlers are in `src/users/http`, and this file
+ * connects them to the node's parts.
+ *
+ * A request first tries the API's routes. Any other path goes to the static files of the program's page, then to the
+ * program itself if it has the http adapter, and last to the page's deep links.
+ */
+
 import { answerOfRead } from '../../client/frames.js'
 import type { Programs } from '../../governance/deploy/programs.js'
 import type { Hash } from '../../model/index.js'

@@ -1,3 +1,9 @@
+/**
+ * Looks up the static files of the web page that a program ships in bin/, for the HTTP server. The path comes from an
+ * untrusted caller, so hidden files and symbolic links that leave the page's folder are treated as absent. Each file's
+ * hash is cached until its inode, size or change time differs.
+ */
+
 import fs, { type Stats } from 'node:fs'
 import { join, relative, sep } from 'node:path'
 import { BoundedMap } from '../../base/collections/index.js'
@@ -20,7 +26,7 @@ const NO_SUCH_NAME = new Set<ErrorCode | undefined>([
 
 const stampOf = ({ ino, size, ctimeMs }: Stats): string => `${ino} ${size} ${ctimeMs}`
 
-/** What peers do not get of a program is no part of its page either. */
+/** Hidden files, and files that a deploy leaves out, are not served. */
 const isShown = (names: string[]): boolean =>
   names.every((name) => !name.startsWith('.')) && !isLeftOut(['bin', PAGE_FOLDER, ...names].join('/'))
 
@@ -36,7 +42,6 @@ function locate(bin: string, names: string[]): { place: string; info: Stats } | 
   }
 }
 
-/** Finds the files of the page in bin/, and remembers their hashes. */
 export class PageFiles {
   readonly #hashes = new BoundedMap<string, { stamp: string; hash: Promise<string> }>(CONTRACT_FILES_MAX)
 

@@ -1,3 +1,9 @@
+/**
+ * Gives the HTTP service safe access to the current program, which a deploy can replace at any ledger. The current
+ * program is the one in the config of this node's newest agreed state. This file also caches whether that program
+ * expects framed messages.
+ */
+
 import { contractPaths, type NodeConfig } from '../../config/index.js'
 import type { Installed, Programs } from '../../governance/deploy/programs.js'
 import type { LedgerStore } from '../../ledger/index.js'
@@ -27,7 +33,7 @@ const notReady = () =>
 const FORM_UNKNOWN =
   'this node cannot tell just now whether the contract uses a library: try again, or add ?raw=false if it does and ?raw if it does not'
 
-/** The program that this node's executions have reached. Its methods reject with an HttpError while there is none. */
+/** The methods reject with HTTP status 503 while the agreed program is not installed here. */
 export class ProgramInForce {
   readonly #parts: ProgramParts
   readonly #bin: string
@@ -39,7 +45,7 @@ export class ProgramInForce {
     this.#bin = contractPaths(parts.config.dir).bin
   }
 
-  /** No deploy changes bin/ until `work` has ended, so it must not wait for a caller. */
+  /** Runs `work` while no deploy can change bin/. It blocks deploys, so it must not wait for an HTTP client. */
   async use<T>(work: (bin: string, installed: Installed) => Promise<T>): Promise<T> {
     const { agreedState, ledgers, programs } = this.#parts
     const configHash = agreedState.current?.configHash

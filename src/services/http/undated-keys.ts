@@ -1,4 +1,20 @@
-/** Gives an Idempotency-Key without a time its expiry. protocols/http.md has the argument. */
+/**
+ * Chooses the expiry for an HTTP request whose Idempotency-Key is a plain UUID.
+ *
+ * The node turns such a request into an idempotent batch, signed by a one-time user whose key derives from the UUID.
+ * Ledgers include at most one such batch per user and expiry, so a retry is only recognized if it gets the same expiry.
+ * A dated key contains a time that fixes the expiry. An undated key, the UUID, does not. The rule is:
+ * - If a stored ledger has included a batch of this user, its expiry is used again.
+ * - Otherwise the expiry is the next point of a four-minute grid after the last ledger's time.
+ *
+ * Nodes at the same ledger thus choose the same expiry. A node moves to a later point only after it has read a ledger
+ * whose time has reached the earlier one, and has seen that no ledger included the batch. If it lacks a ledger of the
+ * last hour, it answers 503 instead of guessing. See "A UUID as the key" in protocols/http.md.
+ *
+ * For example, a request at 12:01 gets the expiry 12:04 and runs. Its retry at 12:30, at any node, finds that batch in
+ * the ledgers, gets 12:04 again, and is answered without running.
+ */
+
 import { BoundedMap } from '../../base/collections/index.js'
 import type { Ledger, PublicKey } from '../../model/index.js'
 import { HttpError } from '../../users/http/errors.js'
@@ -6,9 +22,12 @@ import { within } from '../../users/http/exchange.js'
 import type { SearchedLedgers } from '../signed-requests/old-batches.js'
 
 export const UNDATED_KEYS = {
-  /** Expiries lie on this grid, and 1 ms beyond it. Those of dated keys are whole seconds. */
+  /**
+   * Expiries are 1 ms past a multiple of this step. That distinguishes them from those of dated keys, which are whole
+   * seconds.
+   */
   stepMs: 240_000,
-  /** How long a key is known at least. */
+  /** How long a key is remembered at least. */
   memoryMs: 3_600_000,
   /** Callers repeat their requests after a halt, so a longer pause between two ledgers counts only this much. */
   pauseMs: 60_000,
@@ -26,7 +45,8 @@ function cannotTell(why: string): HttpError {
   return new HttpError(503, 'not_ready', reason, { retryAfterMs: 1000 })
 }
 
-const statusOf = ({ inputs }: Ledger): [PublicKey, number][] =>
+/** Returns the user and expiry of each batch in the ledger that was made for an undated key. */
+const undatedBatchesIn = ({ inputs }: Ledger): [PublicKey, number][] =>
   inputs.flatMap((input): [PublicKey, number][] =>
     input.kind === 'batch' && input.batch.claim !== undefined && isOnGrid(input.batch.expiryMs)
       ? [[input.user, input.batch.expiryMs]]
@@ -47,7 +67,10 @@ export class UndatedKeys {
     this.#expiries = new BoundedMap(limits.count)
   }
 
-  /** The expiry with which a ledger has taken this one-time user's batch, or else the next one. Rejects with an HttpError. */
+  /**
+   * Returns the expiry of this one-time user's batch in a ledger, or else the next grid point. Rejects with an
+   * HttpError.
+   */
   async expiryOf(user: PublicKey): Promise<number> {
     const { stepMs, memoryMs, count, waitMs } = this.limits
     let isWhole: boolean | undefined
@@ -80,22 +103,23 @@ export class UndatedKeys {
     return this.#reading
   }
 
-  /** Goes back from the newest ledger. Returns false if one that matters is missing. */
+  /** Reads the ledgers that are new since the last call, newest first. Returns false if one that matters is missing. */
   async #readNew(): Promise<boolean> {
     const { ledgers } = this
     const { memoryMs, pauseMs, count } = this.limits
     const tip = await ledgers.header(ledgers.tip().seq)
     if (tip === null) return false
     const found: [PublicKey, number][] = []
-    let [header, ageMs] = [tip, 0]
+    let header = tip
+    let ageMs = 0
     while (header.seq > this.#read.seq && header.taken !== undefined && ageMs <= memoryMs && found.length < count) {
       const before = await ledgers.header(header.seq - 1)
       if (before === null) return false
-      // A ledger without batches repeats the link.
+      // A ledger without batches repeats the previous link to the deduplication log, so its body need not be read.
       if (before.taken?.hash !== header.taken.hash) {
         const stored = await ledgers.get(header.seq)
         if (stored === null) return false
-        for (const each of statusOf(stored.ledger)) found.push(each)
+        for (const each of undatedBatchesIn(stored.ledger)) found.push(each)
       }
       ageMs += Math.min(pauseMs, header.timeMs - before.timeMs)
       header = before

@@ -1,4 +1,15 @@
-/** Routes the paths outside the API to a program that has the http adapter, as protocols/adapters.md specifies. */
+/**
+ * The node's side of the http adapter, which runs an unmodified web server as the contract. This file turns an HTTP
+ * request for a path outside the API into a message for the contract, and the contract's answer into the response.
+ * - A request with a safe method, such as GET, runs as a read on this node alone. If the adapter reports that it
+ *   writes, an unsigned one is repeated as a write.
+ * - Any other unsigned request is signed by the node for a one-time user, and goes through consensus.
+ * - A request with credentials has a signed batch as its body, which is submitted unchanged.
+ *
+ * Headers are filtered in both directions, since neither the caller nor the program is trusted. protocols/adapters.md
+ * specifies this, and the program's side is in `src/adapters/http`.
+ */
+
 import type { OutgoingHttpHeaders } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import { isFromCallers, OVER_TLS } from '../../adapters/http/headers.js'
@@ -35,7 +46,7 @@ import type { Exchange } from '../../users/http/exchange.js'
 import type { HttpFallback } from '../../users/http/types.js'
 import { fingerprintOfRequest } from './request-fingerprint.js'
 
-/** A reader waits some seconds for its server in each read. */
+/** A read is tried this many times while the adapter's server is starting. Each try waits for some seconds. */
 const READS_FOR_A_START = 8
 const START_PAUSE_MS = 100
 const NOTHING = Buffer.alloc(0)
@@ -50,8 +61,8 @@ const OWN_KEY_REMEDY =
   'the node does not know the format of your Idempotency-Key, so repeat the request only if the application itself honours that key'
 
 /**
- * The node sets the first three itself. The others command the operator's proxy, or bind the operator's host name beyond
- * this program's time.
+ * Response headers that a program may not set. The node sets `hp-*`, `date` and `idempotency-key` itself. The others
+ * would control the operator's reverse proxy, or bind the operator's host name for longer than this program runs.
  */
 const NOT_FROM_PROGRAMS =
   /^(hp-|x-accel-)|^(date|idempotency-key|x-sendfile2?|x-lighttpd-send-file|x-litespeed-location|x-reproxy-url|alt-svc|strict-transport-security|public-key-pins)$/
@@ -128,7 +139,10 @@ function hasHeader(answer: RequestAnswer | null, wanted: Header): boolean {
   return toResponse(answer).headers.some(([name, value]) => name === wanted[0] && value === wanted[1])
 }
 
-/** A key of another form is the application's own, and so is a UUID, which applications commonly ask for. */
+/**
+ * Returns the Idempotency-Key if it has the node's dated format. Any other key belongs to the application, including a
+ * UUID, which applications commonly ask for.
+ */
 function findRetryKey(exchange: Exchange): RetryKey | undefined {
   try {
     const key = parseRetryKey(exchange.header('idempotency-key') ?? '')
@@ -185,7 +199,12 @@ function toResponse(answer: RequestAnswer | null): HttpResponse {
   }
 }
 
-/** The node has read the message with the newest adapter's parser, so only an older one cannot. @throws HttpError */
+/**
+ * Explains a refusal by the adapter of an older release. The node has already parsed the message with the newest
+ * adapter's parser, so only an older one can fail at it.
+ *
+ * @throws HttpError
+ */
 function checkAdapter({ method }: Exchange, refusal: string): void {
   if (!refusal.startsWith(OLD_ADAPTER.refusal)) return
   const remedy = 'deploy the program again with a newer release of hp-p2p'

@@ -1,3 +1,11 @@
+/**
+ * A development aid that detects stale reads. A resident program serves reads in a different process than the one that
+ * executes ledgers. If it caches state in memory, writes never refresh that cache, and its reads return old data.
+ *
+ * Once the state has changed, each read therefore also runs in a fresh process, and a consistent difference between the
+ * two answers is reported. The user still gets the answer of the long-running process, as in production.
+ */
+
 import { compareBytes, type Difference } from '../../compare/compare.js'
 import type { ContractLimits, ContractRunner, Execution, ExecutionOutcome } from '../../contract/index.js'
 import type { Hash } from '../../model/index.js'
@@ -5,18 +13,18 @@ import type { Hash } from '../../model/index.js'
 /** What reads need of a runner. */
 export type Reader = Pick<ContractRunner, 'start' | 'stop' | 'setLimits' | 'kill' | 'execute'>
 
-/** A read may tell the time, or answer by chance. A difference counts only if it holds for this many further answers. */
+/**
+ * An answer may depend on the time or on chance, so a difference counts only if it holds for this many further answers.
+ */
 const REPEATS = { restarted: 3, running: 12 }
 
-/** An adapter starts its server anew on each state, and other programs start anew for each read. */
+/**
+ * True for a resident program without an adapter. An adapter restarts its server for each state, and other programs
+ * start afresh for each read.
+ */
 export const readsCanRemember = (settings: readonly string[] = []): boolean =>
   settings.includes('resident=true') && !settings.some((setting) => setting.startsWith('adapter='))
 
-/**
- * Finds a resident program that answers reads from memory which a write has outdated. Ledgers run in another process, so
- * nothing renews that memory. Each read therefore runs in a new process too. The user gets the answer of the running one,
- * as in production.
- */
 export class CheckedReader implements Reader {
   readonly #runners: [running: Reader, restarted: Reader]
   readonly #settings: readonly string[] | undefined
@@ -26,7 +34,10 @@ export class CheckedReader implements Reader {
   #reportedRoot: Hash | undefined
   #isKilled = false
 
-  /** @param settings those of the program that was not deployed. @param onStale is called once for each state at most */
+  /**
+   * @param settings the settings of the original program, which apply until one is deployed
+   * @param onStale called at most once for each state
+   */
   constructor(
     runners: [running: Reader, restarted: Reader],
     settings: readonly string[] | undefined,

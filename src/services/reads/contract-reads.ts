@@ -1,3 +1,13 @@
+/**
+ * Serves reads: read-only runs of the contract on this node alone, without a ledger. A read waits in the `ReadQueue`,
+ * leases a copy of the agreed state from the `ReplicaPool`, and runs there in a runner from the `RunnerPool`. Several
+ * reads may share one execution. Ledgers never wait for a read.
+ * - A read sees only agreed state, and at least as new a state as any answer or read that this node has already sent.
+ * - A read cannot change the state. The sandbox prevents writes. Without a sandbox, the replica is checked afterwards
+ *   and a read that has written fails.
+ * - A newly deployed program serves reads only after it has run a ledger, in which it may migrate the state.
+ */
+
 import fs from 'node:fs'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
@@ -48,7 +58,7 @@ export interface ContractReadsOptions {
   programs: Pick<Programs, 'use'>
   agreedState: AgreedState
   delivered: Pick<DeliveredMark, 'timeMs'>
-  /** These two tell whether a ledger is under way. */
+  /** `source` and `backlog` show whether a ledger is under way. */
   source: { readonly hasInputs: boolean }
   backlog: { readonly size: number }
   log: Logger
@@ -61,7 +71,6 @@ interface Job {
   after: number
 }
 
-/** A read waits for its turn, borrows a replica of the agreed state, and runs the contract there. */
 export class ContractReads implements Reads, OrderedReads {
   /** Monitoring sets this to count and time the reads. */
   observer: ((answer: Promise<unknown>) => void) | null = null
@@ -84,7 +93,7 @@ export class ContractReads implements Reads, OrderedReads {
     const sandbox = { ...config.contract.sandbox, mode: active ? ('on' as const) : ('off' as const) }
     const forReads = { ...config, contractId: genesis.contractId, contract: { ...config.contract, sandbox } }
     this.#options = options
-    this.#whyOff = findWhyOff(options)
+    this.#whyOff = checkReadsAllowed(options)
     this.#firstLedgers = new FirstLedgers({
       headerOf: (seq) => orNull(options.ledgers.header(seq)),
       configOf: (hash) => this.#configOf(hash)
@@ -92,7 +101,7 @@ export class ContractReads implements Reads, OrderedReads {
     this.#queue = new ReadQueue({
       concurrency,
       isLedgerUnderWay: () => source.hasInputs || backlog.size > 0,
-      findLack: ({ after }) => this.#findLack(after),
+      checkReady: ({ after }) => this.#checkReady(after),
       groupSize: () => this.#groupSize.current,
       serve: (jobs, turn) => this.#serveGroup(jobs, turn)
     })
@@ -116,7 +125,7 @@ export class ContractReads implements Reads, OrderedReads {
       ...options,
       replicasMax: concurrency,
       isWritable: !active,
-      orphansEnded: active ? undefined : endOrphans(readLogs, create),
+      orphansEnded: active ? undefined : killOrphans(readLogs, create),
       beforeRemoval: (stateDir) => this.#runners.close(stateDir)
     })
   }
@@ -156,15 +165,16 @@ export class ContractReads implements Reads, OrderedReads {
   }
 
   /**
-   * A read sees what the newest ledger agrees on, what earlier reads have seen, and what users were told. The mark of the
-   * answers outlives a restart, unlike the attestations that let those answers leave early.
+   * Returns the oldest state that a read may see. It includes what the newest ledger agrees on, what earlier reads have
+   * seen, and every answer that was sent. The delivered mark covers early answers from before a restart, whose
+   * attestations are gone.
    */
   #findNeeded(): Position {
     const { ledgers, agreedState, delivered } = this.#options
     return { seq: Math.max(ledgers.tip().seq - 1, agreedState.current?.seq ?? -1), timeMs: delivered.timeMs }
   }
 
-  #findLack(after: number): string | null {
+  #checkReady(after: number): string | null {
     const reached = Math.max(0, this.#options.agreedState.current?.seq ?? 0)
     if (after <= reached) return null
     return `the read must include ledger ${after}, and this node has only reached ledger ${reached}: try again, or ask another node`
@@ -268,8 +278,11 @@ export class ContractReads implements Reads, OrderedReads {
   }
 }
 
-/** Without a sandbox, a read outlives a killed node. A runner that starts in the same slot ends that read. */
-async function endOrphans(readLogs: string, create: (place: RunnerPlace) => ContractRunner): Promise<void> {
+/**
+ * Kills reads left over from an earlier process. Without a sandbox they outlive a killed node, and starting a runner in
+ * the same slot kills them.
+ */
+async function killOrphans(readLogs: string, create: (place: RunnerPlace) => ContractRunner): Promise<void> {
   if (fs.lstatSync(readLogs, { throwIfNoEntry: false }) === undefined) return
   for (const slot of fs.readdirSync(readLogs).filter((name) => /^\d\d?(-new)?$/.test(name))) {
     const runner = create({ logDir: join(readLogs, slot) })
@@ -277,7 +290,7 @@ async function endOrphans(readLogs: string, create: (place: RunnerPlace) => Cont
   }
 }
 
-function findWhyOff({ config, chain, runner }: ContractReadsOptions): string | null {
+function checkReadsAllowed({ config, chain, runner }: ContractReadsOptions): string | null {
   const { mode } = config.reads ?? DEFAULT_READS
   if (mode === 'off') return 'this node serves no reads, because its hp.cfg has "reads": "off"'
   // An `fdlist` contract may know nothing of reads, and act on each as on an agreed input.

@@ -1,11 +1,20 @@
+/**
+ * After a deploy, the new program may have to migrate the state, and it can only write in a ledger. Reads must not run
+ * it on the state before that. This file searches the headers backwards to find out whether a program has already
+ * executed a ledger successfully.
+ */
+
 import { isOnTrial } from '../../consensus/trial.js'
 import type { ConsensusConfig, Hash, LedgerHeader } from '../../model/index.js'
 import { findSkipped } from '../../replication/execution/run.js'
 
-/** A search through failed ledgers ends here, and takes the program for one that has run before them. */
+/** The search gives up after this many ledgers, and assumes that the program has run before them. */
 const LEDGERS_SEARCHED_MAX = 256
 
-/** `failed` means that all of the program's ledgers so far have failed, or were void. */
+/**
+ * `done`: the program has run a ledger. `due`: it has had none yet. `failed`: all of its ledgers so far failed or were
+ * void.
+ */
 export type FirstLedger = 'done' | 'due' | 'failed'
 
 export interface FirstLedgerSources {
@@ -13,7 +22,7 @@ export interface FirstLedgerSources {
   configOf(hash: Hash): Promise<ConsensusConfig>
 }
 
-/** Finds out whether a program has had a ledger on a state, in which it could migrate that state. */
+/** Caches the last answer, so that the next search stops at that ledger. */
 export class FirstLedgers {
   readonly #sources: FirstLedgerSources
   #last: { seq: number; program: Hash | undefined; answer: Promise<FirstLedger> } | null = null

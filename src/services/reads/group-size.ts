@@ -1,12 +1,16 @@
+/**
+ * Adapts how many reads share one execution of a resident program. An execution costs the node far more than a quick
+ * read costs the contract, so batching raises throughput, but each read in a group waits for all the others.
+ */
+
 export const GROUP_LIMITS = {
   reads: 64,
   /** A group should take about this long, since each of its reads waits for all the others. */
   aimMs: 20,
-  /** A group that takes longer is ended, so that one slow read delays the others by no more than this. */
+  /** A group that takes longer is killed, so that one slow read delays the others by no more than this. */
   timeoutMs: 250
 }
 
-/** Decides how many reads share an execution, which costs the node far more than a quick read costs the contract. */
 export class GroupSize {
   current = 1
 

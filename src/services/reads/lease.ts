@@ -1,6 +1,9 @@
 import type { StateVersion } from '../../replication/execution/agreed-state.js'
 
-/** A directory that holds `version` until it is released. */
+/**
+ * A read's hold on a copy of the agreed state, from `ReplicaPool` or `SnapshotLender`. `stateDir` contains `version`
+ * until the lease is released.
+ */
 export interface Lease {
   stateDir: string
   version: StateVersion

@@ -1,3 +1,12 @@
+/**
+ * Schedules the read-only runs of the contract. A turn is one execution, which serves one read or a group of them, and
+ * a bounded number of turns run concurrently. If a group fails, its reads are repeated one by one.
+ *
+ * Anybody can send reads, so the queue is fair and bounded. Users are served round-robin, and the last free slot is
+ * kept for users who have nothing running. Reads that are expected to be slow run alone. A full queue drops the newest
+ * read of the user who holds the most. While a ledger is under way, turns are spaced out so as not to delay it.
+ */
+
 import { setMaxListeners } from 'node:events'
 import type { PublicKey } from '../../model/index.js'
 import { COST_LIMITS, CostBook } from '../../users/cost-book.js'
@@ -8,11 +17,17 @@ export const QUEUE_LIMITS = {
   reads: 4096,
   /** Their contents. This is also the largest message that a user can be allowed. */
   bytes: 64 * 1024 * 1024,
-  /** The time until the contract starts. */
+  /** The longest that a read may wait until the contract starts. */
   waitMs: 10_000,
-  /** The time between two starts while a ledger is under way. Each step of that ledger would else wait for several reads. */
+  /**
+   * The time between two starts while a ledger is under way. Each step of that ledger would otherwise wait for several
+   * reads.
+   */
   gapMs: 5,
-  /** Quick reads wait this long for a running turn, because a further reader must start and warm up first. */
+  /**
+   * A group that is not full waits this long for a running turn to finish, because another runner would have to start
+   * and warm up first.
+   */
   patienceMs: 20,
   /** The contents of the reads that share a turn. */
   groupBytes: 64 * 1024
@@ -29,8 +44,11 @@ export interface Turn {
 export interface ReadQueueOptions<Job, Answer> {
   concurrency: number
   isLedgerUnderWay(): boolean
-  /** Why a job cannot start yet, or null. Such a job takes no turn, and holds up no other. `wake` makes the queue ask again. */
-  findLack?(job: Job): string | null
+  /**
+   * Returns why a job cannot start yet, or null. Such a job takes no turn, and holds up no other. `wake` makes the
+   * queue ask again.
+   */
+  checkReady?(job: Job): string | null
   /** How many reads may share the next turn. */
   groupSize(): number
   /** Gives an answer for each job. After null, each of several jobs gets a turn of its own. */
@@ -64,7 +82,6 @@ interface UserReads<Job, Answer> {
   running: number
 }
 
-/** Runs a bounded number of turns at once. Users alternate, and a full queue drops reads of the user who holds most. */
 export class ReadQueue<Job, Answer> {
   readonly costs = new CostBook()
   readonly #options: ReadQueueOptions<Job, Answer>
@@ -74,7 +91,7 @@ export class ReadQueue<Job, Answer> {
   #waiting = 0
   #waitingBytes = 0
   #gap: NodeJS.Timeout | undefined
-  #patience: NodeJS.Timeout | undefined
+  #fillTimer: NodeJS.Timeout | undefined
   #gathering: NodeJS.Immediate | undefined
   #isStopped = false
 
@@ -120,7 +137,7 @@ export class ReadQueue<Job, Answer> {
   async stop(): Promise<void> {
     this.#isStopped = true
     clearTimeout(this.#gap)
-    clearTimeout(this.#patience)
+    clearTimeout(this.#fillTimer)
     clearImmediate(this.#gathering)
     const waiting = [...this.#users.values()].flatMap((user) => user.waiting)
     const running = [...this.#running.keys()].flatMap((group) => group.reads)
@@ -128,12 +145,12 @@ export class ReadQueue<Job, Answer> {
     await Promise.all(this.#running.values())
   }
 
-  #lackOf({ job }: Read<Job, Answer>): string | null {
-    return this.#options.findLack?.(job) ?? null
+  #checkReady({ job }: Read<Job, Answer>): string | null {
+    return this.#options.checkReady?.(job) ?? null
   }
 
   #explainWait(read: Read<Job, Answer>): ReadError {
-    const lack = this.#lackOf(read)
+    const lack = this.#checkReady(read)
     return lack === null ? tooLate(read.group !== null) : new ReadError('unavailable', lack)
   }
 
@@ -184,14 +201,14 @@ export class ReadQueue<Job, Answer> {
       const group = { reads, abort: new AbortController() }
       for (const read of reads) read.group = group
       this.#running.set(group, this.#serve(group))
-      clearTimeout(this.#patience)
-      this.#patience = setTimeout(() => this.#endPatience(), QUEUE_LIMITS.patienceMs)
+      clearTimeout(this.#fillTimer)
+      this.#fillTimer = setTimeout(() => this.#endFillWait(), QUEUE_LIMITS.patienceMs)
       if (this.#options.isLedgerUnderWay()) this.#gap = setTimeout(() => this.#endGap(), QUEUE_LIMITS.gapMs)
     }
   }
 
-  #endPatience(): void {
-    this.#patience = undefined
+  #endFillWait(): void {
+    this.#fillTimer = undefined
     this.#startNext()
   }
 
@@ -205,17 +222,18 @@ export class ReadQueue<Job, Answer> {
     const free = this.#options.concurrency - this.#running.size
     if (free === 0 || this.#waiting === 0 || this.#gap !== undefined) return []
     const size = this.#options.groupSize()
-    if (this.#waiting < size && this.#running.size > 0 && this.#patience !== undefined) return []
+    if (this.#waiting < size && this.#running.size > 0 && this.#fillTimer !== undefined) return []
     const reads: Read<Job, Answer>[] = []
     const members = new Set<UserReads<Job, Answer>>()
     let bytes = 0
     // A user who is served moves to the map's end, where this loop meets it again.
     for (const user of this.#users.values()) {
-      const read = user.waiting.find((each) => this.#lackOf(each) === null)
+      const read = user.waiting.find((each) => this.#checkReady(each) === null)
       // The last place is for users who have none, so that one user's endless reads cannot shut the others out.
       if (read === undefined || (user.running > 0 && free === 1 && !members.has(user))) continue
       if (this.costs.estimate(user.key) > COST_LIMITS.shareMs) {
-        // Keys are free, so an address whose reads hang gets neither the last place nor a part in a group.
+        // Keys cost nothing, so slowness is tracked by address. Slow reads get neither the last slot nor a place in a
+        // group.
         if (reads.length > 0 || (free === 1 && this.#running.size > 0)) continue
         read.isAlone = true
       }
@@ -226,7 +244,8 @@ export class ReadQueue<Job, Answer> {
       this.#users.set(user.key, user)
       user.running++
       members.add(user)
-      if (reads.push(read) === size || read.isAlone) break
+      reads.push(read)
+      if (reads.length === size || read.isAlone) break
     }
     return reads
   }

@@ -1,3 +1,13 @@
+/**
+ * Manages the replicas on which reads run. A replica is a private copy of the agreed state, which reads need because
+ * the executor keeps changing the state directory itself.
+ *
+ * Replicas are updated lazily: only when a read needs a newer state, and no read is running on that replica. Ledgers
+ * therefore never wait for a read, and cost nothing here while nobody reads. The pool grows when reads have waited as
+ * long as a new copy would take. It shrinks when replicas are idle or the disk runs short. While the first copy of a
+ * large state is being made, reads borrow the store's snapshot (`SnapshotLender`).
+ */
+
 import type { Logger } from 'pino'
 import { messageOf } from '../../base/thrown.js'
 import type { AgreedState, Position, StateVersion } from '../../replication/execution/agreed-state.js'
@@ -29,7 +39,7 @@ export interface ReplicaPoolOptions {
   isWritable: boolean
   /** Resolves once no read of an earlier process runs on its replicas. */
   orphansEnded?: Promise<void> | undefined
-  /** Ends whatever still refers to a replica's directory. */
+  /** Stops the processes that still use a replica's directory. */
   beforeRemoval(stateDir: string): Promise<void>
   log: Logger
 }
@@ -51,17 +61,13 @@ interface Waiter {
   settle(result: Lease | Error): void
 }
 
-/**
- * Lends replicas of the agreed state to reads. A replica is updated when a read needs a newer state and no read runs on
- * it. Ledgers therefore wait for no read, and cost nothing here while nobody reads.
- */
 export class ReplicaPool {
   readonly #options: ReplicaPoolOptions
   readonly #entries = new Set<Entry>()
   readonly #waiters = new Set<Waiter>()
   readonly #tasks = new Set<Promise<void>>()
   readonly #stopping = new AbortController()
-  readonly #cleared: Promise<void>
+  readonly #oldReplicasRemoved: Promise<void>
   readonly #snapshot: SnapshotLender
   #made = 0
   /** How long the last replica took to make. */
@@ -73,7 +79,9 @@ export class ReplicaPool {
   constructor(options: ReplicaPoolOptions) {
     this.#options = options
     this.#snapshot = new SnapshotLender(options.state, options.beforeRemoval, () => this.#serve())
-    this.#cleared = this.#track(Promise.resolve(options.orphansEnded).finally(() => removeReplicas(options.state)))
+    this.#oldReplicasRemoved = this.#track(
+      Promise.resolve(options.orphansEnded).finally(() => removeReplicas(options.state))
+    )
     options.agreedState.onChange = () => this.#serve()
   }
 
@@ -194,7 +202,7 @@ export class ReplicaPool {
     entry.isUpdating = true
     entry.version = null
     try {
-      await this.#cleared
+      await this.#oldReplicasRemoved
       const target = agreedState.current as StateVersion
       const startMs = performance.now()
       const isComplete = await entry.replica.update(target.tree, signal)

@@ -6,11 +6,15 @@ interface Slot<R> {
   /** Names the runner's logs and control group, which no two live runners may share. */
   number: number
   made: { runner: R; stateDir: string } | null
-  /** The end of the slot's former runner. */
+  /** Resolves when the slot's previous runner has stopped. */
   vacated: Promise<void>
 }
 
-/** Keeps runners between reads, because a standing sandbox costs far less than a new one. A runner has one replica. */
+/**
+ * Keeps a fixed number of contract runners alive between reads, because reusing a sandbox costs far less than creating
+ * one. Each runner is bound to one replica's directory. If no idle runner has the wanted one, an empty slot is filled
+ * or the least recently used runner is replaced.
+ */
 export class RunnerPool<R extends Runner> {
   readonly #create: (slot: number, stateDir: string) => R
   /** The slot that was used last is at the end. */

@@ -1,3 +1,11 @@
+/**
+ * Copying a large state for the first read can take minutes. Meanwhile, sandboxed reads run directly on the store's
+ * snapshot, which is its copy of the last committed state.
+ *
+ * This is optimistic, like a seqlock: no commit waits for a read. If the snapshot's revision has changed by the end of
+ * a read, the read was overtaken. Its answer is then discarded, its program is stopped, and the caller repeats it.
+ */
+
 import type { StateVersion } from '../../replication/execution/agreed-state.js'
 import { rootOf, type StateStore } from '../../state/index.js'
 import type { Lease } from './lease.js'
@@ -5,13 +13,9 @@ import type { Lease } from './lease.js'
 /** Each overtaken read costs a start of the program. After this many in a row, reads wait for their replica. */
 const OVERTAKEN_MAX = 8
 
-/**
- * Lends the store's snapshot to reads that cannot write, while their first replica is being copied. No commit waits for
- * such a read. If one changes the snapshot meanwhile, the read does not count, and its program is ended.
- */
 export class SnapshotLender {
   readonly #state: StateStore
-  readonly #endPrograms: (stateDir: string) => Promise<void>
+  readonly #stopPrograms: (stateDir: string) => Promise<void>
   readonly #onFree: () => void
   #leases = 0
   #hasPrograms = false
@@ -19,13 +23,13 @@ export class SnapshotLender {
   #revision: number | null = null
   #overtaken = 0
 
-  constructor(state: StateStore, endPrograms: (stateDir: string) => Promise<void>, onFree: () => void) {
+  constructor(state: StateStore, stopPrograms: (stateDir: string) => Promise<void>, onFree: () => void) {
     this.#state = state
-    this.#endPrograms = endPrograms
+    this.#stopPrograms = stopPrograms
     this.#onFree = onFree
   }
 
-  /** Returns null unless the snapshot holds `version` and stands still. */
+  /** Returns null unless the snapshot holds `version` and is not being written. */
   lend(version: StateVersion): Lease | null {
     const state = this.#state
     const revision = state.snapshotRevision
@@ -44,26 +48,27 @@ export class SnapshotLender {
       version,
       release: async () => {
         lease.isOvertaken = state.snapshotRevision !== revision
-        if (--this.#leases === 0) await this.#endReads(lease.isOvertaken)
+        this.#leases--
+        if (this.#leases === 0) await this.#endReads(lease.isOvertaken)
         return true
       }
     }
     return lease
   }
 
-  /** Ends the programs that have run on the snapshot, unless a read is under way. */
+  /** Stops the programs that have run on the snapshot, unless a read is under way. */
   async rest(): Promise<void> {
     if (this.#leases > 0) return
     this.#overtaken = 0
     if (!this.#hasPrograms) return
     this.#hasPrograms = false
-    await this.#endPrograms(this.#state.snapshotDir)
+    await this.#stopPrograms(this.#state.snapshotDir)
   }
 
   async #endReads(isOvertaken: boolean): Promise<void> {
     this.#overtaken = isOvertaken ? this.#overtaken + 1 : 0
     // The programs may remember a mix of two states.
-    if (isOvertaken) await this.#endPrograms(this.#state.snapshotDir).catch(() => {})
+    if (isOvertaken) await this.#stopPrograms(this.#state.snapshotDir).catch(() => {})
     this.#revision = null
     this.#onFree()
   }

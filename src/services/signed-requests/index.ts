@@ -1,4 +1,12 @@
-/** Gives signed requests their outcomes and receipts. */
+/**
+ * Assembles the service that takes a batch of signed requests from a client and resolves with its outcome. A submission
+ * passes through four layers, each of which wraps the next:
+ * - `YoungNetwork` holds it while a new network does not support batches yet.
+ * - `NoEffectProofs` adds validators' signatures to the outcome "not executed".
+ * - `Outcomes` searches the stored ledgers if the batch is too old for the deduplication log.
+ * - `RequestService` queues the batch, waits for its ledger and its answers, and adds receipts.
+ */
+
 import type { Ledger } from '../../model/index.js'
 import type { TimeProof } from '../../model/no-effect-proof.js'
 import type { LedgerListener } from '../../replication/driver/chain.js'
@@ -20,7 +28,7 @@ export type SignedRequestsParts = LedgerResultsOptions &
 
 export interface SignedRequests extends LedgerListener {
   readonly requests: Requests
-  /** Must hear of each ledger's settlement. */
+  /** Must be notified of each ledger's settlement. */
   readonly results: LedgerResults
   proveTime(): Promise<TimeProof | null>
   /** Starts the services for peers. */

@@ -1,3 +1,12 @@
+/**
+ * Builds the part of a receipt that all requests of a ledger share. A receipt lets a client verify an answer offline,
+ * knowing only the network id.
+ *
+ * The shared part has the genesis, the milestones (the ledgers that changed the validators or the threshold) with their
+ * certificates, and the certified header of the next ledger, which contains the agreed outputs root. Pruned and joined
+ * nodes have the genesis and all milestones too. See protocols/receipts.md.
+ */
+
 import { BoundedMap } from '../../base/collections/index.js'
 import {
   configHashOf,
@@ -27,7 +36,6 @@ interface Lineage {
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64')
 
-/** Builds the part that all receipts of a ledger share. It needs only what pruned and joined nodes have too. */
 export class LedgerProofs {
   readonly #ledgers: ProofLedgers
   readonly #lineages = new BoundedMap<string, Lineage>(4)
@@ -77,7 +85,10 @@ export class LedgerProofs {
     return lineage
   }
 
-  /** The shortest way to `rule` has no deploys or other changes that left the quorum alone, and nothing that was undone. */
+  /**
+   * Finds the shortest chain of milestones that leads to the quorum rule `rule`. It omits changes that left the rule
+   * alone, and changes that were later undone.
+   */
   async #findLineage(first: ConsensusConfig, rule: string): Promise<Lineage> {
     let lineage: Lineage = { milestones: [], config: first }
     if (quorumRuleOf(first) === rule) return lineage
@@ -92,7 +103,7 @@ export class LedgerProofs {
         lengths = new Map([...lengths].filter(([, { length }]) => length <= earlier.length))
         continue
       }
-      // Trust begins anew at a recovery, so nothing before it is needed.
+      // A recovery is a new root of trust, so nothing before it is needed.
       const isRecovery = config.recoveredAt !== lineage.config.recoveredAt
       if (isRecovery) lengths.clear()
       const milestone = { ...linkOf(entry, lineage.config), config: base64(encodeConsensusConfig(config)) }

@@ -1,3 +1,14 @@
+/**
+ * Tells `RequestService` what became of a batch, given the ledger that included it. The result comes from the executor
+ * when the ledger is settled, from a cache of recent results, from the store, or from peers.
+ *
+ * If an execution has no effect, later ledgers may carry its inputs and run them again. A listener then follows the
+ * batch from ledger to ledger, until the one that ran it last.
+ *
+ * No result is given before this node's state has passed that ledger, so that a read after an answer sees the request's
+ * effect.
+ */
+
 import { BoundedMap } from '../../base/collections/index.js'
 import { messageOf } from '../../base/thrown.js'
 import { loggedIdOf } from '../../consensus/dedup-log.js'
@@ -15,10 +26,10 @@ export const RESULT_LIMITS = {
   /** The newest results stay in memory, for the resends that follow a lost connection. */
   keptLedgers: 32,
   keptBytes: 32 * 1024 * 1024,
-  /** Ledgers that are read from the store or fetched at once. */
+  /** How many ledgers may be read from the store or fetched concurrently. */
   loading: 2,
   fetchMs: 10_000,
-  /** The executor reports nearly every ledger. Those that it passes over in silence are looked for this often. */
+  /** The polling interval for the few ledgers that the executor skips without reporting them. */
   pollMs: 250
 }
 
@@ -54,10 +65,6 @@ export interface LedgerResultsOptions extends SettlementSources {
   signal: AbortSignal
 }
 
-/**
- * Finds the result of a ledger: from the executor, in memory, in the store, or at peers. It gives none before this node's
- * state has passed that ledger, so that a read after an answer sees the request's effect.
- */
 export class LedgerResults {
   readonly #options: LedgerResultsOptions
   readonly #kept = new BoundedMap<number, Settled>(RESULT_LIMITS.keptLedgers, {
@@ -80,17 +87,17 @@ export class LedgerResults {
   }
 
   /**
-   * Calls the listener once, at once if the result is in memory. It gets the result of the ledger that has last run the
-   * batch, which is a later one than `seq` after a retry.
+   * Calls the listener once, synchronously if the result is in memory. It gets the result of the ledger that last ran
+   * the batch, which is a later one than `seq` after a retry.
    *
-   * @param seq the ledger that took the batch
-   * @param id of the batch in the log of taken batches
-   * @param onPassed hears what was read for each ledger that has only carried the batch
+   * @param seq the ledger that included the batch
+   * @param id the batch's id in the deduplication log
+   * @param onPassed called with the bytes that were loaded for each ledger that only carried the batch
    */
   listen(seq: number, id: Hash, listener: ResultListener, onPassed: Listening['onPassed']): void {
     const kept = this.#kept.get(seq)
     if (kept !== undefined) {
-      this.#tell(listener, { seq, id, onPassed }, kept, 0)
+      this.#notify(listener, { seq, id, onPassed }, kept, 0)
       return
     }
     this.#listening.set(listener, { seq, id, onPassed })
@@ -113,7 +120,7 @@ export class LedgerResults {
       this.#announce(seq, this.#kept.get(seq) ?? settledOf(settlement, answers), 0)
   }
 
-  #tell(
+  #notify(
     listener: ResultListener,
     { seq, id, onPassed }: Listening,
     { result, carried, ran }: Settled,
@@ -124,7 +131,8 @@ export class LedgerResults {
       this.listen(seq + 1, id, listener, onPassed)
       return
     }
-    // What became of other inputs says nothing about a batch that damage has taken out of its group.
+    // If damage has removed the batch from its retry group, this ledger did not run it, and the result does not apply
+    // to it.
     listener(ran?.has(id) === false ? answersMissing(seq) : result, loadedBytes)
   }
 
@@ -138,7 +146,7 @@ export class LedgerResults {
     for (const [index, listener] of listeners.entries()) {
       const listening = this.#listening.get(listener)
       this.#listening.delete(listener)
-      if (listening !== undefined) this.#tell(listener, listening, settled, index === 0 ? loadedBytes : 0)
+      if (listening !== undefined) this.#notify(listener, listening, settled, index === 0 ? loadedBytes : 0)
     }
   }
 
@@ -170,7 +178,8 @@ export class LedgerResults {
     clearTimeout(timer)
     signal.removeEventListener('abort', abort)
     this.#loading.delete(seq)
-    if (found === null || found === 'missing') this.#announce(seq, { result: this.#lackOf(seq), carried: NONE }, 0)
+    if (found === null || found === 'missing')
+      this.#announce(seq, { result: this.#unknownOutcomeOf(seq), carried: NONE }, 0)
     else {
       const outputs = found.status === 'ok' ? found.outputs : []
       const answers = RecordedAnswers.open(found.ledger, chain.agreed, outputs)
@@ -180,7 +189,7 @@ export class LedgerResults {
     this.#loadPassed()
   }
 
-  #lackOf(seq: number): Unknown {
+  #unknownOutcomeOf(seq: number): Unknown {
     if (seq >= this.#options.ledgers.first()) return answersMissing(seq)
     const reason = `ledger ${seq} took the request, and this node does not keep that ledger: ask another node`
     return { status: 'unknown', code: 'forgotten', reason, seq }

@@ -1,3 +1,12 @@
+/**
+ * Speeds up receipts. A receipt needs the ledger after the one that ran its request, and an idle network closes that up
+ * to a second later. A validator therefore starts it immediately, and any other node asks two validators to do so with
+ * the `next-ledger` request.
+ *
+ * Validators only honour that request right after a ledger with signed requests, so that peers cannot keep an idle
+ * network busy.
+ */
+
 import type { Logger } from 'pino'
 import { messageOf } from '../../base/thrown.js'
 import { decodeCanonical } from '../../codec/index.js'
@@ -25,15 +34,11 @@ export interface NextLedgerOptions {
   log: Logger
 }
 
-/**
- * A receipt needs the ledger after the one that ran its request, which an idle network closes up to a second later.
- * This starts that ledger at once. Only a ledger with signed requests can be followed up so, so an idle network stays idle.
- */
 export class NextLedger implements LedgerListener {
   readonly #options: NextLedgerOptions
   /** The newest ledger with signed requests. */
   #withRequests = 0
-  /** An observer may hear of a ledger before this validator has closed it. */
+  /** A request for a ledger that this validator has not closed yet. An observer may learn of a ledger first. */
   #askedAhead = 0
   #wanted = 0
 

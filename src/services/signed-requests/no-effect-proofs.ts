@@ -1,3 +1,13 @@
+/**
+ * Proves to a client that its batch had no effect and never will, so that it can safely send a new one. A single node
+ * could lie about that, and run the batch later. This node therefore asks the validators to sign that statement, the
+ * `Claim`, and each checks it against its own ledgers. The proof needs more signatures than there can be Byzantine
+ * validators. In JSON it is called `verdict`.
+ *
+ * The same request, with a reserved id, has a quorum confirm the current time for clients whose clock is behind. This
+ * file has both sides: it gathers signatures, and signs for peers. See protocols/outcomes.md.
+ */
+
 import type { Logger } from 'pino'
 import { addressGroupOf } from '../../base/rates/address.js'
 import { messageOf } from '../../base/thrown.js'
@@ -26,7 +36,7 @@ const SIGNATURE_BYTES = 64
 const NOTHING = new Uint8Array(0)
 
 export const NO_EFFECT_PROOF_LIMITS = {
-  /** NoEffectProofs that a node gathers at once. */
+  /** How many proofs a node gathers concurrently, in all and for one client address. */
   atOnce: 8,
   ofOrigin: 2,
   /** A validator may be a moment behind the node that asks. */
@@ -55,10 +65,9 @@ const busy = (reason: string, { seq }: NotExecuted): Outcome => ({
   ...(seq !== undefined && { seq })
 })
 
-/** Backs "no effect" and the time with the signatures of validators, and gives this node's own. See protocols/outcomes.md. */
 export class NoEffectProofs implements Requests {
   readonly #options: NoEffectProofsOptions
-  /** The origin of each verdict that is being gathered. */
+  /** The client address of each proof that is being gathered. */
   readonly #gathering: string[] = []
   #time: { proof: Promise<TimeProof | null>; untilMs: number } | null = null
 
@@ -150,7 +159,8 @@ export class NoEffectProofs implements Requests {
       key === signer.publicKey
         ? this.#sign(claim, origin, signal)
         : network.request(key, SERVICE, encodeClaim(claim), { maxResponseBytes: SIGNATURE_BYTES, timeouts, signal })
-    const [bytes, signed] = [signedBytesOf(networkId, claim), new Map<PublicKey, string>()]
+    const bytes = signedBytesOf(networkId, claim)
+    const signed = new Map<PublicKey, string>()
     return new Promise((resolve) => {
       const take = async (key: PublicKey): Promise<void> => {
         const signature = await ask(key)

@@ -1,3 +1,12 @@
+/**
+ * Finds out whether a batch was ever included in a ledger, after the deduplication log has forgotten it. That happens
+ * five minutes after its expiry, and a client may ask much later.
+ *
+ * Only the ledgers of the five minutes before the expiry can hold the batch, so they are found by binary search and
+ * then scanned. Anybody can trigger such a search, so searches are rate-limited by address, and their results are
+ * cached.
+ */
+
 import type { Logger } from 'pino'
 import { BoundedMap } from '../../base/collections/index.js'
 import { addressGroupOf } from '../../base/rates/address.js'
@@ -23,7 +32,6 @@ export type SearchedLedgers = Pick<LedgerStore, 'first' | 'tip' | 'header' | 'ge
 
 const UNKNOWN: FinalBatchStatus = { status: 'unknown' }
 
-/** Finds the fate of a batch that has left the log of taken batches, for as long as the node keeps its ledgers. */
 export class OldBatches {
   readonly #found = new BoundedMap<string, FinalBatchStatus>(SEARCH_LIMITS.remembered)
   readonly #times = new BoundedMap<string, TimeShare>(SEARCH_LIMITS.origins)
@@ -42,25 +50,29 @@ export class OldBatches {
     if (time.isSpent || this.#searching.has(origin) || this.#searching.size >= SEARCH_LIMITS.atOnce) return 'busy'
     this.#searching.add(origin)
     const startMs = performance.now()
-    const fate = await searchLedgers(ledgers, id, expiryMs, signal).catch((error: unknown) => {
+    const batchStatus = await searchLedgers(ledgers, id, expiryMs, signal).catch((error: unknown) => {
       if (!signal.aborted) log.warn(`the ledgers cannot be searched for an old request: ${messageOf(error)}`)
       return UNKNOWN
     })
     this.#searching.delete(origin)
     time.spend(performance.now() - startMs)
-    if (fate.status !== 'unknown') this.#found.set(key, fate)
-    return fate
+    if (batchStatus.status !== 'unknown') this.#found.set(key, batchStatus)
+    return batchStatus
   }
 }
 
-/** Goes back from the last ledger that could take the batch. A ledger that is not here makes the fate unknown. */
+/**
+ * Scans backwards from the last ledger that could have included the batch. If a needed ledger is missing, the status is
+ * `unknown`.
+ */
 export async function searchLedgers(
   ledgers: SearchedLedgers,
   id: Hash,
   expiryMs: number,
   signal: AbortSignal
 ): Promise<FinalBatchStatus> {
-  let [low, high] = [ledgers.first(), ledgers.tip().seq]
+  let low = ledgers.first()
+  let high = ledgers.tip().seq
   if (((await ledgers.header(high))?.timeMs ?? -1) < expiryMs) return UNKNOWN
   while (low < high) {
     const middle = Math.ceil((low + high) / 2)
@@ -74,7 +86,7 @@ export async function searchLedgers(
     if (taken === undefined || taken.untilMs < expiryMs || timeMs + REQUEST_BATCH.lifeMs < expiryMs)
       return { status: 'expired' }
     header = await ledgers.header(seq - 1)
-    // A ledger without batches repeats the link.
+    // A ledger without batches repeats the previous link to the deduplication log, so its body need not be read.
     if (header?.taken?.hash === taken.hash) continue
     const inputs = (await ledgers.get(seq))?.ledger.inputs
     if (inputs === undefined) return UNKNOWN

@@ -1,3 +1,11 @@
+/**
+ * Extends `RequestService` to batches that the deduplication log no longer covers, and to inquiries by id alone, which
+ * validators need in order to sign a proof of no effect.
+ *
+ * If the service cannot tell what became of a batch, this searches the stored ledgers (`OldBatches`). It then submits
+ * the batch to the service again, with an intake that returns the status found instead of queueing anything.
+ */
+
 import { openBatch } from '../../codec/index.js'
 import { loggedIdOf } from '../../consensus/dedup-log.js'
 import type { Hash } from '../../model/index.js'
@@ -14,10 +22,9 @@ const SEARCHING: Outcome = {
   reason: 'this node is busy looking for other old requests: ask again soon'
 }
 
-/** Gives the outcome of any batch that the node's ledgers can tell, however old it is, and also by its id alone. */
 export class Outcomes implements Requests {
   readonly service: RequestService
-  /** The fates that were found outside the log, by the content of the submission that they were found for. */
+  /** The statuses that replace the intake's answer, keyed by the identity of the submission's content array. */
   readonly #found = new WeakMap<Uint8Array, OfferResult>()
 
   /** @param createService makes the service that follows a batch from its ledger to its answers */
@@ -42,13 +49,13 @@ export class Outcomes implements Requests {
 
   /** Queues nothing. Resolves with null while a ledger may still take the batch. */
   async inquire(id: Hash, expiryMs: number, origin: string, signal: AbortSignal): Promise<Outcome | null> {
-    const fate = this.intake.statusOf(id, expiryMs)
-    if (fate.status === 'open') return null
+    const batchStatus = this.intake.statusOf(id, expiryMs)
+    if (batchStatus.status === 'open') return null
     const nothing = new Uint8Array()
     const inquiry = { user: '', content: nothing, signature: nothing, wantsReceipts: false, origin, signal }
-    return await (fate.status === 'unknown'
+    return await (batchStatus.status === 'unknown'
       ? this.#search(inquiry, { id }, expiryMs)
-      : this.#follow(inquiry, { ...fate, id }))
+      : this.#follow(inquiry, { ...batchStatus, id }))
   }
 
   debugCollections(): Record<string, unknown> {
@@ -60,13 +67,14 @@ export class Outcomes implements Requests {
     names: { id: Hash; idempotent?: IdempotentBatch },
     expiryMs: number
   ): Promise<Outcome> {
-    const fate = await this.old.find(names.id, expiryMs, submission.origin)
-    return fate === 'busy' ? SEARCHING : await this.#follow(submission, { ...fate, ...names })
+    const batchStatus = await this.old.find(names.id, expiryMs, submission.origin)
+    return batchStatus === 'busy' ? SEARCHING : await this.#follow(submission, { ...batchStatus, ...names })
   }
 
-  #follow(submission: Submission, fate: OfferResult): Promise<Outcome> {
+  #follow(submission: Submission, batchStatus: OfferResult): Promise<Outcome> {
+    // A new view of the same bytes gives this submission its own key in `#found`.
     const content = submission.content.subarray()
-    this.#found.set(content, fate)
+    this.#found.set(content, batchStatus)
     return this.service.submit({ ...submission, content })
   }
 }

@@ -1,3 +1,20 @@
+/**
+ * Follows each submitted batch of signed requests to its outcome. Clients resend a batch freely, to any node, so a
+ * submission may be new, already queued, or executed long ago, and all three must get the same answers.
+ *
+ * Each submission becomes a waiter, which passes through up to three waits:
+ * - for a ledger to include the batch, which `BatchIntake` reports;
+ * - for that ledger's result, which `LedgerResults` reports;
+ * - if receipts are wanted, for the next ledger, whose certificate proves the result.
+ *
+ * A waiter ends exactly once. If it is interrupted after the answers are known, it still returns them, without
+ * receipts. Waiters are limited per origin, which is the client's address or IPv6 network. A resend costs its sender
+ * nothing but can make the node load a whole ledger, so each origin's resends get only a share of the node's time.
+ *
+ * For example, a client submits a batch, loses its connection, and resends it to this node after ledger 7 has run it.
+ * The intake reports `taken` in ledger 7, so the waiter skips the first wait and gets the recorded answers.
+ */
+
 import type { Logger } from 'pino'
 import { BoundedMap } from '../../base/collections/index.js'
 import { addressGroupOf } from '../../base/rates/address.js'
@@ -48,16 +65,19 @@ interface Waiter {
   origin: string
   /** The receipts' ids derive from this. It is null if no receipts are wanted. */
   secret: Uint8Array | null
-  /** It costs the node time that no ledger bounds: its batch was known when it came, or its raw answer was given before. */
+  /** True if its work is charged to its origin: the batch was already known, or its raw answer was given before. */
   isResend: boolean
   seq?: number
-  /** Read of the ledgers that carried the batch. It is charged at the end, or a long retry could never be followed. */
+  /**
+   * The bytes loaded for ledgers that only carried the batch. They are charged at the end, or the origin's share would
+   * run out before a long retry was followed through.
+   */
   passedBytes?: number
   /** Set while only the receipts are awaited. */
   answered?: Answered
-  /** Takes the waiter out of the place where it waits. */
+  /** Unregisters the waiter from whatever it is waiting for. */
   leave(): void
-  /** Only the first call counts. */
+  /** Resolves the submission. Only the first call counts. */
   end(outcome: Outcome): void
 }
 
@@ -68,7 +88,6 @@ const FORGOTTEN: Outcome = {
   reason: 'this node lacks the ledgers that could hold the request: ask another node'
 }
 
-/** Gives each submitted batch its outcome, whether it is new, waiting, or has run long ago. */
 export class RequestService implements Requests, LedgerListener {
   readonly #options: RequestServiceOptions
   readonly #waiters = new Set<Waiter>()
@@ -101,17 +120,17 @@ export class RequestService implements Requests, LedgerListener {
   submit(submission: Submission): Promise<Outcome> {
     const { user, content, signature, wantsReceipts, origin: address, isOneTime, signal } = submission
     const origin = addressGroupOf(address)
-    const verdict =
-      this.#findRefusal(origin) ?? this.#options.intake.offer(user, content, signature, address, isOneTime)
-    if (verdict.status === 'refused') return Promise.resolve(verdict)
-    if (verdict.status === 'expired') return Promise.resolve(EXPIRED)
-    if (verdict.status === 'unknown') return Promise.resolve(FORGOTTEN)
-    const { id, idempotent } = verdict
-    const isResend = verdict.status === 'taken' || this.#queued.has(id)
+    const offered =
+      this.#checkAdmission(origin) ?? this.#options.intake.offer(user, content, signature, address, isOneTime)
+    if (offered.status === 'refused') return Promise.resolve(offered)
+    if (offered.status === 'expired') return Promise.resolve(EXPIRED)
+    if (offered.status === 'unknown') return Promise.resolve(FORGOTTEN)
+    const { id, idempotent } = offered
+    const isResend = offered.status === 'taken' || this.#queued.has(id)
     const secret = wantsReceipts ? answerHashes.secret(Buffer.from(user, 'hex'), content) : null
     const { waiter, outcome } = this.#admit({ id, idempotent, origin, secret, isResend }, signal)
     if (signal.aborted) interrupt(waiter, 'cancelled', CANCELLED)
-    else if (verdict.status === 'taken') this.#awaitResult(waiter, verdict.seq)
+    else if (offered.status === 'taken') this.#awaitResult(waiter, offered.seq)
     else this.#awaitLedger(waiter)
     return outcome
   }
@@ -131,7 +150,7 @@ export class RequestService implements Requests, LedgerListener {
     for (const action of actions) action()
   }
 
-  #findRefusal(origin: string): OfferResult | null {
+  #checkAdmission(origin: string): OfferResult | null {
     if (this.#options.signal.aborted)
       return { status: 'refused', code: 'stopping', reason: 'the node is stopping: send the batch to another node' }
     const own = this.#countsByOrigin.get(origin) ?? 0

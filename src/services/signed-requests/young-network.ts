@@ -1,3 +1,9 @@
+/**
+ * A new network supports signed requests only after its first ledgers have raised the wire version. So that its first
+ * clients are not refused, this holds their batches in order, and triggers ledgers until the version is reached. After
+ * ten seconds the batches are passed on anyway, and get the usual refusal.
+ */
+
 import { WIRE, wireOf } from '../../model/wire.js'
 import type { Chain, LedgerListener } from '../../replication/driver/chain.js'
 import type { Outcome, Requests, Submission } from '../../users/requests/types.js'
@@ -12,10 +18,6 @@ export interface YoungNetworkOptions {
   signal: AbortSignal
 }
 
-/**
- * A new network takes signed requests only after its first ledgers have raised the wire version. This holds the
- * requests that come earlier, in their order. What is held too long gets the usual refusal.
- */
 export class YoungNetwork implements Requests, LedgerListener {
   readonly #options: YoungNetworkOptions
   #held: (() => void)[] = []

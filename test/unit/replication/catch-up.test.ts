@@ -25,7 +25,7 @@ function makeCatchUp(options: Partial<CatchUpOptions>) {
   })
 }
 
-it.each([true, false])('asks for the next ledger at once only if its votes were missed: %s', async (isMissed) => {
+it.each([true, false])('asks for the next ledger immediately only if its votes were missed: %s', async (isMissed) => {
   let isAsked = false
   const catchUp = makeCatchUp({
     tip: () => 5,

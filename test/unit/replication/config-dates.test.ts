@@ -13,7 +13,7 @@ it('has idempotent batches only for expiries that no ledger of an older wire ver
   expect(dates.idempotentAfterMs).toBe(301_000)
 })
 
-it('has them at once in a network that has never taken a batch', () => {
+it('has them immediately in a network that has never taken a batch', () => {
   const dates = new ConfigDates(at(2))
   dates.note({ seq: 1, timeMs: 1000 }, at(7))
   expect([dates.idempotentAfterMs, new ConfigDates(at(7)).idempotentAfterMs]).toEqual([0, 0])

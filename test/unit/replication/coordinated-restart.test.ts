@@ -43,7 +43,7 @@ function makeBatch({ seq, proposals }: { seq: number; proposals: string[] }, exp
   return { user: keys.publicKey, content: encodeRequestBatch({ networkId, expiryMs, nonce, isRaw: false, messages }) }
 }
 
-it('starts anew for the batch that a node makes', async () => {
+it('restarts the server for the batch that a node makes', async () => {
   const { start, offered, isDue } = open(SALTED)
   await start.ask(SALTED.seq)
   expect(offered).toEqual([makeBatch(SALTED, 61_000)])

@@ -9,7 +9,7 @@ interface Scene {
   missed: number
   /** What the nth execution takes. */
   executionMs: (count: number) => number
-  /** What a copy takes that passes over so many ledgers. */
+  /** The duration of a copy that skips this many ledgers. */
   copyMs: (ledgers: number) => number
   /** The first ledger that this node can execute. */
   executesFrom?: number

@@ -46,7 +46,7 @@ describe('a drain', () => {
         return nowMs < signed
       }
     }
-    // Each look at the peers takes a second.
+    // Each poll of the peers takes a second.
     const validators = () => {
       nowMs += 1000
       return nowMs < quorum ? [USER] : []
@@ -57,7 +57,7 @@ describe('a drain', () => {
   }
 
   it.each([
-    ['is over at once if nobody waits', {}, 0],
+    ['is over immediately if nobody waits', {}, 0],
     ['waits for answers', { answered: 3000 }, 3000],
     ['waits for the signatures of outputs', { signed: 3000 }, 3000],
     ['ends with the quorum', { answered: 60_000, quorum: 2000 }, 2000],

@@ -63,7 +63,7 @@ class Rig {
   /** Told after later ones. */
   readonly late: Settlement[] = []
   readonly asked: number[] = []
-  /** Ledgers whose outputs were kept after they had been passed over. */
+  /** Ledgers whose outputs were kept after they had been skipped. */
   readonly kept = new Set<number>()
   readonly withdraw = vi.fn()
   target = 0
@@ -255,7 +255,7 @@ describe('silent damage to the state', () => {
     await rig.lifecycle.stop()
   })
 
-  it('is scrubbed between executions only, and a resident program starts anew after a repair', async () => {
+  it('is scrubbed between executions only, and a resident program restarts after a repair', async () => {
     const events: string[] = []
     let scrubbed: Promise<void> | undefined
     const rig: Rig = new Rig()
@@ -301,7 +301,7 @@ it('the state that peers have now is copied, not the one of a ledger that they h
   await rig.lifecycle.stop()
 })
 
-it('a ledger that is damaged on the disk before its execution is passed over', async () => {
+it('a ledger that is damaged on the disk before its execution is skipped', async () => {
   const rig: Rig = new Rig({
     readLedger: async (seq) => {
       if (seq === 1) throw new LedgerStoreError('damaged', 'its inputs are not those of its header')
@@ -373,7 +373,7 @@ describe('a result that is certain before the next ledger', () => {
     configHash: hashOf(0)
   })
 
-  it('has its outputs handed out at once, or as soon as they are here', async () => {
+  it('has its outputs handed out immediately, or as soon as they are here', async () => {
     const rig = new Rig()
     rig.executionMs = 20
     rig.executor.resultCertain(1, resultOf(1))
@@ -424,7 +424,7 @@ describe('a result that is certain before the next ledger', () => {
 })
 
 describe('many ledgers that were missed', () => {
-  it('are passed over by one copy once all of them are here, their outputs handed out in order', async () => {
+  it('are skipped by one copy once all of them are here, their outputs handed out in order', async () => {
     const rig = new Rig()
     rig.executionMs = 5
     rig.target = 2000
@@ -456,7 +456,7 @@ describe('many ledgers that were missed', () => {
     await rig.lifecycle.stop()
   })
 
-  it('are told late where nobody had the outcome at once, and each once', { timeout: 20_000 }, async () => {
+  it('are answered late, and only once, if no peer had their outputs at first', { timeout: 20_000 }, async () => {
     const tries = new Map<number, number>()
     const rig = new Rig({
       fetchOutputs: async (seq) => {
@@ -550,7 +550,7 @@ describe('many ledgers that were missed', () => {
     await rig.lifecycle.stop()
   })
 
-  it('are passed over too when they are few, and as many come as are executed', async () => {
+  it('are skipped too when they are few, and as many come as are executed', async () => {
     const start = performance.now()
     let skippedMs = 0
     const clock = vi.spyOn(performance, 'now').mockImplementation(() => start + skippedMs)
@@ -580,7 +580,7 @@ describe('many ledgers that were missed', () => {
     }
   })
 
-  it('are passed over by one copy also where that mends a damaged state', async () => {
+  it('are skipped by one copy also where that mends a damaged state', async () => {
     const state = {
       committedRoot: rootAfter(0),
       scan: async () => ({ root: rootAfter(300) }),
@@ -706,7 +706,7 @@ describe('a ledger without inputs', () => {
 })
 
 describe('slow executions', () => {
-  it('are passed over sooner than quick ones', { timeout: 30_000 }, async () => {
+  it('are skipped sooner than quick ones', { timeout: 30_000 }, async () => {
     for (const [executionMs, copies] of [
       [1, []],
       [60, [rootAfter(69)]]

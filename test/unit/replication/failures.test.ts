@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { describeFailures, Failures } from '../../../src/replication/execution/failures.js'
 
-it('notices a contract that has never worked at once, with the reason of the last failure', () => {
+it('immediately notices a contract that has never worked, with the reason of the last failure', () => {
   const failures = new Failures()
   expect(failures.streak).toBeNull()
   failures.failed(1, 'exit code 1')

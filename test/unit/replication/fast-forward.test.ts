@@ -45,7 +45,7 @@ it('fetches and keeps after a restart what was missed around a damaged header', 
   expect(await ledgers.hasOutputs(5)).toBe(true)
 })
 
-it('gives late answers at once, while a peer keeps another ledger waiting', async () => {
+it('gives late answers immediately, while a peer keeps another ledger waiting', async () => {
   const { fastForward, untilTold } = await setUp(async (seq, _, signal) =>
     seq === 2 ? new Promise((resolve) => signal.addEventListener('abort', () => resolve(null))) : outputsOf('answer')
   )

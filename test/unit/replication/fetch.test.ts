@@ -85,7 +85,7 @@ describe('a slow source is replaced', () => {
     expect(ms).toBeLessThan(20_000)
   })
 
-  it('at once in the next fetch', async () => {
+  it('immediately in the next fetch', async () => {
     const { fetchPieces } = setUp({ slow: { delayMs: 9000 }, good: {} }, KB)
     expect([(await fetchPieces(1)).ms, (await fetchPieces(1)).ms]).toEqual([510, 10])
   })
@@ -133,7 +133,7 @@ it('ends when every source has failed, and does not ask a liar again', async () 
   expect(peers.asked).toEqual(['liar', 'poor', 'poor'])
 })
 
-it('ends all its requests at once when it is aborted', async () => {
+it('ends all its requests immediately when it is aborted', async () => {
   const { peers, ask, createFetch } = setUp(several(3, { delayMs: 9000 }), KB)
   const stopping = new AbortController()
   setTimeout(() => stopping.abort(), 1250)

@@ -108,7 +108,7 @@ describe('what other nodes say', () => {
     expect([hear(ann), events.length]).toEqual(['ignore', 1])
   })
 
-  it('is handed on anew, now and then, while validators do not reach each other', () => {
+  it('is relayed again at intervals while validators do not reach each other', () => {
     vi.useFakeTimers()
     try {
       const hear = (vote = {}) => intake.receive(voteOf(ann, vote), ann.publicKey)
@@ -200,7 +200,7 @@ describe('what other nodes say', () => {
     return { coordinator, other, prevotes, encode, receiver: makeIntake(self) }
   }
 
-  it('is not handed on anew with what its validator has not signed: others would blame this node', async () => {
+  it('is not relayed again with what its validator has not signed: others would blame this node', async () => {
     vi.useFakeTimers({ toFake: ['performance'] })
     try {
       relaysGossip = true

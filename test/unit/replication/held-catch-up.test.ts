@@ -32,7 +32,7 @@ function setUp(sources: Record<string, Source>, peersAt: string[]) {
   return { node, catchUp }
 }
 
-it('fetches a missed ledger at once, while a stranger sends an endless answer to an older request', async () => {
+it('fetches a missed ledger immediately, while a stranger sends an endless answer to an older request', async () => {
   const { node, catchUp } = setUp({ stranger: ENDLESS, honest: {} }, [])
   catchUp.hear(900, 'stranger')
   await vi.advanceTimersByTimeAsync(100_000)

@@ -147,7 +147,7 @@ describe('the journal', () => {
     expect(after.records).toEqual(records)
   })
 
-  it('writes anew what it reads back: what a failed sync left unwritten is in memory as if it had been', async () => {
+  it('rewrites what it reads back: what a failed sync left unwritten is in memory as if it had been', async () => {
     let [read, durable] = [Buffer.alloc(0), Buffer.alloc(0)]
     let dirty: Uint8Array[] = []
     let isBroken = false

@@ -214,7 +214,7 @@ describe('the users that a proposal names', () => {
     expect(await usersIn((await open(file)).records, 4)).toEqual(keysOf(some))
   })
 
-  it('are written again in a journal that is begun anew', async () => {
+  it('are written again in a compacted journal', async () => {
     const file = new MemoryFile()
     const { journal } = await open(file)
     await propose(journal, file, 1, some)

@@ -33,7 +33,7 @@ function close(isSalted: boolean, keys = validator, lcl = tip.hash) {
   return { proposal, salt: Buffer.from(salt).toString('hex'), ledger: closeLedger(tip, [proposal], config) }
 }
 
-it('salts each proposal anew, by the secret key', () => {
+it('gives each proposal a new salt, derived from the secret key', () => {
   const others = [close(true, createKeyPair()), close(true, validator, '07'.repeat(32))]
   const salts = [close(true), ...others].map(({ salt }) => salt)
   expect(salts[0]).toMatch(/^[0-9a-f]{32}$/)

@@ -51,14 +51,14 @@ describe('the party line between nodes', () => {
   it('repeats an end to the late node alone, which does not pass an empty one on', () => {
     const pair = createKeyPair()
     const late = makeBridge()
-    const verdicts: unknown[] = []
+    const validations: unknown[] = []
     const from = makeBridge({
       signer: new Signer(pair),
       publish: () => expect.fail('it was broadcast'),
-      repeatTo: (peer, bytes) => verdicts.push([peer, late.receive(bytes, pair.publicKey)])
+      repeatTo: (peer, bytes) => validations.push([peer, late.receive(bytes, pair.publicKey)])
     })
     from.send({ seq: 3, lcl: lclOf(3), ordinal: 0, end: true }, 'late')
-    expect(verdicts).toEqual([['late', 'ignore']])
+    expect(validations).toEqual([['late', 'ignore']])
   })
 
   it('repeats an end to observers once, and to nobody ahead of queued messages', () => {
@@ -97,7 +97,7 @@ describe('the party line between nodes', () => {
       bridge.send({ seq: 3, lcl: lclOf(3), ordinal, data: Buffer.alloc(bytes) })
     }
     for (let ordinal = 0; ordinal < 1000; ordinal++) send(ordinal, 1)
-    // All bytes of these may go at once.
+    // All bytes of these may be sent in one burst.
     for (let ordinal = 1000; ordinal < 1060; ordinal++) send(ordinal, 128 * 1024)
     vi.advanceTimersByTime(210)
     expect(sent).toBe(1060)
@@ -137,24 +137,24 @@ describe('the party line between nodes', () => {
     const relay = createKeyPair().publicKey
     // By this clock each message takes 10 ms.
     const to = makeBridge({ deliver: () => void vi.advanceTimersByTime(10) })
-    const verdicts: string[] = []
+    const validations: string[] = []
     let [ordinal, by] = [0, relay]
     const from = makeBridge({
       signer: new Signer(author),
-      publish: (bytes) => void verdicts.push(to.receive(bytes, by))
+      publish: (bytes) => void validations.push(to.receive(bytes, by))
     })
     const say = () => from.send({ seq: 3, lcl: lclOf(3), ordinal: ordinal++, data: Buffer.from('x') })
     for (let index = 0; index < 300; index++) say()
-    expect(verdicts.slice(0, 20)).toEqual(new Array(20).fill('uncharged'))
-    expect(verdicts.slice(200)).toEqual(new Array(100).fill('ignore'))
+    expect(validations.slice(0, 20)).toEqual(new Array(20).fill('uncharged'))
+    expect(validations.slice(200)).toEqual(new Array(100).fill('ignore'))
     by = author.publicKey
     say()
-    expect(verdicts.at(-1)).toBe('accept')
+    expect(validations.at(-1)).toBe('accept')
     // Another author has a share of its own.
     by = relay
-    const other = makeBridge({ publish: (bytes) => void verdicts.push(to.receive(bytes, by)) })
+    const other = makeBridge({ publish: (bytes) => void validations.push(to.receive(bytes, by)) })
     other.send({ seq: 3, lcl: lclOf(3), ordinal: 0, end: true })
-    expect(verdicts.at(-1)).toBe('uncharged')
+    expect(validations.at(-1)).toBe('uncharged')
   })
 
   it('checks nothing twice, and nothing of a ledger that is over or far ahead', () => {
@@ -181,8 +181,8 @@ describe('the party line between nodes', () => {
       isValidator: (key) => key === known.publicKey,
       deliver: (message) => received.push(message)
     })
-    const verdicts: string[] = []
-    const publish = (bytes: Uint8Array): void => void verdicts.push(to.receive(bytes, known.publicKey))
+    const validations: string[] = []
+    const publish = (bytes: Uint8Array): void => void validations.push(to.receive(bytes, known.publicKey))
     makeBridge({ publish }).send({ seq: 3, lcl: lclOf(3), ordinal: 0, end: true })
     makeBridge({ signer: new Signer(known), networkId: 'cd'.repeat(32), publish }).send({
       seq: 3,
@@ -190,7 +190,7 @@ describe('the party line between nodes', () => {
       ordinal: 0,
       end: true
     })
-    expect(verdicts).toEqual(['ignore', 'reject'])
+    expect(validations).toEqual(['ignore', 'reject'])
     expect(to.receive(Buffer.from('garbage'), known.publicKey)).toBe('reject')
     expect(received).toEqual([])
   })

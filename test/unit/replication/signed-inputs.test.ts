@@ -49,7 +49,7 @@ function makeNode(knownFrom = 0, isSupported = true) {
 }
 
 describe('a submitted input', () => {
-  it('is rejected at once where no ledger may take it', () => {
+  it('is rejected immediately where no ledger may take it', () => {
     const { pending, submit } = makeNode()
     expect(submit({ ...sign(1), content: Buffer.from('{}') })).toEqual(['bad_msg_format'])
     expect(submit(sign(1, 21))).toEqual(['max_ledger_offset_exceeded'])

@@ -117,7 +117,7 @@ describe('a flipped bit', () => {
     expect([stateRepair.isDamaged, state.isIntact]).toEqual([true, false])
   })
 
-  it('is found at once after a differing result', async () => {
+  it('is found immediately after a differing result', async () => {
     const { state, stateRepair, root, flip, roots } = await open()
     flip(path.join(state.stateDir, LARGE), LATE_BYTE)
     await stateRepair.reread()

@@ -72,7 +72,7 @@ it('waits for a validator that is a moment behind', async () => {
   expect(() => check(proven)).not.toThrow()
 })
 
-it('signs nothing about another branch, refuses what is no claim, and bounds the verdicts of an address', async () => {
+it('signs nothing about another branch, refuses what is no claim, and bounds the proofs of an address', async () => {
   const { submit, ask } = await startValidators([EXPIRED, null, null, null])
   const claims = [0, 7].map((recoveredAt) => ask(encodeClaim({ id: USER, expiryMs: 1, recoveredAt })))
   expect((await Promise.all(claims)).map(({ length }) => length)).toEqual([64, 0])

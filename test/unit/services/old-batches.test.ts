@@ -43,8 +43,8 @@ it('never calls a batch of a pruned ledger expired', async () => {
   for (const first of [1, 2, 75, 76, 111, 199]) {
     const { ledgers, batches } = makeChain(first)
     for (const { id, expiryMs, seq } of batches) {
-      const fate = seq < first ? { status: 'unknown' } : { status: 'taken', seq }
-      expect(await searchLedgers(ledgers, id, expiryMs, signal)).toEqual(fate)
+      const expected = seq < first ? { status: 'unknown' } : { status: 'taken', seq }
+      expect(await searchLedgers(ledgers, id, expiryMs, signal)).toEqual(expected)
     }
   }
 })
@@ -54,6 +54,6 @@ it('searches for one origin at a time, and takes an unreadable ledger for no ans
   const { id, expiryMs } = batches[5]!
   const broken = { ...ledgers, get: () => Promise.reject(new Error('damaged')) }
   const old = new OldBatches({ ledgers: broken, signal, log: pino({ level: 'silent' }) })
-  const fates = ['10.0.0.1', '10.0.0.1', '10.0.0.2', '10.0.0.3'].map((origin) => old.find(id, expiryMs, origin))
-  expect(await Promise.all(fates)).toEqual([{ status: 'unknown' }, 'busy', { status: 'unknown' }, 'busy'])
+  const statuses = ['10.0.0.1', '10.0.0.1', '10.0.0.2', '10.0.0.3'].map((origin) => old.find(id, expiryMs, origin))
+  expect(await Promise.all(statuses)).toEqual([{ status: 'unknown' }, 'busy', { status: 'unknown' }, 'busy'])
 })

@@ -177,7 +177,7 @@ it.each<[string, () => unknown]>([
         throw new RequestError('unsupported', 'unknown')
       })
   ]
-])('an output goes at once, without a validator that %s', async (_, prepare) => {
+])('an output is sent immediately, without a validator that %s', async (_, prepare) => {
   await prepare()
   connect()
   await execute(1, [0, 1, 2])

@@ -146,7 +146,7 @@ it('lets a read wait for a ledger without a turn, and says what it lacked', asyn
     concurrency: 1,
     isLedgerUnderWay: () => false,
     groupSize: () => 1,
-    findLack: (after) => (after > reached ? `it lacks ${after}` : null),
+    checkReady: (after) => (after > reached ? `it lacks ${after}` : null),
     serve: async (jobs) => jobs.map(() => reached)
   })
   const ask = (after: number) => queue.run('a', 1, new AbortController().signal, after).catch((error) => error)

@@ -161,7 +161,7 @@ describe('an observer', () => {
     expect([large?.length, small]).toEqual(['v1: '.length + most + 1, 'v1: b2'])
   })
 
-  it('goes to another validator at once with the same forward when one refuses or does not answer', async () => {
+  it('goes to another validator immediately with the same forward when one refuses or does not answer', async () => {
     observer.conduct.set('v1', 'refuse')
     observer.conduct.set('v2', 'fail')
     observer.send(observer.user(), 'a')
@@ -364,7 +364,7 @@ describe('an observer', () => {
     expect(await asked(1)).toEqual(['v2'])
   })
 
-  it('tells validators who is there: at once, when users come and go, and before the list runs out', async () => {
+  it('tells validators who is there: immediately, when users come and go, and before the list runs out', async () => {
     const [ann, bob] = [observer.user(), observer.user()]
     const lists = async () => {
       await vi.advanceTimersByTimeAsync(0)

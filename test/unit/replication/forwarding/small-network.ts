@@ -197,7 +197,7 @@ export class SmallNode {
   }
 }
 
-/** Nodes in one process that hear each other at once; the first `validators` of them are the UNL. */
+/** Nodes in one process that reach each other without delay; the first `validators` of them are the UNL. */
 export class SmallNetwork {
   readonly nodes: SmallNode[]
   readonly genesis: Genesis
