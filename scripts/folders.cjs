@@ -151,7 +151,7 @@ const layers = {
         'Both sides of the requests between peers; `Fetch`, which chooses the source of everything that is fetched',
       inputs: "Takes users' inputs and fills proposals",
       execution: 'Runs ledgers, commits or repairs the state, and answers users',
-      history: 'Fetches missed ledgers and the ids of taken batches; scrubs and repairs stored ones; keeps checkpoints',
+      history: 'Fetches missed ledgers and deduplication records; scrubs and repairs stored ones; keeps checkpoints',
       differences: 'Compares a result that was not agreed with those of peers'
     }
   },
@@ -165,7 +165,7 @@ const layers = {
       'signed-requests': 'Gives each signed request its outcome, however late it is resent, and makes receipts',
       events: 'Gives subscribers the events of settled and stored ledgers, and their reads',
       hotpocket: 'Signs and collects output proofs; status, events and queries for HotPocket 0.6 clients',
-      http: "Gives HTTP the node's facts, and the page and kind of the program in force; routes other paths to the http adapter"
+      http: "Connects the HTTP API to the node, serves the program's page, and routes other paths to the http adapter"
     }
   },
   state: {
