@@ -1,3 +1,8 @@
+/**
+ * The container format that backups and ledger exports share: a sequence of typed frames with a checksum at its end.
+ * Both directions stream, so a file may be larger than memory. A file appears under its name only when it is complete,
+ * and a reader verifies the checksum before it returns any frame. See protocols/backup.md.
+ */
 import { randomBytes } from 'node:crypto'
 import { type FileHandle, open, rename, stat, unlink } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
@@ -24,7 +29,7 @@ const HASH_BYTES = 32
 const END_BYTES = FRAME_HEAD_BYTES + HASH_BYTES
 const FIRST_LINE = /^hp-p2p (ledgers|backup) ([1-9][0-9]{0,8})\n/
 const FIRST_LINE_MAX = 32
-/** Bytes that are written or read at once. */
+/** Bytes that are written or read in one call. */
 const PIECE_BYTES = 1024 * 1024
 
 export interface Frame {

@@ -1,3 +1,7 @@
+/**
+ * Export, import and backup for a node that is stopped. The commands call these wrappers, which lock the contract
+ * directory and open its stores.
+ */
 import { type BackupResult, hasLedgers } from '../admin/index.js'
 import type { LedgerStore } from '../ledger/index.js'
 import { ArchiveError } from './errors.js'
@@ -38,7 +42,8 @@ export async function importDirectory(dir: string, path: string, options: Ledger
 export async function backupDirectory(dir: string, path: string, options: BackupOptions = {}): Promise<BackupResult> {
   return await withChain(dir, (ledgers) =>
     withStateStore(dir, async (state) => {
-      // A crash can take the last commit. A restored node would execute that ledger again, maybe with another result.
+      // A crash can lose the last commit of the state, so recover it first. A restored node would otherwise execute
+      // that ledger again, perhaps with another result.
       const agreed = (await ledgers.header(ledgers.tip().seq))?.result.stateRoot
       if (agreed !== undefined && agreed === state.preservedRoot) await state.recover(agreed)
       return await writeBackup({ dir, ledgers, state }, path, options)

@@ -1,3 +1,8 @@
+/**
+ * The files, directories and symlinks within a backup, stored much as in tar: an entry frame describes each, and piece
+ * frames follow with a file's content. A backup is untrusted input, so paths and link targets are validated, and a
+ * restore cannot write outside its directory.
+ */
 import { mkdir, open, symlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { withOpen } from '../base/files.js'
@@ -59,7 +64,7 @@ export function readEntry(archive: ArchiveReader, payload: Buffer): Entry {
   const { kind, path, bytes, executable, target } = value
   if (typeof path !== 'string') throw archive.damaged('an entry has no path')
   const shown = showPath(path)
-  const problem = findPathProblem(path)
+  const problem = checkEntryPath(path)
   if (problem !== null) throw archive.damaged(`the path ${shown} of an entry cannot be: ${problem}`)
   if (kind === 'dir') return { kind, path }
   if (kind === 'file' && typeof bytes === 'number' && Number.isSafeInteger(bytes) && bytes >= 0) {
@@ -84,7 +89,7 @@ export function readJson(archive: ArchiveReader, payload: Buffer): Record<string
 }
 
 /** Returns the reason why a backup cannot contain this path, or null if the path is valid. */
-export function findPathProblem(path: string): string | null {
+export function checkEntryPath(path: string): string | null {
   if (Buffer.byteLength(path) > PATH_BYTES_MAX + 16) return 'it is too long'
   const parts = path.split('/')
   for (const part of parts) {
@@ -128,7 +133,8 @@ export class EntryWriter {
   }
 
   async #writeFile({ path, bytes, executable }: Entry & { kind: 'file' }, place: string): Promise<void> {
-    const mode = path.startsWith('cfg/') ? 0o600 : executable ? 0o755 : 0o644
+    const usualMode = executable ? 0o755 : 0o644
+    const mode = path.startsWith('cfg/') ? 0o600 : usualMode
     await withOpen(open(place, 'wx', mode), async (file) => {
       for (let left = bytes; left > 0; ) {
         const frame = await this.frames.take(BACKUP_FRAMES.piece)

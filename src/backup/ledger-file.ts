@@ -1,3 +1,8 @@
+/**
+ * Implements `hp-p2p ledger export`, `verify` and `import`, which move a range of ledgers between nodes as a file. The
+ * file carries the certificates that prove its ledgers from the genesis, so its source need not be trusted.
+ * ledger-frames.ts encodes and verifies them.
+ */
 import { genesisLedger, networkIdOf } from '../codec/index.js'
 import type { AcceptedRecoveries, LedgerStore, Recovery } from '../ledger/index.js'
 import type { Genesis, Hash } from '../model/index.js'

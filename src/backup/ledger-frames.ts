@@ -1,3 +1,10 @@
+/**
+ * Writes a chain of ledgers into an archive, and verifies it while reading it back. Exports, backups and replays use
+ * it.
+ *
+ * An archive need not start at ledger 1. It then proves its starting point as a light client would, by the milestones,
+ * which are the ledgers that changed the config. These need only a link record: a ledger without its body.
+ */
 import {
   CodecError,
   decodeGenesis,
@@ -87,7 +94,8 @@ export async function writeLedgerFrames(
 }
 
 function checkRange(store: LedgerStore, first: number, last: number): void {
-  const [kept, tip] = [store.first(), store.tip().seq]
+  const kept = store.first()
+  const tip = store.tip().seq
   if (first < kept) {
     throw new ArchiveError('missing', `ledger ${first} is not kept here any more: the oldest one is ${kept}`)
   }
@@ -251,9 +259,9 @@ export class LedgerFrames {
     }
   }
 
-  #check(seq: number, findProblem: () => string | null): void {
+  #check(seq: number, validate: () => string | null): void {
     const name = `ledger ${seq}`
-    const problem = this.#decode(name, findProblem)
+    const problem = this.#decode(name, validate)
     if (problem !== null) throw this.#refuse(name, problem)
   }
 

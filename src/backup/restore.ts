@@ -1,3 +1,7 @@
+/**
+ * Implements `hp-p2p restore`. It reads what write-backup.ts wrote, and trusts none of it: the ledgers must be
+ * certified from the genesis on, and the state must hash to the root that one of them agreed on.
+ */
 import { randomBytes } from 'node:crypto'
 import { lstat, mkdir, readdir, realpath, rename, stat } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'

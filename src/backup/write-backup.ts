@@ -1,3 +1,7 @@
+/**
+ * Implements `hp-p2p backup`, also while the node runs. It pins the last agreed state and the stored ledgers, so that
+ * neither commits nor pruning change them while they are written. restore.ts reads the file. See protocols/backup.md.
+ */
 import { open, readdir, readlink, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { BackupResult } from '../admin/index.js'
@@ -10,7 +14,7 @@ import type { Hash } from '../model/index.js'
 import { type DirNode, type FileNode, type PinnedState, StateError, type StateStore } from '../state/index.js'
 import { checkLinkTarget } from '../state/tree/tree.js'
 import { type ArchiveWriter, writeArchive } from './archive.js'
-import { BACKUP_FRAMES, findPathProblem, PIECE_BYTES_MAX, PROGRAMS, writeEntry, writeFileEntry } from './entries.js'
+import { BACKUP_FRAMES, checkEntryPath, PIECE_BYTES_MAX, PROGRAMS, writeEntry, writeFileEntry } from './entries.js'
 import { ArchiveError, toArchiveError } from './errors.js'
 import { type LedgerProgress, writeLedgerFrames } from './ledger-frames.js'
 
@@ -19,7 +23,7 @@ const ROOTS_TRIED = 10_000
 const NO_AGREED_STATE =
   'there is no agreed state of a kept ledger here: run the node until it is in sync, and try again'
 const DEPLOYED_MEANWHILE = 'a program was deployed during the backup: try again'
-/** The stored values that a backup includes. ledger/keys.ts describes them. */
+/** The names of the ledger store's metadata that a backup includes. `wishes` holds the operator's approvals. */
 export const METAS = ['wishes']
 
 /** The open parts of a node, which may stay in use during the backup. */
@@ -106,7 +110,8 @@ async function writePinned(
     })
     notes.push(...left)
     await writeState(archive, { pinned, signal: options.signal }, 'state', tree)
-    // The ledgers may take long to write, and commits need not save blocks meanwhile.
+    // Release the state before the slow writing of ledgers, so that commits need not preserve its old blocks any
+    // longer.
     pinned.release()
     const last = ledgers.tip().seq
     if (program !== (await programAfter(last))) throw new ArchiveError('io', DEPLOYED_MEANWHILE)
@@ -149,7 +154,7 @@ async function writePrograms(archive: ArchiveWriter, dir: string): Promise<strin
   const notes = await writeContract(archive, root)
   if (root !== (await findOriginalRoot(dir))) throw new ArchiveError('io', DEPLOYED_MEANWHILE)
   const names = await listIfThere(contractPaths(dir).programs)
-  const paths = names.map((name) => `${PROGRAMS}/${name}`).filter((path) => findPathProblem(path) === null)
+  const paths = names.map((name) => `${PROGRAMS}/${name}`).filter((path) => checkEntryPath(path) === null)
   if (paths.length > 0) await writeEntry(archive, { kind: 'dir', path: PROGRAMS })
   for (const path of paths.sort()) {
     await writeEntry(archive, { kind: 'dir', path })
@@ -173,7 +178,7 @@ async function writeContract(
   for (const entry of entries.sort((a, b) => (a.name < b.name ? -1 : 1))) {
     const name = `${path}/${entry.name}`
     // U+FFFD replaces invalid UTF-8, so the decoded name does not lead to the file.
-    const problem = entry.name.includes('\uFFFD') ? 'it is not UTF-8' : findPathProblem(name)
+    const problem = entry.name.includes('\uFFFD') ? 'it is not UTF-8' : checkEntryPath(name)
     if (problem !== null) {
       notes.push(`${name} is not in it, because of its name: ${problem}`)
       continue

@@ -1,3 +1,7 @@
+/**
+ * Explains how a local execution differs from the result that a ledger agreed on, as `hp-p2p replay` reports it. If the
+ * agreed outputs or files are not on this node, it can only list what the local execution wrote.
+ */
 import { outputsRootOf } from '../codec/index.js'
 import type { AgreedResult, UserOutput } from '../model/index.js'
 import { rootOf } from '../state/tree/tree.js'

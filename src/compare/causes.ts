@@ -1,4 +1,6 @@
-/** What makes a contract's results differ between nodes, and the remedy for each cause. */
+/** The known causes of non-determinism in a contract, each with the name and the remedy that reports show. */
+
+/** Maps each cause to its name and its remedy. */
 export const CAUSES = {
   random: ['random numbers', "derive them from the ledger's hash"],
   'map-order': ['the order of a map or set', 'sort the keys'],
@@ -22,7 +24,7 @@ export const CAUSES = {
   ],
   sqlite: ['another version of SQLite, or other rows', 'run one version on all validators'],
   'party-line': ['the order of party line messages', 'sort the messages by sender'],
-  timing: ['timing, or random numbers that depend on it', 'look for measured durations, races and temporary names']
+  timing: ['timing, or random numbers that depend on it', 'pattern for measured durations, races and temporary names']
 } as const satisfies Record<string, [name: string, remedy: string]>
 
 export type Cause = keyof typeof CAUSES
@@ -31,7 +33,7 @@ const USUAL: Cause[] = ['clock', 'random', 'map-order', 'pid', 'path', 'memory']
 export const USUAL_CAUSES = USUAL.map((cause) => CAUSES[cause][0]).join(', ')
 
 /** Patterns in differing values that suggest a cause. The first match counts. */
-const LOOKS: [Cause, RegExp][] = [
+const PATTERNS: [Cause, RegExp][] = [
   ['path', /^\/[^/]+\//],
   ['clock', /\d\d:\d\d:\d\d|(?<![\w.])[12]\d{9}(\d{3}){0,3}(?!\w)/],
   ['address', /\b0x[0-9a-f]{8,12}\b/],
@@ -40,5 +42,5 @@ const LOOKS: [Cause, RegExp][] = [
 
 /** Guesses from two values alone, because a node cannot vary the causes as `check` does. */
 export function guessCause(words: readonly string[]): Cause | null {
-  return LOOKS.find(([, look]) => words.every((word) => look.test(word)))?.[0] ?? null
+  return PATTERNS.find(([, pattern]) => words.every((word) => pattern.test(word)))?.[0] ?? null
 }

@@ -1,3 +1,10 @@
+/**
+ * Finds and formats the differences between two results of one execution, so that a developer can see why a contract is
+ * not deterministic. Nodes use it when their results diverge, and so do `hp-p2p check` and `hp-p2p replay`.
+ *
+ * One result may be on another node. The comparison therefore narrows down by hashes, first to an output or a file and
+ * then to a block, and reads only the first block that differs. It shows an excerpt and guesses the cause.
+ */
 import { isUtf8 } from 'node:buffer'
 import { EVENTS_KEY } from '../model/reserved-keys.js'
 import { BLOCK_BYTES } from '../state/disk/limits.js'
@@ -34,8 +41,11 @@ export interface Comparison {
 
 /** Compares two results that began with the same state. It reads one block of each item that it shows. */
 export async function compareResults(first: Result, second: Result): Promise<Comparison> {
-  const [a, b] = [await first.summary(), await second.summary()]
-  if ((a.failure === null) !== (b.failure === null)) {
+  const a = await first.summary()
+  const b = await second.summary()
+  const firstFailed = a.failure !== null
+  const secondFailed = b.failure !== null
+  if (firstFailed !== secondFailed) {
     const values = both([a, b], ({ failure }) => (failure === null ? 'succeeded' : `failed: ${escapeText(failure)}`))
     return { differences: [{ what: 'the outcome', offset: null, line: null, values, looksLike: null }], more: 0 }
   }
@@ -73,7 +83,8 @@ const KIND_NAMES: Record<Item['kind'], string> = {
 }
 
 async function compareItem(name: string, first: Result, second: Result): Promise<Difference | null> {
-  const [a, b] = [await first.item(name), await second.item(name)]
+  const a = await first.item(name)
+  const b = await second.item(name)
   const whole = { what: describeItem(name), offset: null, line: null, looksLike: null }
   if (a.kind !== b.kind && name.startsWith(ITEMS.state)) {
     return { ...whole, values: [KIND_NAMES[a.kind], KIND_NAMES[b.kind]] }
@@ -82,7 +93,8 @@ async function compareItem(name: string, first: Result, second: Result): Promise
   // An equal item can be missing from a summary that was cut.
   if (index === null) return null
   const start = index * BLOCK_BYTES
-  const [x, y] = [await first.block(name, index), await second.block(name, index)]
+  const x = await first.block(name, index)
+  const y = await second.block(name, index)
   if (x === null || y === null) {
     const values = both([x, y], (block) => (block === null ? 'not available' : excerpt(block, 0)))
     return { ...whole, what: `${whole.what}, in the block from byte ${start},`, values }
@@ -138,7 +150,10 @@ function findMismatch<T>(a: ArrayLike<T>, b: ArrayLike<T>): number | null {
   return null
 }
 
-/** A number counts as a whole, because two numbers often have the same digits by chance. */
+/**
+ * True if both blocks have the same tokens in any order. A number is one token, because two numbers often have the same
+ * digits by chance.
+ */
 function isReordered(a: Uint8Array, b: Uint8Array): boolean {
   const [x, y] = both([a, b], (block) =>
     Buffer.from(block)
@@ -181,5 +196,6 @@ export function escapeText(text: string, lengthMax = TEXT_MAX): string {
 
 function escapeCharacter(character: string): string {
   const hex = (character.codePointAt(0) as number).toString(16).padStart(2, '0')
-  return character === '\n' ? '\\n' : hex.length === 2 ? `\\x${hex}` : `\\u{${hex}}`
+  if (character === '\n') return '\\n'
+  return hex.length === 2 ? `\\x${hex}` : `\\u{${hex}}`
 }

@@ -1,3 +1,9 @@
+/**
+ * The result of one execution, in the form that compare.ts needs. A result consists of named items: each user's output,
+ * each changed path of the state, and the requested config. It can be read at three levels of detail: a summary with
+ * one hash per item, an item's block hashes, and a block's bytes. `LocalResult` implements that for an execution on
+ * this machine.
+ */
 import { blake3Hex } from '../crypto/index.js'
 import type { ConsensusConfig, Hash, UserOutput } from '../model/index.js'
 import { ANSWERS_KEY } from '../model/reserved-keys.js'
@@ -70,7 +76,10 @@ export class LocalResult implements Result {
     return this.parts.outputs.reduce((sum, { content }) => sum + content.length, this.#savedBytes)
   }
 
-  /** Sets the first changed blocks aside, before they are rolled back or overwritten. No contract may run in `dir`. */
+  /**
+   * Copies up to 4 MiB of changed blocks into memory, before a rollback or the next execution overwrites them. No
+   * contract may run in `dir` meanwhile.
+   */
   async save(dir: string): Promise<void> {
     const changes = await planChanges(this.parts.before, this.parts.after)
     const files = changes.slice(0, CHANGES_MAX).filter((change) => change.kind === 'file')

@@ -1,7 +1,12 @@
 import { CAUSES } from './causes.js'
 import { type Difference, describeComparison } from './compare.js'
 
-/** @param difference between the answers of a running program and of one that has just started */
+/**
+ * Formats the report of a stale read: a resident program has answered from an in-memory cache that a later ledger has
+ * outdated.
+ *
+ * @param difference between the answers of a running program and of one that has just started
+ */
 export function describeStaleRead(difference: Difference): string[] {
   const [cause, remedy] = CAUSES['read-cache']
   const lines = describeComparison({ differences: [difference], more: 0 }, ['running', 'restarted'])

@@ -1,3 +1,8 @@
+/**
+ * The JSON API behind the operator's web console. `hp-p2p console` prints a link with a one-time token, which the page
+ * exchanges here for a session. Without a session, a visitor gets at most the public overview. operations.ts lists what
+ * a session may do.
+ */
 import type { IncomingMessage } from 'node:http'
 import type { Logger } from 'pino'
 import { readBody } from '../admin/server.js'

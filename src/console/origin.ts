@@ -1,3 +1,4 @@
+/** The console's defence against cross-site request forgery. */
 import type { IncomingHttpHeaders } from 'node:http'
 
 /**

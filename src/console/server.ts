@@ -1,3 +1,7 @@
+/**
+ * The HTTP server for operators. It serves the web console's page and API, and on `adminport` also the Prometheus
+ * metrics and the health probes. It is separate from the users' port. See docs/monitoring.md.
+ */
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { createServer, type IncomingMessage } from 'node:http'
@@ -119,7 +123,8 @@ export async function openConsoleServer(options: ConsoleServerOptions): Promise<
 
   const timeouts = { requestTimeout: REQUEST_TIMEOUT_MS, connectionsCheckingInterval: REQUEST_TIMEOUT_MS }
   const server = createServer(timeouts, async (request, response) => {
-    // Only a pipelined request has no socket yet. Its answer would pile up in memory if the client never read.
+    // Only a pipelined request has no socket yet. It is refused, because responses would pile up in memory if the
+    // client never read them.
     if (response.socket === null) return void request.socket.destroy()
     const { status, type, body } = await answer(request).catch((error: unknown) => toFailure(error, log))
     const closing = status >= 400 ? { connection: 'close' } : {}

@@ -1,3 +1,6 @@
+/**
+ * The bearer tokens of the web console. `ConsoleApi` keeps one set for one-time sign-in links, and one for sessions.
+ */
 import { createHash, randomBytes } from 'node:crypto'
 import { BoundedMap } from '../base/collections/index.js'
 

@@ -1,3 +1,7 @@
+/**
+ * The data that the node supplies to the web console, and that the page renders. `Overview` is public, and `Details`
+ * needs a session.
+ */
 import type { Absentee, AdminSource, DoctorCheck, NodeStatus, PeerRow, PendingChangeView } from '../admin/index.js'
 import type { LogEntry, LogSource } from '../logs/index.js'
 import type { ConfigNumber, Hash, PublicKey } from '../model/index.js'

@@ -1,3 +1,7 @@
+/**
+ * Executes a contract exactly as a node does, but without consensus or a network. `hp-p2p check`, `hp-p2p replay` and
+ * the dry run of a deploy are built on it.
+ */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pino } from 'pino'
@@ -114,7 +118,10 @@ export class ScratchNode {
     await this.state.close()
   }
 
-  /** Returns the reason if the contract has left something that is no state. */
+  /**
+   * Hashes the state. Returns an error message if the contract has left files that a state cannot hold, and otherwise
+   * null.
+   */
   async #scan({ written }: ExecutionOutcome): Promise<string | null> {
     try {
       await this.state.scan(written)

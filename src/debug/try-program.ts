@@ -1,3 +1,7 @@
+/**
+ * The dry run with which `hp-p2p deploy` tests a new program on this machine before the validator approves it. It
+ * catches a program that fails, or is not deterministic, on the network's current state.
+ */
 import { randomBytes, randomUUID } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -42,8 +46,8 @@ export interface TrialReport {
 }
 
 /**
- * Runs a program as its trial would, on a copy of the node's agreed state. It runs twice, because results that differ
- * would be void.
+ * Runs the program's first ledger, without inputs, on a copy of the agreed state. It runs twice, because the network
+ * would discard an execution whose results differ.
  */
 export async function tryProgram(
   program: FoundProgram,

@@ -1,3 +1,4 @@
+/** The console's Health view, which shows the checks of `hp-p2p doctor` and lets an operator run the slow ones. */
 import { useState } from 'preact/hooks'
 import type { CheckState, DoctorCheck, DoctorReport } from '../../admin/index.js'
 import type { Overview, Snapshot } from '../types.js'

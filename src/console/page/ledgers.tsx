@@ -1,3 +1,4 @@
+/** The console's Ledgers view: a table of recent ledgers, and a dialog with one ledger's inputs and outputs. */
 import { useEffect, useState } from 'preact/hooks'
 import type { ContentView, LedgerView } from '../../admin/index.js'
 import { formatBytes } from '../../base/format.js'

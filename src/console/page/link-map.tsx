@@ -1,3 +1,4 @@
+/** The diagram of this node's peer connections in the console's Network view. */
 import type { Member } from '../types.js'
 import { describeLink, type NameOf, statusOf } from './members.js'
 
@@ -20,7 +21,8 @@ export function LinkMap({ members, isHalted, nameOf }: { members: Member[]; isHa
       {peers
         .filter(({ connected }) => connected)
         .map(({ publicKey, relayed, relay }) => {
-          const [from, to] = [placeOf(relayed ? relay : null), placeOf(publicKey)]
+          const from = placeOf(relayed ? relay : null)
+          const to = placeOf(publicKey)
           // The bend keeps a relayed link from hiding behind direct links.
           const bend = relayed
             ? `Q${(from.x + to.x) / 2 + (to.y - from.y) / 4} ${(from.y + to.y) / 2 - (to.x - from.x) / 4} `
@@ -37,12 +39,14 @@ export function LinkMap({ members, isHalted, nameOf }: { members: Member[]; isHa
         const { publicKey, isSelf } = member
         const { x, y } = placeOf(publicKey)
         const { tone, word } = statusOf(member, isHalted)
+        const peerRadius = isLabelled ? 9 : 4
+        const peerLabelY = y < -1 ? -17 : 27
         return (
           <g key={publicKey} class={isSelf ? 'self' : tone} transform={`translate(${x} ${y})`}>
             <title>{`${nameOf(publicKey)}: ${word}; link: ${describeLink(member, nameOf)}`}</title>
-            <circle r={isSelf ? 13 : isLabelled ? 9 : 4} />
+            <circle r={isSelf ? 13 : peerRadius} />
             {/* No link runs straight up, so this node's label stands above it. */}
-            {isLabelled && <text y={isSelf ? -23 : y < -1 ? -17 : 27}>{isSelf ? 'this node' : nameOf(publicKey)}</text>}
+            {isLabelled && <text y={isSelf ? -23 : peerLabelY}>{isSelf ? 'this node' : nameOf(publicKey)}</text>}
           </g>
         )
       })}

@@ -1,3 +1,4 @@
+/** The console's Logs view, which tails the contract's stdout and stderr and the node's log. */
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { LogEntry, LogSource } from '../../logs/index.js'
 import type { Snapshot } from '../types.js'

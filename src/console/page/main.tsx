@@ -1,3 +1,7 @@
+/**
+ * The entry point of the operator's web console, a Preact application. It polls the node for a snapshot of its status
+ * once a second, and renders the view that the URL's fragment names.
+ */
 import { render } from 'preact'
 import { useEffect } from 'preact/hooks'
 import type { SyncState } from '../../admin/index.js'

@@ -1,3 +1,4 @@
+/** Turns the status of a member, which is this node or a peer, into the labels that the console shows. */
 import type { Details, Member } from '../types.js'
 import type { Tone } from './parts.js'
 

@@ -1,3 +1,7 @@
+/**
+ * The console's Network view: the validators and observers with their status and links. A signed-in operator can also
+ * connect to a peer, ban one, and approve adding or removing a validator.
+ */
 import { useState } from 'preact/hooks'
 import { formatBytes } from '../../base/format.js'
 import type { Member, Snapshot } from '../types.js'

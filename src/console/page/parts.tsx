@@ -1,4 +1,4 @@
-/** The building blocks that all views share. */
+/** The components and formatting helpers that all views of the console share. */
 import type { ComponentChildren as Children } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 
@@ -24,7 +24,7 @@ export function visible(text: string): string {
   return text.replace(/(?!\t)[\p{Cc}\p{Bidi_Control}]/gu, (mark) => `\\u{${mark.charCodeAt(0).toString(16)}}`)
 }
 
-/** Sets `commands` as code. Text that quotes a peer or a contract must not pass through here. */
+/** Renders text between backticks as code. Text that quotes a peer or a contract must not pass through here. */
 export function Prose({ text }: { text: string }) {
   return (
     <span>

@@ -1,3 +1,4 @@
+/** The console page's client for the node's API (../api.ts): requests, signing in and out, and polling. */
 import { useEffect, useState } from 'preact/hooks'
 
 const SESSION = 'session'

@@ -1,3 +1,7 @@
+/**
+ * The console's Settings view: the consensus settings, the program in force, and the pending changes. A change takes
+ * effect once a quorum of validators has approved it. The admin API calls an approval a `wish`.
+ */
 import { useState } from 'preact/hooks'
 import type { ApprovalResult, ConfigView, PendingChangeView } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'
@@ -21,7 +25,10 @@ export async function sendApproval(approval: ConfigApproval): Promise<string> {
     : 'Enough validators have approved the change. It takes effect within the next few ledgers.'
 }
 
-/** An approval of what is in force withdraws an approval. A change without that `opposite` is only shown here. */
+/**
+ * Describes a change. To withdraw its approval, a validator approves the `opposite`, which is the value in force. A
+ * change without an opposite can only be viewed in the console.
+ */
 function explain(approval: ConfigApproval, settings: Setting[]): { text: string; opposite?: ConfigApproval } {
   switch (approval.kind) {
     case 'add-validator':
@@ -41,7 +48,10 @@ function explain(approval: ConfigApproval, settings: Setting[]): { text: string;
   }
 }
 
-/** The change may have come into force while the operator was asked. Its opposite would then ask to undo it. */
+/**
+ * Checks again that the change is pending. If it took effect while the confirmation was open, approving its opposite
+ * would be a vote to undo it.
+ */
 async function withdraw(approval: ConfigApproval, opposite: ConfigApproval): Promise<string> {
   const { pending } = await request<Pick<ConfigView, 'pending'>>('v1/config')
   const isPending = pending.some((change) => JSON.stringify(change.wish) === JSON.stringify(approval))

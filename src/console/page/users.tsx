@@ -1,3 +1,4 @@
+/** The console's Users view, which lists the users who are connected to this node. */
 import type { Snapshot } from '../types.js'
 import { Card, Facts, formatNumber, SignInHint, Table } from './parts.js'
 

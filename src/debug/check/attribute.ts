@@ -1,4 +1,11 @@
-/** Finds the causes of a difference by experiment: each trial changes one thing about the first world. */
+/**
+ * Finds out why a contract gave different results in `hp-p2p check`. A leak is a property of the environment, such as
+ * the clock, that has reached the contract's outputs or state.
+ *
+ * The check's two worlds differ in everything, so this file runs controlled experiments. Each trial repeats the ledgers
+ * with one property changed. If the result changes too, that property is a cause. A control trial changes nothing, and
+ * so reveals the differences that come from races, which must not be blamed on a property.
+ */
 import type { Cause } from '../../compare/causes.js'
 import { type Comparison, compareResults, type Difference } from '../../compare/compare.js'
 import type { ScratchRun } from '../scratch-node.js'
@@ -6,7 +13,10 @@ import { isWebServer, type Lab } from './lab.js'
 import type { Step } from './scenario.js'
 import { FIRST_WORLD, SECOND_WORLD, SEEDS, VARIATIONS, type World } from './world.js'
 
-/** The clock runs again after this time, so that a contract that waits for a deadline still ends. */
+/**
+ * The baseline of all trials. Its clock is frozen, but resumes after 10 s so that a contract that waits for a deadline
+ * still exits.
+ */
 const STILL_WORLD: World = { ...FIRST_WORLD, frozenMs: 10_000 }
 /** Differences this close count as the same leak, because two random values may share a few leading bytes. */
 const SAME_PLACE_BYTES = 3

@@ -1,4 +1,7 @@
-/** Carries a web server's cookies from the answers of one ledger into the inputs of the next. */
+/**
+ * A minimal browser for `hp-p2p check` of a web server. It carries the cookies from one ledger's responses into the
+ * next ledger's requests, so that a check can log in and reach the routes behind the login.
+ */
 
 import { CookieJar } from '../../adapters/http/cookie-jar.js'
 import {

@@ -1,3 +1,11 @@
+/**
+ * Implements `hp-p2p check`, which tests a contract for non-determinism on one machine, before it runs on a network.
+ *
+ * It executes the same ledgers (scenario.ts) in two simulated environments, called worlds (world.ts), and compares the
+ * results. If they differ, something in the environment has leaked into the result, and attribute.ts isolates it. If
+ * they agree, it also looks for data that a long-running program keeps only in memory (server-memory.ts and
+ * stale-reads.ts).
+ */
 import { encodeFrame, encodeLine, isFrame, splitFrames } from '../../client/frames.js'
 import { configHashOf } from '../../codec/index.js'
 import type { Comparison, Difference } from '../../compare/compare.js'
@@ -13,7 +21,7 @@ import { adaptedCommandOf, isWebServer, Lab, type Subject, settingsOf } from './
 import { planScenario, type Step } from './scenario.js'
 import { findServerMemory } from './server-memory.js'
 import { findStaleRead } from './stale-reads.js'
-import { describeLostWrite, describeUnchecked, findServerError, isRead } from './web-notes.js'
+import { checkServerStatus, describeLostWrite, describeUnchecked, isRead } from './web-notes.js'
 import { FIRST_WORLD, SECOND_WORLD } from './world.js'
 
 const ADAPTER_COMPLAINT = /^\[adapter\] (?!Warning: )(.*)$/m
@@ -78,7 +86,7 @@ const toRequest = (payload: Uint8Array, index: number) => encodeFrame({ id: idOf
 /** Clients frame their requests. Only a contract that does not answer a frame has users who send it plain lines. */
 async function answersFrames(lab: Lab, inputs: readonly Uint8Array[]): Promise<boolean> {
   const first = planScenario(inputs.map(toRequest)).slice(0, 1)
-  // In one world alone, a contract would wait in vain on the party line.
+  // Both worlds run, because a contract that waits for a peer on the party line would hang in one alone.
   for await (const { runs } of lab.run([FIRST_WORLD, SECOND_WORLD], first)) {
     const parts = runs.flatMap(({ outcome }) => outcome.outputs).flatMap(({ content }) => splitFrames(content))
     if (parts.filter(isFrame).some(({ id, kind }) => id === idOf(0) && kind !== 'request')) return true
@@ -97,17 +105,19 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
   let warning: string | undefined
   let usesPartyLine = false
   let hasEffect = false
-  // No node starts a server alone for long, so `findServerMemory` judges its restarts.
+  // Nodes restart a web server together, so its restarts need not give equal results. `findServerMemory` tests them
+  // separately.
   const otherWorld = { ...SECOND_WORLD, isCold: !isWebServer(lab.subject) }
   for await (const { step, runs, printed } of lab.run([FIRST_WORLD, otherWorld], steps)) {
     const [first, second] = runs as [ScratchRun, ScratchRun]
-    const [index, { outputs }] = [ledgers.length, first.outcome]
+    const index = ledgers.length
+    const { outputs } = first.outcome
     const webRequest = webRequests?.[index]
     const changed = [...(await first.result.summary()).changes.keys()]
     if (webRequest) lostWrites.push(...describeLostWrite({ index, input: webRequest, outputs, changed }, writes))
     // An adapter outlives its program, but a program that never ran has not been checked.
     const reason =
-      failureOf(first) ?? ADAPTER_COMPLAINT.exec(printed)?.[1] ?? (webRequest ? findServerError(outputs) : null)
+      failureOf(first) ?? ADAPTER_COMPLAINT.exec(printed)?.[1] ?? (webRequest ? checkServerStatus(outputs) : null)
     ledgers.push({ seq: step.seq, about: step.about, failure: reason === null ? null : { reason, printed } })
     if (webRequests !== null) answers.push(first.result.parts.outputs[0])
     const hint = explainProgram(printed)
@@ -141,7 +151,7 @@ function fingerprintOf({ status, stateRoot, outputsRoot, outcome, result }: Scra
   return [status, stateRoot, answers, result.parts.config && configHashOf(result.parts.config)].join()
 }
 
-/** A `hotpocket` contract that crashes still has a result. Its library ends a healthy contract with SIGINT. */
+/** A `hotpocket` contract that crashes still has a result. Its library stops a healthy contract with SIGINT. */
 function failureOf({ result, outcome }: ScratchRun): string | null {
   const isHealthy = outcome.exitCode === 0 || outcome.signal === 'SIGINT'
   return result.parts.failure ?? (isHealthy ? null : describeExit(outcome))

@@ -1,3 +1,8 @@
+/**
+ * The test bench of `hp-p2p check`. Each experiment creates a fresh contract directory and a `ScratchNode` for each
+ * world (simulated environment), executes the given ledgers in all of them in lockstep, and removes the directories.
+ * Two worlds can exchange messages on the party line, the channel between a contract's instances on different nodes.
+ */
 import { join } from 'node:path'
 import { ADAPTER_FILE, type AdaptedCommand, parseArguments } from '../../adapters/options.js'
 import { type CreateOptions, createContractDir, loadConfig } from '../../config/index.js'
@@ -50,7 +55,7 @@ export class Lab {
   readonly validators = [keysOf('node 0'), keysOf('node 1')] as const
   /** This is known after the first experiment. */
   sandbox: SandboxFact | null = null
-  /** So is this. Without the tracer, the worlds differ in less. */
+  /** Also known after the first experiment. Without the ptrace tracer, the worlds differ in fewer properties. */
   hasTracer = false
   /** Files from this second on belong to the check. The kernel's clock for files lags a little. */
   readonly #sinceS = Math.floor(Date.now() / 1000) - 1

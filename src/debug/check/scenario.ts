@@ -1,3 +1,4 @@
+/** The synthetic ledgers that `hp-p2p check` executes, built from the developer's sample inputs. */
 import type { Execution } from '../../contract/index.js'
 import { blake3, blake3Hex, createKeyPair, type KeyPair } from '../../crypto/index.js'
 
@@ -12,13 +13,13 @@ export interface Step extends Omit<Execution, 'unl' | 'config'> {
   about: string
 }
 
-/** Keys are fixed, so that a check finds the same each time. */
+/** Keys are fixed, so that a check is reproducible. */
 export const keysOf = (name: string): KeyPair => createKeyPair(blake3(Buffer.from(`hp-p2p check ${name}`)))
 
-/** Plans the ledgers of a check: each input alone, then many users at once, then an idle ledger. */
+/** Plans the ledgers of a check: each input alone, then many users in one ledger, then an idle ledger. */
 export function planScenario(inputs: readonly Uint8Array[]): Step[] {
   const keys = Array.from({ length: CROWD }, (_, index) => keysOf(`user ${index}`).publicKey).sort()
-  // A resident program starts anew at some full minutes, which would hide what it remembers.
+  // A resident program restarts at some full minutes, which would hide what it remembers.
   const startMs = Math.floor(Date.now() / 60_000) * 60_000
   const usersOf = (count: number, sent: Uint8Array[]) => keys.slice(0, count).map((key) => ({ key, inputs: sent }))
   return [

@@ -1,6 +1,10 @@
 /**
- * All nodes start an adapted server together, so what it remembers does not make them differ. It is lost at each start, though.
- * A new start also changes what the runtime's generators give, which is harmless, and this tells the two apart.
+ * The part of `hp-p2p check` that detects data which an adapted web server keeps only in memory. All nodes restart the
+ * server together, so such data does not make them diverge, but it is lost at each restart.
+ *
+ * The test runs the ledgers with and without a restart before each, and compares the responses word by word. A restart
+ * also reseeds the random generators, which is harmless. So a differing word counts only if it stays the same in
+ * further runs that change the seed and the time, but do not restart.
  */
 import { compareResults } from '../../compare/compare.js'
 import { blake3Hex } from '../../crypto/index.js'
@@ -17,8 +21,8 @@ const SEPARATORS = /[^\w.+/=-]+/
 const wordsOf = ({ outcome }: ScratchRun): string[] =>
   outcome.outputs.flatMap(({ content }) => Buffer.from(content).toString('latin1').split(SEPARATORS))
 
-/** Lists the places at which two answers differ. Where their numbers of words differ, only the first place is certain. */
-function placesOf(a: string[], b: string[]): { places: number[]; isShifted: boolean } {
+/** Lists the word positions at which two answers differ. Where their numbers of words differ, only the first position is certain. */
+function differingPositions(a: string[], b: string[]): { places: number[]; isShifted: boolean } {
   const places = [...(a.length > b.length ? a : b).keys()].filter((place) => a[place] !== b[place])
   const isShifted = a.length !== b.length
   return { places: isShifted ? places.slice(0, 1) : places, isShifted }
@@ -44,12 +48,12 @@ export async function findServerMemory(lab: Lab, steps: Step[]): Promise<{ index
   const kept = await runAll(lab, FIRST_WORLD, steps)
   const restarted = await runAll(lab, { ...FIRST_WORLD, isCold: true }, steps)
   const usual = kept.map(wordsOf)
-  let suspects = restarted.map((run, index) => placesOf(usual[index] ?? [], wordsOf(run)).places)
+  let suspects = restarted.map((run, index) => differingPositions(usual[index] ?? [], wordsOf(run)).places)
   // A choice among few values may come out the same by chance.
   for (let round = 1; round <= SEEDS && suspects.flat().length > 0; round++) {
     const varied = await runAll(lab, FIRST_WORLD, vary(steps, round))
     suspects = suspects.map((list, index) => {
-      const { places, isShifted } = placesOf(usual[index] ?? [], wordsOf(varied[index] as ScratchRun))
+      const { places, isShifted } = differingPositions(usual[index] ?? [], wordsOf(varied[index] as ScratchRun))
       return list.filter((place) => (isShifted ? place < (places[0] ?? 0) : !places.includes(place)))
     })
   }

@@ -1,3 +1,8 @@
+/**
+ * The part of `hp-p2p check` that detects stale caches in a resident program. Reads run in another process than
+ * ledgers, so a value that the reading process caches is never updated by a write. The test compares the answers of a
+ * long-running reader with those of a freshly started one.
+ */
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { encodeLine } from '../../client/frames.js'

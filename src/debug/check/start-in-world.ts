@@ -1,3 +1,7 @@
+/**
+ * Applies a `World` to a contract's process for `hp-p2p check`. It intercepts the start of the process, and changes the
+ * environment variables, the descriptor numbers, and the machine that the ptrace tracer simulates.
+ */
 import { closeSync, openSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Execution } from '../../contract/index.js'
@@ -31,7 +35,8 @@ export function startInWorld(world: World, now: () => Moment | null): Intercept 
     if (shifted === null) return await start(spec, fds)
     const path = join(spec.dir, 'hist', 'stdin')
     writeFileSync(path, shifted.stdin)
-    const [stdin, filler] = [openSync(path, 'r'), openSync(`${path}.filler`, 'w+')]
+    const stdin = openSync(path, 'r')
+    const filler = openSync(`${path}.filler`, 'w+')
     try {
       return await start(spec, fds.with(0, stdin).toSpliced(shifted.first, 0, ...new Array<number>(SHIFT).fill(filler)))
     } finally {

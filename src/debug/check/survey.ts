@@ -1,4 +1,8 @@
-/** Finds what an adapted program needs in its contract.json: the paths of its data, and time for its late writes. */
+/**
+ * The part of `hp-p2p check` that finds what an adapted program needs in its contract.json. The adapter runs the
+ * program once in survey mode, and reports the files that it wrote beside its code, or after its last response. Such
+ * writes would be lost on a node, so each finding becomes a proposed setting.
+ */
 import { mkdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as v from 'valibot'
@@ -84,7 +88,7 @@ export function judgeSurvey(
   return { needs, notes: isLost ? [note] : [] }
 }
 
-/** A new folder covers what is in it. SQLite's companions need no entry. */
+/** A new folder covers what is in it. SQLite's journal, WAL and shared-memory files need no entry. */
 function proposeData(written: string[]): string[] {
   const paths = [...new Set(written.map((path) => path.replace(/-(wal|shm|journal)$/, '')))].sort()
   return paths.filter((path) => !paths.some((other) => other !== path && other.endsWith('/') && path.startsWith(other)))

@@ -1,4 +1,7 @@
-/** A web server that only reads, or refuses its requests, passes a check that has not reached the code that matters. */
+/**
+ * The warnings of `hp-p2p check` for web servers. A check can pass without reaching the code that matters, for example
+ * if its inputs only read or are refused. It can also hide a write in a GET, which a real node would discard.
+ */
 
 import { isSafe } from '../../adapters/http/message.js'
 import { isWritingPath } from '../../adapters/http/writing-paths.js'
@@ -27,7 +30,7 @@ export function describeUnchecked(inputs: readonly Uint8Array[], answers: (UserO
 }
 
 /** A server that fails in the same way on all nodes has not been checked either. */
-export function findServerError(outputs: readonly UserOutput[]): string | null {
+export function checkServerStatus(outputs: readonly UserOutput[]): string | null {
   const failed = responsesOf(outputs).find(({ status }) => status >= 500)
   return failed === undefined ? null : `the server answered with the status ${failed.status}`
 }

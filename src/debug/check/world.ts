@@ -1,3 +1,7 @@
+/**
+ * The simulated environments, or worlds, in which `hp-p2p check` runs a contract. A deterministic contract gives the
+ * same result in all of them. `VARIATIONS` has one change for each known cause of non-determinism.
+ */
 import type { Cause } from '../../compare/causes.js'
 
 /** Everything around a contract that may differ between two nodes. */
@@ -27,7 +31,7 @@ export interface World {
   node: 0 | 1
   /** A node that has copied its state from peers lacks the files that the contract left beside it. */
   losesPrivateFiles: boolean
-  /** A resident program starts anew for each ledger. */
+  /** A resident program restarts for each ledger. */
   isCold: boolean
 }
 

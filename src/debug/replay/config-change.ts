@@ -1,3 +1,8 @@
+/**
+ * A HotPocket contract requests a config change by editing patch.cfg. `hp-p2p replay` uses this file to check that the
+ * replayed execution requests the change that the network then adopted. Operators can change validators and numeric
+ * settings too, so not every difference means that the replay has diverged.
+ */
 import { escapeText } from '../../compare/compare.js'
 import { patchOf, settingsOf } from '../../contract/hotpocket/patch.js'
 import type { ConsensusConfig } from '../../model/index.js'
@@ -19,7 +24,9 @@ export function compareConfigs(
   agreed: ConsensusConfig
 ): ConfigComparison {
   if (before.interface !== 'hotpocket' || own === agreed) return { verdict: 'same', lines: [], hasOtherChanges: false }
-  const [old, asked, got] = [fieldsOf(before), fieldsOf(own), fieldsOf(agreed)]
+  const old = fieldsOf(before)
+  const asked = fieldsOf(own)
+  const got = fieldsOf(agreed)
   const contractOnly = new Map([own, agreed].flatMap((config) => flatten(settingsOf(config))))
   const differing = [...new Set([...asked.keys(), ...got.keys()])].filter((name) => asked.get(name) !== got.get(name))
   const unmet = differing.filter((name) => contractOnly.has(name) || asked.get(name) !== old.get(name))
@@ -30,8 +37,11 @@ export function compareConfigs(
       `  the replay: ${asked.get(name) ?? 'absent'}`,
       `  agreed:     ${got.get(name) ?? 'absent'}`
     ])
+  let verdict: ConfigComparison['verdict'] = 'same'
+  if (own.patch !== agreed.patch) verdict = 'differs'
+  else if (unmet.length > 0) verdict = 'overruled'
   return {
-    verdict: own.patch !== agreed.patch ? 'differs' : unmet.length > 0 ? 'overruled' : 'same',
+    verdict,
     lines: lines.map((line) => escapeText(line)),
     hasOtherChanges: unmet.length < differing.length
   }

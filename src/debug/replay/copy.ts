@@ -1,3 +1,7 @@
+/**
+ * The scratch directory in which `hp-p2p replay` and the dry run of a deploy execute a contract. It loads a chosen
+ * state and program into a copy of the node's directory, and opens a `ScratchNode` on them.
+ */
 import { constants } from 'node:fs'
 import { cp, lstat, realpath } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -48,7 +52,7 @@ export class DirectoryCopy {
   }
 
   /**
-   * Returns a node that stands on `root`, or null if the program is not kept.
+   * Returns a node whose state is `root`, or null if the program is not kept.
    *
    * @param intercept replaces the contract's start, and runs outside the sandbox
    */
@@ -63,7 +67,7 @@ export class DirectoryCopy {
     return await this.#start(found, contractId, program, intercept)
   }
 
-  /** Returns a node that stands on `root`, with a program that need not be deployed. */
+  /** Returns a node whose state is `root`, with a program that need not be deployed. */
   async nodeWith(found: FoundProgram, contractId: string): Promise<ScratchNode> {
     await this.close()
     return await this.#start(found, contractId, null)
@@ -100,7 +104,7 @@ export class DirectoryCopy {
     if (source === null) return
     const options = { recursive: true, verbatimSymlinks: true, mode: constants.COPYFILE_FICLONE }
     await cp(source, target, { ...options, filter: (path) => this.#isCopied(path) }).catch((error: unknown) => {
-      // A running node removes files meanwhile. A state that lacks any is found out by its root.
+      // A running node removes files meanwhile. A state that lacks any is detected by its root.
       if (errorCodeOf(error) !== 'ENOENT') throw error
     })
   }

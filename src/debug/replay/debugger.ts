@@ -1,3 +1,8 @@
+/**
+ * Lets a developer debug a replayed ledger. In place of the contract, it starts the developer's command or an
+ * interactive shell, with the descriptors that the contract would get. The helper `run-contract` on the PATH starts the
+ * real program with the ledger's input.
+ */
 import { spawn } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'

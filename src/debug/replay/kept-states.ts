@@ -1,3 +1,7 @@
+/**
+ * Finds a state from which `hp-p2p replay` can start, and loads it into the scratch directory. The candidates are the
+ * node's checkpoints, its latest snapshot, the empty state, and a folder that the operator names.
+ */
 import { realpath } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { AgreedContent } from '../../compare/agreed.js'
@@ -9,7 +13,7 @@ import { AuditError } from '../errors.js'
 import type { DirectoryCopy } from './copy.js'
 import type { LedgerSource } from './ledgers.js'
 
-/** The states from which a replay can start. None is trusted before its files have shown the agreed root. */
+/** No candidate is used unless its files hash to the agreed root. */
 export class KeptStates {
   readonly #source: LedgerSource
   readonly #copy: DirectoryCopy
@@ -33,7 +37,8 @@ export class KeptStates {
 
   /** Adds a folder that the operator has kept, as the state of ledger `seq`. */
   async add(folder: string, seq: number): Promise<void> {
-    const [{ root }, wanted] = [await hashState(folder), await this.#source.rootAt(seq)]
+    const { root } = await hashState(folder)
+    const wanted = await this.#source.rootAt(seq)
     if (root !== wanted) throw new AuditError(`${folder} has the root ${root}, but ledger ${seq} ran on ${wanted}`)
     this.#dirs.set(root, await realpath(folder))
   }
@@ -63,7 +68,10 @@ export class KeptStates {
     return null
   }
 
-  /** Makes the copy stand on the state of ledger `seq`, if that state is there already or kept. */
+  /**
+   * Brings the copy to the state on which ledger `seq` ran. Returns false if it has another state and that one is not
+   * kept.
+   */
   async reach(seq: number, root: Hash): Promise<boolean> {
     if (this.#copy.root === root) return true
     if (root === EMPTY_ROOT) return await this.#copy.restore(null, root)

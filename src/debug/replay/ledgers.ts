@@ -1,3 +1,7 @@
+/**
+ * Supplies the ledgers for `hp-p2p replay`. The agreed result of a ledger's execution is recorded in the next ledger,
+ * so this file reads one ledger ahead, and yields each ledger together with its result.
+ */
 import { randomUUID } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'

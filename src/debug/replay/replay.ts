@@ -1,3 +1,10 @@
+/**
+ * Implements `hp-p2p replay`, with which an operator audits past ledgers or debugs one. It restores a kept state into a
+ * scratch directory, executes the ledgers from there, and compares each result with the one that the network agreed on.
+ *
+ * The copy's state advances only when a run reproduces the agreed state root. After a difference, the replay can
+ * therefore continue only from a ledger whose state is kept, and one fault never causes false differences later.
+ */
 import { describeAgainstAgreed, listChanges } from '../../compare/agreed.js'
 import { escapeText } from '../../compare/compare.js'
 import type { NodeConfig } from '../../config/index.js'
@@ -37,7 +44,7 @@ export const VERDICTS = {
 
 export type ReplayOutcome = keyof typeof VERDICTS
 
-/** The verdict on a run that confirms what was agreed. */
+/** The outcome of a run that confirms what was agreed. */
 const CONFIRMED = { ok: 'same', failed: 'failed', 'state-only': 'stateOnly' } as const
 
 /** Further ledgers are only counted. */
@@ -107,7 +114,7 @@ async function replayFrom(source: LedgerSource, options: ReplayOptions): Promise
         replay.note(`ledgers before ${start} or their states are not kept here`)
       for await (const entry of readAgreed(source, { dir: config.dir, from: start, to, signal }))
         await replay.take(entry)
-      // A server's generators are only found again by going back to its start.
+      // A server's random generators can only be reproduced from its last restart, so try again from an earlier state.
       const earlier = replay.lacksStart && options.from !== undefined ? await states.startBefore(start) : null
       if (earlier === null) return replay.report
       start = earlier
@@ -173,7 +180,9 @@ class Replay {
     const isIdle =
       agreed.stateRoot === before.stateRoot && entry.outputs?.length === 0 && nextConfig.patch === config.patch
     if ((entry.isSkipped || entry.isRepeated || agreed.status === 'void') && !isIdle) {
-      return await this.#find(seq, 'differs', async () => ['it had no valid run, yet outputs or changes were agreed'])
+      return await this.#addFinding(seq, 'differs', async () => [
+        'it had no valid run, yet outputs or changes were agreed'
+      ])
     }
     // A checkpoint may belong to a ledger that runs nothing, and the ledgers after it need its state.
     const isReached = await this.#states.reach(seq, before.stateRoot)
@@ -201,13 +210,19 @@ class Replay {
         "validators or limits changed without the contract's request, so the replay assumes that the operators approved the change"
       )
     }
-    let verdict = verdictOf(run, agreed, configs)
+    let verdict = outcomeOf(run, agreed, configs)
     const lacksStart =
       node.runner.needsCoordinatedRestart && !this.#starts.isInStep && this.#options.debug === undefined
-    if (verdict === 'differs' && lacksStart) [verdict, this.lacksStart] = ['noStart', true]
+    if (verdict === 'differs' && lacksStart) {
+      verdict = 'noStart'
+      this.lacksStart = true
+    }
     const isReported = seq >= from ? isSingle || !VERDICTS[verdict].passes : run.stateRoot !== agreed.stateRoot
     if (isReported)
-      await this.#find(seq, verdict, async () => [...(await this.#describe(run, verdict, entry)), ...configs.lines])
+      await this.#addFinding(seq, verdict, async () => [
+        ...(await this.#describe(run, verdict, entry)),
+        ...configs.lines
+      ])
     if (run.status === 'ok' && run.stateRoot === agreed.stateRoot) {
       await node.state.commit(run.stateRoot)
       this.#copy.root = run.stateRoot
@@ -215,7 +230,7 @@ class Replay {
     return verdict
   }
 
-  async #find(seq: number, verdict: ReplayOutcome, describe: () => Promise<string[]>): Promise<ReplayOutcome> {
+  async #addFinding(seq: number, verdict: ReplayOutcome, describe: () => Promise<string[]>): Promise<ReplayOutcome> {
     const { findings } = this.report
     if (findings.length < FINDINGS_MAX) findings.push({ seq, verdict, lines: await describe() })
     else this.note(`only the first ${FINDINGS_MAX} findings are shown: --from shows later ones`)
@@ -239,7 +254,7 @@ class Replay {
   }
 }
 
-function verdictOf(
+function outcomeOf(
   { status, stateRoot, outputsRoot, outcome }: ScratchRun,
   agreed: AgreedResult,
   configs: ConfigComparison

@@ -1,4 +1,8 @@
-/** An adapted server keeps its generators in memory, so a replay must start it for the same ledgers as the nodes did. */
+/**
+ * An adapted web server keeps the state of its random generators in memory, so its results depend on when it was last
+ * restarted. Nodes restart it at agreed ledgers (a coordinated restart). `hp-p2p replay` uses this class to restart it
+ * at the same ledgers, and to know when it has missed a restart and so cannot expect the agreed result.
+ */
 import type { NodeConfig } from '../../config/index.js'
 import type { Execution } from '../../contract/index.js'
 import { periodOf } from '../../contract/resident/run.js'
@@ -15,7 +19,7 @@ export class ServerStarts {
   readonly #headers = new Map<number, LedgerHeader>()
   readonly #requests = new StartRequests(async (seq) => this.#headers.get(seq) ?? null)
   readonly #isServer = new Map<Hash | undefined, boolean>()
-  /** The nodes start the server anew for their next execution. */
+  /** The nodes restart the server for their next execution. */
   #isFresh = false
   /** The nodes have killed the server, because its last execution was discarded. */
   #isDiscarded = false
@@ -24,7 +28,7 @@ export class ServerStarts {
 
   constructor(private readonly config: NodeConfig) {}
 
-  /** Hears of each ledger before it is judged. Returns true if a server runs it, whose memory it can change. */
+  /** Called for each ledger before it is judged. Returns true if a server runs it, whose memory it can change. */
   async begin({ ledger, previous, config, isSkipped }: AgreedLedger): Promise<boolean> {
     const { timeMs } = ledger.header
     this.#headers.set(previous.seq, previous)
@@ -42,14 +46,18 @@ export class ServerStarts {
   run(node: ScratchNode): Pick<Execution, 'renews' | 'continues'> {
     const more = { renews: this.#renews, ...(this.#isDiscarded && { continues: false }) }
     this.isInStep = this.#isFresh || (this.isInStep && node === this.#node)
-    this.#isFresh = this.#isDiscarded = false
+    this.#isFresh = false
+    this.#isDiscarded = false
     this.#node = node
     return more
   }
 
-  /** Hears of each ledger after it was judged. */
+  /** Called for each ledger after it was judged. */
   end({ agreed, isRepeated, isSkipped, config, nextConfig }: AgreedLedger, wasRun: boolean): void {
-    if (!isSkipped && !wasRun) this.#isFresh = this.isInStep = false
+    if (!isSkipped && !wasRun) {
+      this.#isFresh = false
+      this.isInStep = false
+    }
     if (!isSkipped) this.#isDiscarded = isRepeated || agreed.status === 'void' || agreed.status === 'failed'
     this.#isFresh ||= this.#isDiscarded || config.program !== nextConfig.program
   }

@@ -7,7 +7,7 @@ import { describeHiddenSettings } from '../../../src/cli/project/adapters/advice
 import { describeEmptyFolders } from '../../../src/cli/project/adapters/empty-folders.js'
 import { encodeFrame } from '../../../src/client/frames.js'
 import { Browser } from '../../../src/debug/check/browser.js'
-import { describeLostWrite, findServerError } from '../../../src/debug/check/web-notes.js'
+import { checkServerStatus, describeLostWrite } from '../../../src/debug/check/web-notes.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 
 const frameOf = (kind: 'request' | 'text', text: string) =>
@@ -69,8 +69,8 @@ describe('a check of a web server', () => {
   })
 
   it('fails for an error of the server, and not for a refusal', () => {
-    expect(findServerError(outputsOf('HTTP 500'))).toContain('500')
-    expect(findServerError(outputsOf('HTTP 403'))).toBeNull()
+    expect(checkServerStatus(outputsOf('HTTP 500'))).toContain('500')
+    expect(checkServerStatus(outputsOf('HTTP 403'))).toBeNull()
   })
 
   it('tells of a GET that writes, but not of what the start has written', () => {
