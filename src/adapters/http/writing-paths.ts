@@ -7,7 +7,7 @@ export const isPathPattern = (pattern: unknown): boolean =>
   typeof pattern === 'string' && /^\/[!-~]{0,255}$/.test(pattern)
 
 /** A route's parameter as web frameworks spell it: `:token`, `<int:id>`, `{id}` or `[id]`. */
-const PARAMETER = /(?<=[/=]):[A-Za-z_]\w*|<[^<>]+>|\{[^{}]+\}|(?<=\/)\[[^/]+\](?=\/|$)/g
+const PARAMETER = /(?<=[/=.@-]):[A-Za-z_]\w*|<[^<>]+>|\{[^{}]+\}|(?<=\/)\[[^/]+\](?=\/|$)/g
 
 /**
  * A parameter matches any text, and not only one segment. To match too much only sends a read through a ledger, whereas
@@ -22,6 +22,8 @@ export function findPatternDoubt(pattern: string): string | null {
   if (/[\\^|]|\$$|\*\(|\(.*[*+?].*\)|\/\.[*+]|\][*+]|\*\+/.test(plain))
     return 'it is not read as a regular expression: write * for any text, and list each alternative by itself'
   if (/\?(\/|$)/.test(plain)) return 'a ? begins the query: list the path both with and without its optional part'
+  if (/^[^?]+\/\*[A-Za-z_]\w*$/.test(pattern))
+    return 'a name after a * is plain text: leave out the name of a parameter'
   return null
 }
 

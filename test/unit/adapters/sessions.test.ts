@@ -22,6 +22,10 @@ describe('the option writes', () => {
     ['/confirm/*', '/confirm/7/x', true],
     ['/confirm/:token', '/confirm/abc', true],
     ['/confirm/:token', '/other/abc', false],
+    ['/flights/:from-:to', '/flights/LAX-SFO', true],
+    ['/export/:name.:format', '/export/a.csv', true],
+    ['/@:user/follow', '/@ann/follow', true],
+    ['/wiki/Special:Logout', '/wiki/Special:Search', false],
     ['/notes/<int:id>/delete', '/notes/7/delete', true],
     ['/notes/{id:[0-9]+}/delete', '/notes/7/delete', true],
     ['/notes/[id]/delete', '/notes/7/delete', true],
@@ -43,7 +47,8 @@ describe('the option writes', () => {
       expect(describeIdleOptions('http', options), pattern).toEqual([expect.stringContaining('may never match')])
       expect(parseArguments(toArguments({ name: 'http', options, words: ['app'] }))?.options).toEqual(options)
     }
-    const writes = ['/*', '/a/:id', '/a/{id:[0-9]+}', '/index.php?*action=logout*', '/a.*', '/Items(*']
+    expect(describeIdleOptions('http', { writes: ['/files/*path'] })).toEqual([expect.stringContaining('after a *')])
+    const writes = ['/*', '/*logout', '/a/:id', '/a/{id:[0-9]+}', '/index.php?*action=logout*', '/a.*', '/Items(*']
     expect(describeIdleOptions('http', { writes, timeout: 2, shutdown: true })).toEqual([])
   })
 
