@@ -17,17 +17,19 @@ export interface ReplaceOptions {
   durable?: boolean
   /** Set if other processes may replace the same file at the same time. Each writer then has its own temporary file. */
   concurrent?: boolean
+  /** The permissions before the umask is applied. The default is 0600. */
+  mode?: number
 }
 
-/** Replaces a file atomically: readers and crashes see either the old content or the new. The file gets mode 0600. */
+/** Replaces a file atomically: readers and crashes see either the old content or the new. */
 export async function replaceFile(
   path: string,
   content: Uint8Array | string,
-  { durable = true, concurrent = false }: ReplaceOptions = {}
+  { durable = true, concurrent = false, mode = 0o600 }: ReplaceOptions = {}
 ): Promise<void> {
   const temporary = concurrent ? `${path}.${randomUUID()}.tmp` : `${path}.tmp`
   try {
-    const file = await open(temporary, concurrent ? 'wx' : 'w', 0o600)
+    const file = await open(temporary, concurrent ? 'wx' : 'w', mode)
     try {
       await file.writeFile(content)
       if (durable) await file.sync()

@@ -7,8 +7,8 @@ export const EDITIONS = ['0.3', '0.4'] as const
 export type Edition = (typeof EDITIONS)[number]
 export const NEWEST_EDITION: Edition = '0.4'
 
-/** The line in JavaScript, Python and Go. A project's formatter may have changed the quotes. */
-const LINE = /^((?:var EDITION|_EDITION|const edition) = ['"])([\d.]+)(?=['"])/m
+/** The line in JavaScript, Python and Go. A project's formatter or linter may have changed the quotes or the keyword. */
+const LINE = /^((?:(?:var|let|const) EDITION|_EDITION|const edition) = ['"])([\d.]+)(?=['"])/m
 
 /** Returns the edition of a project's copy of a contract library, which a later release may have written. */
 export function editionOf(library: string): string {

@@ -1,7 +1,7 @@
 /** The files of this package that projects hold as copies. A copy needs no registry, and is the same on every node. */
-import { readFile, rm, writeFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { makeDurable } from '../../base/durable-file.js'
+import { makeDurable, replaceFile } from '../../base/durable-file.js'
 import { exists, makeDirs } from '../../base/files.js'
 import { PACKAGE_DIR } from '../../base/package.js'
 import { CliError } from '../errors.js'
@@ -96,9 +96,9 @@ export async function updateLibraries(
   }
   for (const [path, text] of files) {
     await makeDirs(dirname(join(project, path)))
-    // Writing would follow a link, and change a file outside of the project.
-    await rm(join(project, path), { force: true })
-    await writeFile(join(project, path), text)
+    // Only the old copy tells the edition, so it stays until the new one is whole. A link is replaced, not followed.
+    const durable = CONTRACT_LIBRARIES.includes(path)
+    await replaceFile(join(project, path), text, { durable, concurrent: true, mode: 0o666 })
   }
   await makeDurable(...[...files.keys()].map((path) => join(project, path)))
   return { files: [...files.keys()], edition: EDITIONS.find((each) => editions.includes(each)) }

@@ -1,5 +1,7 @@
+import { execFile } from 'node:child_process'
 import { mkdir, readdir, readFile, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
 import { describe, expect, it } from 'vitest'
 import { PACKAGE_DIR } from '../../../src/base/package.js'
 import { prepareProgram } from '../../../src/cli/project/prepare.js'
@@ -91,6 +93,21 @@ describe('init', () => {
       expect((await callCli(['init', dir, '--libraries'])).stderr).toContain('has edition 9.0')
     }
   )
+
+  it('--libraries keeps an edition whose line a linter has rewritten', async () => {
+    const dir = await makeProject({ 'bin/hp-contract.mjs': "const EDITION = '0.3'\n'the message is not UTF-8'" })
+    expect(JSON.parse((await callCli(['init', dir, '--libraries', '--json'])).stdout).edition).toBe('0.3')
+  })
+
+  it('--libraries leaves the old copy, which alone tells the edition, if it cannot write the new one', async () => {
+    const old = 'the message is not JSON'
+    const dir = await makeProject({ 'bin/hp_contract.py': old })
+    // A limit on the size of files fails a write halfway, as a full disk does.
+    const command = [process.execPath, join(PACKAGE_DIR, 'dist/cli/bin.cjs'), 'init', dir, '--libraries']
+    await expect(promisify(execFile)('sh', ['-c', 'ulimit -f 1; exec "$@"', 'sh', ...command])).rejects.toThrow('EFBIG')
+    expect(await readFile(join(dir, 'bin/hp_contract.py'), 'utf8')).toBe(old)
+    expect(await readdir(join(dir, 'bin'))).toEqual(['hp_contract.py', 'main'])
+  })
 
   it('--example copies only an example, and overwrites nothing', async () => {
     const dir = await makeTempDir()
