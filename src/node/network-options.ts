@@ -1,7 +1,6 @@
 /**
  * Builds the options of the network layer for `node.ts`: where to listen, and the callbacks through which that layer
- * asks the node what to tell peers about itself and which peers to admit. `handicaps` is the wire's name for a
- * validator's reasons for not voting.
+ * asks the node what to tell peers about itself and which peers to admit.
  */
 
 import type { Logger } from 'pino'
