@@ -166,7 +166,7 @@ async function benchLarge(): Promise<void> {
 /** Makes the calls to the store that a node makes for each ledger. */
 async function closeLedger(store: StateStore): Promise<void> {
   const { root } = await store.scan()
-  await store.findLackOfRoom()
+  await store.checkRoomForCommit()
   await store.preserve()
   await store.commit(root)
 }

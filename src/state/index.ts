@@ -1,6 +1,12 @@
 /**
- * The contract's state: named by one root, kept as the last agreed one, undone, recovered after a crash, copied from
- * peers. docs/development/storage.md tells how.
+ * Manages the contract's state, an ordinary directory that one Merkle root identifies (protocols/state.md).
+ * `StateStore` is the entry point, and docs/development/storage.md explains the design.
+ *
+ * - `tree` is the immutable Merkle tree in memory, and `scan` computes it from a directory after each execution.
+ * - `snapshot` keeps the last agreed state as a second directory with a write-ahead journal, for rollback and crash
+ *   recovery.
+ * - `serve` reads that state for peers and backups, and `copy` fetches a state from peers.
+ * - `replica.ts` makes disposable copies on which reads run, and `disk` has the file system helpers.
  */
 
 export {

@@ -1,3 +1,9 @@
+/**
+ * Reads (queries that change nothing) must see an agreed state while the contract already executes the next ledger in
+ * the state directory. They therefore run on replicas: private copies that are updated incrementally, without blocking
+ * commits, when a read needs a newer state.
+ */
+
 import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
@@ -32,9 +38,9 @@ const RESERVE_BYTES = 512 * 1024 * 1024
 const RESERVE_PART = 1 / 5
 /** The space that an entry takes beside its content. */
 const ENTRY_BYTES = 4096
-/** The state directory's watcher needs the watches more. */
+/** A replica's share of the user's inotify watches. It is small, because the state directory needs them more. */
 const WATCH_SHARE = 1 / 16
-/** After this many updates that commits have overtaken, the next update makes the store wait. */
+/** After this many updates in a row that concurrent commits left incomplete, the next update blocks the store. */
 const OVERTAKEN_MAX = 3
 
 const replicasDir = (store: StateStore): string => path.join(store.metaDir, 'replicas')
@@ -44,7 +50,7 @@ export function removeReplicas(store: StateStore): Promise<void> {
   return removeTree(replicasDir(store), store.metaDir)
 }
 
-/** The disk space that replicas may still take. A negative number says that they should give way. */
+/** The disk space that replicas may still take. A negative number means that replicas should be removed. */
 export function roomForReplicas(store: StateStore): number {
   const { freeBytes, totalBytes } = measureDisk(store.metaDir)
   return freeBytes - Math.min(RESERVE_BYTES, totalBytes * RESERVE_PART)
@@ -109,7 +115,7 @@ export class Replica {
     return this.#missing.size === 0
   }
 
-  /** Looks for changes that a program has made. If there are any, the next update undoes them. */
+  /** Checks whether a program has changed the replica. If it has, the next update undoes the changes. */
   async isUnchanged(): Promise<boolean> {
     if (this.#watcher === undefined) return true
     const wanted = this.#tree
@@ -193,7 +199,7 @@ export class Replica {
 
   async #adopt(tree: DirNode): Promise<void> {
     this.#tree = tree
-    // No program has run during the writes, so the next scan must read only the files of the last moment again.
+    // No program has run during the writes, so the next scan rereads only the most recent files.
     if (this.#watcher !== undefined) this.#tracked = await adoptTree(this.stateDir, tree, this.#tracked, Date.now())
   }
 
@@ -208,7 +214,7 @@ export class Replica {
         ENTRY_BYTES +
         (change.kind === 'file' && contentBytes === undefined ? changedBytes(change.node, change.base) : 0)
     }
-    // As much again stays free, because a commit copies rewritten files whole.
+    // The same amount must stay free, because a commit copies rewritten files whole.
     if (2 * bytes > roomForReplicas(this.#store)) {
       throw new StateError('disk-full', `the disk has too little room to copy ${bytes} bytes of the state for reads`)
     }

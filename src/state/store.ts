@@ -1,3 +1,17 @@
+/**
+ * The entry point of src/state. The node keeps the state twice: the state directory, in which the contract works, and
+ * the snapshot, a private copy of the last agreed state with a write-ahead journal. `StateStore` coordinates the two.
+ *
+ * A ledger passes through these steps:
+ * 1. The contract changes the state directory.
+ * 2. `scan` computes the new Merkle root.
+ * 3. `preserve` makes that result durable, before the node signs it.
+ * 4. If the network agrees on the root, `commit` makes it the snapshot's. Otherwise `rollback` restores the directory.
+ *
+ * The snapshot's files follow the commits lazily (`writeBack`). After a restart, `open` and `recover` bring both copies
+ * back to the agreed root.
+ */
+
 import path from 'node:path'
 import type { Logger } from 'pino'
 import type { Hash } from '../model/index.js'
@@ -13,7 +27,7 @@ import { NOTHING_TRACKED, type TrackedDir } from './scan/tracked.js'
 import { Watcher } from './scan/watcher.js'
 import type { PinnedState } from './serve/pinned-state.js'
 import { SnapshotReader } from './serve/reader.js'
-import { findLackOfRoom, hasAmpleRoom } from './snapshot/disk-space.js'
+import { checkRoomForCommit, hasAmpleRoom } from './snapshot/disk-space.js'
 import type { InstallPlan } from './snapshot/next-state.js'
 import type { RecentGroups } from './snapshot/recent-groups.js'
 import { Snapshot } from './snapshot/snapshot.js'
@@ -26,9 +40,9 @@ import type { DirNode } from './tree/tree.js'
 export type { ScanResult }
 
 export interface StateStoreOptions {
-  /** The contract's files: an ordinary directory. Made when missing. */
+  /** The directory in which the contract keeps its files. It is created if it is missing. */
   stateDir: string
-  /** The node's private directory, on the same file system but outside `stateDir`. Made when missing. */
+  /** The node's private directory, on the same file system but outside `stateDir`. It is created if it is missing. */
   metaDir: string
   log: Logger
   limits?: Partial<StateLimits>
@@ -40,13 +54,13 @@ export interface StateStoreOptions {
  */
 export class StateStore {
   readonly stateDir: string
-  /** Tells the operator which features of a state the file system lacks, or null if it lacks none. */
+  /** A message for the operator about the features that the file system lacks, or null if it lacks none. */
   readonly shortcomings: string | null
   /** False if every scan has to read every file. */
   readonly hasTrueTimes: boolean
   readonly reader: SnapshotReader
   readonly metaDir: string
-  /** Holds the committed state after `writeBack`, and `writtenTree` in between. */
+  /** The snapshot's files. They always hold `writtenTree`, which equals the committed state after `writeBack`. */
   readonly snapshotDir: string
   readonly recentGroups: Pick<RecentGroups, 'between'>
   readonly #log: Logger
@@ -132,7 +146,10 @@ export class StateStore {
     return this.#snapshot.preservedRoot
   }
 
-  /** The snapshot's files have not changed between two looks that give the same number. Null while they are no state. */
+  /**
+   * A seqlock counter for the snapshot's files: equal values before and after a read mean that nothing was written.
+   * Null during a write or after damage.
+   */
   get snapshotRevision(): number | null {
     return this.#snapshot.revision
   }
@@ -158,14 +175,14 @@ export class StateStore {
     return this.#run('scanning the state', () => this.#directory.scan(written))
   }
 
-  /** Why there is no room to commit what the last scan found, or null. */
-  findLackOfRoom(): Promise<string | null> {
+  /** Returns why there is not enough disk space to commit what the last scan found, or null. */
+  checkRoomForCommit(): Promise<string | null> {
     return this.#run('looking for room for the state', async () => {
       const { index, scannedRoot, readBytes } = this.#directory
       if (index.state === undefined || scannedRoot === this.committedRoot) return null
       if (hasAmpleRoom(this.stateDir, readBytes + this.#snapshot.lagBytes)) return null
       if (!(await this.#tryWriteBack())) return 'lack of disk space: the execution has filled the disk'
-      return await findLackOfRoom(this.#snapshot.tree, index.state.node, this.stateDir)
+      return await checkRoomForCommit(this.#snapshot.tree, index.state.node, this.stateDir)
     })
   }
 
@@ -178,8 +195,8 @@ export class StateStore {
   }
 
   /**
-   * Makes the scanned root, which is now agreed, the committed one. After a power cut it is `committedRoot` or, if it was
-   * preserved, may be `preservedRoot` again.
+   * Commits the scanned root, which the network has agreed on. If it was preserved, the commit is not synced, so after
+   * a power cut the root may be `preservedRoot` again.
    */
   commit(root: Hash): Promise<void> {
     return this.#run('committing the state', async () => {
@@ -322,7 +339,7 @@ export class StateStore {
     })
   }
 
-  /** Runs `work` while no other call does, and the snapshot's files hold the committed state. */
+  /** Writes the committed state back to the snapshot's files, and runs `work` while all other calls wait. */
   holdStill(work: () => Promise<void>): Promise<void> {
     return this.#run('reading the state', () => this.#snapshot.writeBack().then(work))
   }

@@ -1,3 +1,8 @@
+/**
+ * Measures the size and the free space of a file system. It corrects `fs.statfs`, whose block size is the wrong unit on
+ * some file systems of Linux, by calling statvfs(3).
+ */
+
 import fs from 'node:fs'
 import koffi from 'koffi'
 
@@ -32,7 +37,7 @@ export function measureSizedDisk(path: string): DiskRoom | null {
 }
 
 const UNITS_MAX = 64
-/** The units of the file systems that were measured, by the path and by what tells one file system from another. */
+/** Caches the block unit by path, and by traits that change if another file system is mounted there. */
 const units = new Map<string, number>()
 
 function blockUnitOf(path: string, traits: string): number {

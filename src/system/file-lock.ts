@@ -1,4 +1,4 @@
-/** Locks of flock(2). The kernel releases one when its process ends for any reason, so a lock is never stale. */
+/** File locks with flock(2). The kernel releases a lock however its process exits, so a lock is never stale. */
 import { constants } from 'node:os'
 import { systemError } from './libc/binding.js'
 import { POSIX } from './libc/constants.js'

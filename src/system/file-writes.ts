@@ -1,4 +1,8 @@
-/** Writes that the node makes for a program. Since it makes them itself, it knows for certain what they changed. */
+/**
+ * Writes parts of a state file on behalf of a resident program (protocols/resident.md). Since the node makes the writes
+ * itself, it knows which blocks have changed, and the next scan hashes only those (state/scan/own-writes.ts).
+ */
+
 import fs, { type BigIntStats } from 'node:fs'
 import { setImmediate as yieldToEvents } from 'node:timers/promises'
 import { usesLinux } from './platform.js'
@@ -44,7 +48,7 @@ export async function writeParts(dir: string, { name, size, parts }: FileWrites)
 function openWithin(dir: string, name: string): number {
   const parent = fs.openSync(dir, O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
   try {
-    // The portable way has neither such a path nor a sandbox.
+    // The POSIX fallback has neither such a path nor a sandbox.
     const within = usesLinux() ? `/proc/self/fd/${parent}` : dir
     return fs.openSync(`${within}/${name}`, O_WRONLY | O_NOFOLLOW | O_NONBLOCK)
   } finally {

@@ -1,7 +1,9 @@
 /**
- * The system calls behind the watcher. `fs.watch` cannot replace them: it hides queue overflows, reports no opens, and
- * cannot tell when all events so far have been delivered.
+ * A synchronous binding of inotify(7), with which the state's scanner and the sandbox skip files that have not changed.
+ * `fs.watch` cannot replace it: that hides queue overflows, reports no opens, and gives no way to know that all events
+ * so far have been delivered.
  */
+
 import fs from 'node:fs'
 import os from 'node:os'
 import koffi from 'koffi'
@@ -73,7 +75,7 @@ export function isNotifying(dir: string): boolean {
 /** The kernel grants a read lease only if no process has the file open for writing, or mapped for writing. */
 export function hasNoWriter(fd: number): boolean {
   libc ??= bindLibc()
-  // A writer that arrives during the lease raises a signal. SIGURG is ignored, while the default would end the node.
+  // A writer that arrives during the lease raises a signal. SIGURG is ignored, while the default would kill the node.
   if (libc.fcntl(fd, F_SETSIG, os.constants.signals.SIGURG) !== 0) return false
   return libc.fcntl(fd, F_SETLEASE, F_RDLCK) === 0 && libc.fcntl(fd, F_SETLEASE, F_UNLCK) === 0
 }

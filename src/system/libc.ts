@@ -1,3 +1,9 @@
+/**
+ * Calls the functions of the C library for which Node.js has no API, such as posix_spawn, socketpair and memfd_create,
+ * through the FFI package koffi. libc/types.ts lists the calls. There is one set for Linux, and a smaller one for the
+ * POSIX fallback (`isPortable`). Most calls are optional, and `describeLacks` says what the node loses without each.
+ */
+
 import { createRequire } from 'node:module'
 import type { Binders, CLibrary } from './libc/binding.js'
 import { files } from './libc/files.js'
@@ -16,7 +22,7 @@ const PORTABLE_CALLS: Partial<Binders> = { ...posixSockets, ...posixProcesses }
 const known = new Map<boolean, BoundLibc>()
 let library: CLibrary | null | undefined
 
-/** Binds the calls once for each way. */
+/** Binds the calls for Linux or for the POSIX fallback, and caches the result. */
 export function loadLibc(isPortable = !usesLinux()): BoundLibc {
   const libc = known.get(isPortable) ?? bindLibc(openLibrary(), isPortable)
   known.set(isPortable, libc)

@@ -1,3 +1,8 @@
+/**
+ * Makes one write through mmap, so that state/scan/file-times.ts can test whether a file system updates its timestamps
+ * for such writes.
+ */
+
 import fs from 'node:fs'
 import koffi from 'koffi'
 
@@ -29,7 +34,7 @@ export function zeroThroughMapping(fd: number): boolean {
   try {
     if (Number(at) === MAP_FAILED) return false
     libc.memchr(at, 0, 1)
-    // The kernel does the write, because on a full disk a write of this process would end it with SIGBUS.
+    // The kernel does the write, because on a full disk a write of this process would kill it with SIGBUS.
     const count = libc.read(zeros, at, 1)
     libc.munmap(at, 1)
     return Number(count) === 1

@@ -1,4 +1,9 @@
-/** Tells with two system calls that any number of paths still lead where they did. One inotify instance serves the process. */
+/**
+ * Detects cheaply whether any of a set of paths may now resolve to another file, by watching every component of each
+ * with inotify. The node asks before each execution, to learn whether the mounts of its sandbox are stale. One inotify
+ * instance serves the whole process.
+ */
+
 import { lstatSync, readlinkSync } from 'node:fs'
 import { dirname, isAbsolute, join } from 'node:path'
 import { IN, Inotify, isNotifying } from './inotify.js'
@@ -19,7 +24,7 @@ const names = new Map<number, Set<string>>()
 
 /**
  * Returns a number that rises whenever a watched path may have changed. All watches end then, so a caller that gets
- * a new number must watch its paths again, and look at them afterwards.
+ * a new number must watch its paths again, and check them afterwards.
  */
 export function countPathChanges(): number {
   if (inotify === undefined || names.size === 0) return changes
@@ -51,7 +56,7 @@ function follow(path: string): boolean {
   for (let name = ahead.shift(); name !== undefined; name = ahead.shift()) {
     if (name === '..') dir = dirname(dir)
     if (name === '' || name === '.' || name === '..') continue
-    // The watch comes before the look, so that no change falls between them.
+    // The watch is added before the lstat, so that no change falls between them.
     if (!watchName(dir, name)) return false
     const place = join(dir, name)
     const entry = lstatSync(place, { throwIfNoEntry: false })

@@ -3,15 +3,15 @@ import { existsSync } from 'node:fs'
 let hasProc: boolean | undefined
 
 /**
- * Whether the node uses what only Linux has, such as /proc, inotify and namespaces. Otherwise it goes the portable way,
- * which needs only Node.js and POSIX. HP_P2P_PORTABLE=1 chooses that way on Linux too.
+ * Whether the node uses Linux's own features, such as /proc, inotify and namespaces. Otherwise it uses the POSIX
+ * fallback, which messages to users call "the portable way". HP_P2P_PORTABLE=1 selects the fallback on Linux too.
  */
 export function usesLinux(): boolean {
   hasProc ??= process.platform === 'linux' && existsSync('/proc/self/stat')
   return hasProc && process.env.HP_P2P_PORTABLE !== '1'
 }
 
-/** Says why the node goes the portable way, for the middle of a sentence. */
+/** Returns why the node uses the POSIX fallback, as a clause for a message. */
 export function explainPosixFallback(): string {
   if (process.platform !== 'linux')
     return `this system is ${process.platform === 'darwin' ? 'macOS' : process.platform}`

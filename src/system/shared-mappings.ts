@@ -1,4 +1,8 @@
-/** Asks for a process's mappings with PROCMAP_QUERY of Linux 6.11, which spares the kernel printing all of them. */
+/**
+ * Checks quickly that a process has no shared, writable memory mapping, through which a resident program could change
+ * the state unnoticed. It uses PROCMAP_QUERY of Linux 6.11, which is cheaper than reading /proc/PID/maps.
+ */
+
 import os from 'node:os'
 import koffi from 'koffi'
 

@@ -145,7 +145,7 @@ export class LedgerRuns {
       if (!isStateError(error, 'unsupported-entry', 'limit', 'changing', 'disk-full')) throw error
       return await this.#undo(ledger, error.message, durationMs)
     }
-    const lackOfRoom = isAgreed ? null : await state.findLackOfRoom()
+    const lackOfRoom = isAgreed ? null : await state.checkRoomForCommit()
     if (lackOfRoom !== null) return await this.#undo(ledger, lackOfRoom, durationMs)
     this.lastExecution = { seq: ledger.header.seq, status, reason, durationMs, ...(faults && { faults }) }
     this.#watchers.observer?.executed(this.lastExecution)

@@ -1,3 +1,8 @@
+/**
+ * Lists the paths at which our state differs from a peer's, to show an operator why results have diverged. It walks the
+ * two Merkle trees and fetches only the listings of directories whose hashes differ, never file content.
+ */
+
 import type { Hash } from '../../model/index.js'
 import type { StateError } from '../disk/errors.js'
 import { DEFAULT_LIMITS, type StateLimits } from '../disk/limits.js'
@@ -7,21 +12,25 @@ import { type FetchChunks, fetchAll } from './fetcher.js'
 import { fetchTree } from './target-tree.js'
 
 /**
- * added: only the other state has it; removed: only ours has it; changed: the content of a file or the target of a
- * symlink differs; mode: only the executable bit differs; kind: a file here, a directory or symlink there.
- * Of a directory that only one side has, the directory alone is told.
+ * - `added`: only the other state has the entry.
+ * - `removed`: only our state has it.
+ * - `changed`: a file's content or a symlink's target differs.
+ * - `mode`: only the executable bit differs.
+ * - `kind`: the entries have different types, such as file and directory.
+ *
+ * A directory that only one side has is reported without its children.
  */
 export type DifferenceKind = 'added' | 'removed' | 'changed' | 'mode' | 'kind'
 
-/** An entry in few words. */
+/** A short description of an entry. */
 export interface EntrySummary {
   kind: 'file' | 'executable' | 'dir' | 'link'
-  /** Bytes of a file, entries right inside a directory, bytes of the target of a symlink. */
+  /** The bytes of a file, the number of a directory's direct children, or the bytes of a symlink's target. */
   size: number
 }
 
 export interface Difference {
-  /** Inside the state; any valid name, control characters included: quote it before it is shown. */
+  /** The path inside the state. It may contain control characters, so quote it before showing it. */
   path: string
   kind: DifferenceKind
   local: EntrySummary | null
@@ -32,9 +41,9 @@ export interface StateDiff {
   localRoot: Hash
   remoteRoot: Hash
   isEqual: boolean
-  /** Directory by directory, at most `maxDifferences`. */
+  /** The first `maxDifferences` differences, in depth-first order. */
   differences: Difference[]
-  /** How many there are in all. */
+  /** The number of differences, including those that are not listed. */
   total: number
   /** The bytes fetched for the comparison, which needs only the listings of differing directories. */
   fetchedBytes: number
@@ -43,7 +52,7 @@ export interface StateDiff {
 export interface DiffOptions {
   /** Our state: `store.reader.tree`, `store.scannedTree` or that of `hashState`. */
   local: DirNode
-  /** Root of the other one. */
+  /** The root of the state to compare with. */
   remote: Hash
   fetchChunks: FetchChunks
   onBadSource?: (source: string, error: StateError) => void
@@ -53,9 +62,9 @@ export interface DiffOptions {
   signal?: AbortSignal
   /** Default 4. */
   parallel?: number
-  /** Longest wait for one answer, ms; default 15,000. */
+  /** The timeout for one answer. The default is 15 s. */
   timeoutMs?: number
-  /** How often one chunk is asked for; default 3. */
+  /** How many times one chunk is requested. The default is 3. */
   attempts?: number
 }
 
@@ -110,7 +119,7 @@ async function compareDirs(
   remote: DirNode,
   at: string,
   pacer: Pacer,
-  tell: (difference: Difference) => void
+  report: (difference: Difference) => void
 ): Promise<void> {
   const names = new Set([...local.children.keys(), ...remote.children.keys()])
   for (const name of names) {
@@ -119,8 +128,8 @@ async function compareDirs(
     const there = remote.children.get(name)
     if (sameNode(here, there)) continue
     const path = at === '' ? name : `${at}/${name}`
-    if (here?.kind === 'dir' && there?.kind === 'dir') await compareDirs(here, there, path, pacer, tell)
-    else tell({ path, kind: differenceOf(here, there), local: summaryOf(here), remote: summaryOf(there) })
+    if (here?.kind === 'dir' && there?.kind === 'dir') await compareDirs(here, there, path, pacer, report)
+    else report({ path, kind: differenceOf(here, there), local: summaryOf(here), remote: summaryOf(there) })
   }
 }
 

@@ -1,10 +1,19 @@
+/**
+ * Downloads the chunks of a state from untrusted peers. A chunk is a block of content or a list of hashes, and a "want"
+ * is a request for one chunk whose hash and length are already known, so every answer can be verified. A "source" is a
+ * peer that answers.
+ *
+ * Wants are batched into a few concurrent requests. Missing or wrong chunks are retried, and the size and number of
+ * requests adapt to the link by additive increase and multiplicative decrease. The caller chooses the peers.
+ */
+
 import { setMaxListeners } from 'node:events'
 import { pipe } from 'it-pipe'
 import { toError } from '../../base/thrown.js'
 import { StateError } from '../disk/errors.js'
 import { type ChunkWant, isChunk } from '../tree/chunks.js'
 
-/** What a source answered: `chunks[i]` belongs to `wants[i]`; undefined is "I do not have it". */
+/** A source's answer. `chunks[i]` belongs to `wants[i]`, and is undefined if the source does not have that chunk. */
 export interface ChunkAnswer {
   /** The peer that answered, which is blamed for wrong chunks. */
   source: string
@@ -12,22 +21,22 @@ export interface ChunkAnswer {
 }
 
 /**
- * Asks peers of the caller's choice. `attempt` counts how often these wants went unanswered so far. Rejects when no
- * peer answers; must end when `signal` is aborted.
+ * Requests chunks from peers of the caller's choice. `attempt` counts the earlier failures of these wants. It rejects
+ * if no peer answers, and must settle when `signal` is aborted.
  */
 export type FetchChunks = (wants: ChunkWant[], attempt: number, signal: AbortSignal) => Promise<ChunkAnswer>
 
 export interface FetcherOptions {
   fetchChunks: FetchChunks
-  /** A source sent something that is not what was asked for: it should not be asked again. */
+  /** Called when a source has sent wrong data. It should not be asked again. */
   onBadSource: (source: string, error: StateError) => void
-  /** A source sent chunks that are what was asked for. */
+  /** Called when a source has sent correct chunks. */
   onGoodSource?: (source: string) => void
-  /** Requests at the same time, at most. */
+  /** The maximum number of concurrent requests. */
   parallel: number
-  /** Longest wait for one answer, ms. */
+  /** The timeout for one answer. */
   timeoutMs: number
-  /** How often a chunk is asked for before the copy gives up. */
+  /** How many times a chunk is requested before the copy fails. */
   attempts: number
   signal: AbortSignal
 }
@@ -62,8 +71,8 @@ interface Answered {
   answer: ChunkAnswer | Error
 }
 
-/** What the sources can take at the moment. */
-interface Pace {
+/** The current limits on the size and the number of requests. */
+interface Throttle {
   requestBytes: number
   parallel: number
 }
@@ -103,20 +112,20 @@ async function* requestChunks(
   const abort = () => controller.abort(options.signal.reason)
   options.signal.addEventListener('abort', abort, { once: true })
   if (options.signal.aborted) abort()
-  const pace: Pace = { requestBytes: REQUEST_BYTES_MAX, parallel: options.parallel }
+  const throttle: Throttle = { requestBytes: REQUEST_BYTES_MAX, parallel: options.parallel }
   // The answers bypass the race below, whose every result would stay in memory until the slowest request has ended.
   const answers: Answered[] = []
   const request = async (job: Job): Promise<void> => {
     const startMs = performance.now()
     const answer = await ask(options, job, signal)
-    adaptPace(pace, options, answer instanceof Error ? undefined : performance.now() - startMs)
+    adaptThrottle(throttle, options, answer instanceof Error ? undefined : performance.now() - startMs)
     answers.push({ job, answer })
   }
   const running = new Map<Job, Promise<void>>()
   try {
     for (;;) {
-      while (running.size < pace.parallel) {
-        const job = takeJob(retries, pace) ?? (await collectJob(next, pace))
+      while (running.size < throttle.parallel) {
+        const job = takeJob(retries, throttle) ?? (await collectJob(next, throttle))
         signal.throwIfAborted()
         if (job === undefined) break
         running.set(job, request(job))
@@ -134,10 +143,10 @@ async function* requestChunks(
   }
 }
 
-async function collectJob(next: () => Promise<ChunkWant | undefined>, pace: Pace): Promise<Job | undefined> {
+async function collectJob(next: () => Promise<ChunkWant | undefined>, throttle: Throttle): Promise<Job | undefined> {
   const wants: ChunkWant[] = []
   let bytes = 0
-  while (wants.length < REQUEST_CHUNKS_MAX && bytes < pace.requestBytes) {
+  while (wants.length < REQUEST_CHUNKS_MAX && bytes < throttle.requestBytes) {
     const want = await next()
     if (want === undefined) break
     wants.push(want)
@@ -147,24 +156,24 @@ async function collectJob(next: () => Promise<ChunkWant | undefined>, pace: Pace
 }
 
 /** Returns the next job to retry. The job shrinks with each failed attempt. */
-function takeJob(retries: Job[], pace: Pace): Job | undefined {
+function takeJob(retries: Job[], throttle: Throttle): Job | undefined {
   const job = retries[0]
   if (job === undefined) return undefined
-  const maxBytes = Math.min(pace.requestBytes, Math.max(REQUEST_BYTES_MIN, REQUEST_BYTES_MAX / 4 ** job.attempt))
+  const maxBytes = Math.min(throttle.requestBytes, Math.max(REQUEST_BYTES_MIN, REQUEST_BYTES_MAX / 4 ** job.attempt))
   let count = 0
   for (let bytes = 0; count < job.wants.length && bytes < maxBytes; count++) bytes += job.wants[count]!.bytes
   if (count === job.wants.length) return retries.shift()
   return { wants: job.wants.splice(0, count), attempt: job.attempt }
 }
 
-/** Yields the good chunks of each answer, and has the others asked for again. */
+/** Yields the correct chunks of each answer, and queues the others for a retry. */
 async function* verifyChunks(
   answers: AsyncIterable<Answered>,
   options: FetcherOptions,
   retries: Job[]
 ): AsyncGenerator<Fetched[]> {
   for await (const { job, answer } of answers) {
-    const { fetched, missing, error } = sortOut(job.wants, answer instanceof Error ? [] : answer.chunks)
+    const { fetched, missing, error } = verifyAnswer(job.wants, answer instanceof Error ? [] : answer.chunks)
     if (!(answer instanceof Error)) {
       if (error !== undefined) options.onBadSource(answer.source, error)
       else if (fetched.length > 0) options.onGoodSource?.(answer.source)
@@ -177,8 +186,8 @@ async function* verifyChunks(
   }
 }
 
-/** Nothing that follows a wrong chunk is taken. */
-function sortOut(wants: readonly ChunkWant[], chunks: ChunkAnswer['chunks']) {
+/** Splits the wants into verified and missing ones. Everything after a wrong chunk counts as missing. */
+function verifyAnswer(wants: readonly ChunkWant[], chunks: ChunkAnswer['chunks']) {
   const missing: ChunkWant[] = []
   const fetched: Fetched[] = []
   let error: StateError | undefined
@@ -201,14 +210,14 @@ function unavailable({ path }: ChunkWant, cause: Error | undefined): StateError 
   return new StateError('unavailable', `no source has ${JSON.stringify(path)} of the wanted state${why}`, { cause })
 }
 
-/** Asks for much less after a failure, for a little more after an answer that came soon. */
-function adaptPace(pace: Pace, options: FetcherOptions, tookMs: number | undefined): void {
+/** Shrinks the limits sharply after a failure (`tookMs` is undefined), and raises them a little after a fast answer. */
+function adaptThrottle(throttle: Throttle, options: FetcherOptions, tookMs: number | undefined): void {
   if (tookMs === undefined) {
-    pace.requestBytes = Math.max(REQUEST_BYTES_MIN, pace.requestBytes / 4)
-    pace.parallel = Math.max(1, Math.floor(pace.parallel / 2))
+    throttle.requestBytes = Math.max(REQUEST_BYTES_MIN, throttle.requestBytes / 4)
+    throttle.parallel = Math.max(1, Math.floor(throttle.parallel / 2))
   } else if (tookMs < options.timeoutMs / 16) {
-    pace.requestBytes = Math.min(REQUEST_BYTES_MAX, pace.requestBytes + REQUEST_BYTES_MIN)
-    pace.parallel = Math.min(options.parallel, pace.parallel + 1)
+    throttle.requestBytes = Math.min(REQUEST_BYTES_MAX, throttle.requestBytes + REQUEST_BYTES_MIN)
+    throttle.parallel = Math.min(options.parallel, throttle.parallel + 1)
   }
 }
 

@@ -1,3 +1,8 @@
+/**
+ * When a state is copied from peers, most of its blocks usually exist on this node already, perhaps under another path.
+ * This index lets the copy read them from disk instead of downloading them.
+ */
+
 import type { Hash } from '../../model/index.js'
 import { BlockSource } from '../snapshot/source.js'
 import { ZERO_BLOCK, ZERO_BLOCK_HASH } from '../tree/changes.js'
@@ -23,7 +28,7 @@ export interface LocalTrees {
 }
 
 export interface LocalBlock {
-  /** Good until the next read. */
+  /** Valid only until the next read. */
   bytes: Uint8Array
   /** True if the block lies in a staged file, where it may be overwritten. */
   isStaged: boolean
@@ -39,7 +44,7 @@ export class LocalBlocks {
   readonly #indexedMax: number
   #added = 0
 
-  /** @param indexedMax blocks that are found by their hash at most; the others only in their own place */
+  /** @param indexedMax how many blocks are indexed by hash. Other blocks are found only at the same path and offset. */
   constructor(dirs: Record<Side, string>, trees: LocalTrees, indexedMax = INDEXED_MAX) {
     this.#indexedMax = indexedMax
     this.#sources = {
@@ -53,17 +58,17 @@ export class LocalBlocks {
     for (const { name, node } of trees.staged) this.#collectFile(name, node, 'staged')
   }
 
-  /** A directory of the snapshot with that listing. */
+  /** Returns a directory of the snapshot whose listing has this size and hash. */
   findDir(size: number, hash: Hash): DirNode | undefined {
     return this.#dirs.get(`${size}:${hash}`)
   }
 
-  /** A file of several blocks with that content. */
+  /** Returns a file of several blocks whose content has this size and hash. */
   findFile(size: number, hash: Hash): FileNode | undefined {
     return this.#files.get(`${size}:${hash}`)
   }
 
-  /** The block, checked; undefined when it is not here, or no longer. One read at a time. */
+  /** Returns the verified block, or undefined if this node does not have it. Calls must not overlap. */
   async read(want: ChunkWant): Promise<LocalBlock | undefined> {
     if (want.hash === ZERO_BLOCK_HASH) return { bytes: ZERO_BLOCK, isStaged: false }
     for (const place of this.#ownPlaces(want)) {
@@ -84,7 +89,7 @@ export class LocalBlocks {
     this.#added++
   }
 
-  /** Forgets what was read ahead: files have been written since. */
+  /** Drops the read-ahead buffers. Call this after files have been written. */
   refresh(): void {
     this.close()
   }

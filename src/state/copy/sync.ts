@@ -1,3 +1,15 @@
+/**
+ * State transfer: copies an agreed state from peers, for a node that joins, lags far behind or has diverged.
+ *
+ * 1. Fetch the target's Merkle tree (target-tree.ts), and compare it with the snapshot.
+ * 2. Obtain each differing block, from this node's disk if possible and otherwise from peers. Blocks of large changes
+ * go into staged files, which are later renamed into place. All others go into the pack, an append-only file.
+ * 3. Commit the result atomically through the store's journal.
+ *
+ * Only the root is trusted, and every chunk is verified against it. Neither the snapshot nor the state directory gets
+ * fetched data before step 3. The pack and the staged files survive an interruption, so a later copy resumes.
+ */
+
 import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
@@ -17,7 +29,7 @@ import { fetchTree } from './target-tree.js'
 
 /** The progress of a copy, for the log, `status` and progress bars. */
 export interface SyncProgress {
-  /** tree: learning what differs; content: getting it; applying: putting it in place. */
+  /** `tree` finds out what differs, `content` fetches it, and `applying` installs it. */
   phase: 'tree' | 'content' | 'applying' | 'done'
   /** Bytes of content that have to be put in place, known from phase 'content' on. */
   totalBytes: number
@@ -29,12 +41,12 @@ export interface SyncProgress {
   resumedBytes: number
   /** Files that are new or differ, known from phase 'content' on. */
   totalFiles: number
-  /** Fetched now: content, listings and lists of hashes. */
+  /** What this call has fetched, including listings and hash lists. */
   fetchedBytes: number
   fetchedChunks: number
-  /** Sources that have sent something good. */
+  /** The number of peers that have sent correct chunks. */
   sources: number
-  /** Sources that have sent something wrong. */
+  /** The number of peers that have sent wrong data. */
   badSources: number
   /** Since the copy began. */
   elapsedMs: number
@@ -42,23 +54,23 @@ export interface SyncProgress {
 
 export interface SyncOptions {
   store: StateStore
-  /** The root to copy: agreed by a certificate. */
+  /** The root to copy. The caller has verified that the network agreed on it. */
   target: Hash
   fetchChunks: FetchChunks
   /** Called for each wrong answer; do not ask that source again. */
   onBadSource: (source: string, error: StateError) => void
-  /** At most every 100 ms, and at each change of the phase. */
+  /** Called at most every 100 ms, and whenever the phase changes. */
   onProgress?: (progress: SyncProgress) => void
   log: Logger
   signal?: AbortSignal
   limits?: Partial<StateLimits>
-  /** Requests at the same time, at most; default 3. */
+  /** The maximum number of concurrent requests. The default is 3. */
   parallel?: number
-  /** Longest wait for one answer, ms; default 30,000. */
+  /** The timeout for one answer. The default is 30 s. */
   timeoutMs?: number
-  /** How often one chunk is asked for before giving up; default 8. */
+  /** How many times one chunk is requested before the copy fails. The default is 8. */
   attempts?: number
-  /** Blocks of this node that can be found in another place than their own; default 262,144, which are up to 16 GiB. */
+  /** How many local blocks are indexed by hash. The default is 262,144, which covers up to 16 GiB. */
   indexedBlocks?: number
 }
 
@@ -117,7 +129,7 @@ interface Parts {
   staging: StagingArea
   local: LocalBlocks
   snapshot: DirNode
-  /** What the state directory holds; undefined when that is no state. */
+  /** What the state directory holds, or undefined if that is not a valid state. */
   state: DirNode | undefined
   signal: AbortSignal
 }
@@ -190,10 +202,10 @@ class Copy {
 
   report(phase: SyncProgress['phase']): void {
     this.progress.phase = phase
-    this.#tell(true)
+    this.#emitProgress(true)
   }
 
-  #tell(now: boolean): void {
+  #emitProgress(now: boolean): void {
     const nowMs = performance.now()
     if (!now && nowMs - this.#reportedMs < PROGRESS_INTERVAL_MS) return
     this.#reportedMs = nowMs
@@ -235,10 +247,10 @@ class Copy {
     const repeated: Need[] = []
     const first = this.#missing(this.#needs(changes), (need) => {
       const { hash } = need.want
-      const isPutOff = seen.has(hash) && repeated.length < REPEATED_MAX
-      if (isPutOff) repeated.push(need)
+      const isDeferred = seen.has(hash) && repeated.length < REPEATED_MAX
+      if (isDeferred) repeated.push(need)
       else if (seen.size < REPEATED_MAX) seen.add(hash)
-      return isPutOff
+      return isDeferred
     })
     await this.#fetchAll(
       async () => (await first.next()).value,
@@ -255,32 +267,32 @@ class Copy {
 
   async *#missing(
     needs: Iterable<Need>,
-    isPutOff: (need: Need) => boolean
+    isDeferred: (need: Need) => boolean
   ): AsyncGenerator<ChunkWant, undefined, undefined> {
     for (const need of needs) {
       this.#parts.signal.throwIfAborted()
-      if ((await this.#findHere(need)) || isPutOff(need)) continue
+      if ((await this.#useLocalBlock(need)) || isDeferred(need)) continue
       yield need.want
     }
     return undefined
   }
 
   /** Returns true if the block is available locally, and copies it into its staged file, if any. */
-  async #findHere({ want, file }: Need): Promise<boolean> {
+  async #useLocalBlock({ want, file }: Need): Promise<boolean> {
     const { pack, local, staging } = this.#parts
     const inPack = pack.has(want.hash) ? await pack.get(want) : undefined
-    if (file === undefined && inPack !== undefined) return this.#countHere(want, true)
+    if (file === undefined && inPack !== undefined) return this.#countLocal(want, true)
     const block = inPack === undefined ? await local.read(want) : { bytes: inPack, isStaged: true }
     if (block === undefined || block.bytes.length !== want.bytes) return false
     if (file !== undefined) await staging.write(file, want.index, [block.bytes])
     else if (block.isStaged) await pack.put(want.hash, block.bytes)
-    return this.#countHere(want, block.isStaged)
+    return this.#countLocal(want, block.isStaged)
   }
 
-  #countHere(want: ChunkWant, isResumed: boolean): true {
+  #countLocal(want: ChunkWant, isResumed: boolean): true {
     if (isResumed) this.progress.resumedBytes += want.bytes
     else this.progress.localBytes += want.bytes
-    this.#tell(false)
+    this.#emitProgress(false)
     return true
   }
 
@@ -301,10 +313,10 @@ class Copy {
       for (const block of run) this.#fetchedContentBytes += block.length
       i += run.length
     }
-    this.#tell(false)
+    this.#emitProgress(false)
   }
 
-  /** A block that goes through the journal, from wherever it is. */
+  /** Reads a block for the journal, from the pack or from a local file. */
   async #readBlock(at: string, node: FileNode, index: number): Promise<Uint8Array> {
     const want = wantOf(at, node, index)
     const bytes = (await this.#parts.pack.get(want)) ?? (await this.#parts.local.read(want))?.bytes

@@ -1,3 +1,9 @@
+/**
+ * The first phase of a copy or comparison: rebuilds the Merkle tree of a remote state from its root. It works top down,
+ * so each verified chunk supplies the hashes of the next ones. It fetches directory listings and hash lists, but no
+ * file content.
+ */
+
 import type { Hash } from '../../model/index.js'
 import { StateError } from '../disk/errors.js'
 import {
@@ -36,7 +42,7 @@ export interface KnownNodes {
 }
 
 export interface TreeLimits extends StateLimits {
-  /** Bytes of all listings that are not known: they are in memory. Default: what the longest names would take. */
+  /** Limits the bytes of all fetched listings, which stay in memory. The default allows for the longest names. */
   listingBytes?: number
 }
 
@@ -44,10 +50,10 @@ export interface TreeRequest {
   root: Hash
   limits: TreeLimits
   known: KnownNodes
-  /** Chunks that were fetched before; those fetched now are added. */
+  /** Holds the chunks of earlier attempts, and receives those that are fetched now. */
   cache?: { get(want: ChunkWant): Promise<Uint8Array | undefined>; put(hash: Hash, bytes: Uint8Array): Promise<void> }
   fetch: FetchMany
-  /** Leaves out the hashes of the blocks of files: the tree is good for comparing, not for copying. */
+  /** Skips the block hashes of files. Such a tree can be compared, but not copied. */
   shapeOnly?: boolean
 }
 
@@ -78,7 +84,7 @@ export async function fetchTree(request: TreeRequest): Promise<DirNode> {
   return tree.finish()
 }
 
-/** A directory of the wanted state on the way to being known. */
+/** A directory whose listing is being fetched. */
 interface OpenDir {
   kind: 'dir'
   path: string
@@ -160,7 +166,7 @@ export class TargetTree {
     return [topWant(path, size, hash)]
   }
 
-  /** False when the directory has to be looked at in full to know whether it may stand here. */
+  /** True if a known directory is certainly valid at this path. Otherwise its listing is fetched and checked. */
   #isSafePlace(dir: DirNode, path: string, depth: number): boolean {
     if (depth > DEPTH_MAX) return false
     for (const [name, node] of dir.children) {
@@ -261,7 +267,7 @@ export class TargetTree {
   }
 }
 
-/** The chunk that a content hash is the hash of. */
+/** Requests the top chunk of a file or listing, whose hash is the content hash. */
 function topWant(path: string, size: number, hash: Hash): ChunkWant {
   const level = listDepth(size)
   return { path, level, index: 0, hash, bytes: chunkBytes(size, level, 0) }

@@ -1,3 +1,5 @@
+/** Copies large state files cheaply, with reflinks where the file system has them, and without filling their holes. */
+
 import fs from 'node:fs'
 import { readAt, writeAt } from './file-io.js'
 import { OPEN_CREATE, OPEN_READ } from './files.js'
@@ -9,7 +11,7 @@ const SMALL_BYTES = 256 * 1024
 /** The unit of `blocks` in stat data. */
 const SECTOR_BYTES = 512
 const PART_BYTES = 1024 * 1024
-/** File systems give room to files in pieces of this size. */
+/** File systems allocate space in pages of this size. */
 const ZERO_PAGE = Buffer.alloc(4096)
 
 /**

@@ -1,3 +1,5 @@
+/** The error type of src/state, and the classification of system errors into damage, a full disk and other faults. */
+
 import { errorCodeOf, messageOf } from '../../base/thrown.js'
 
 export type StateErrorCode =
@@ -19,7 +21,7 @@ export type StateErrorCode =
   | 'io'
   /** A source sent bytes that do not match the root. */
   | 'bad-chunk'
-  /** No source has what the root asks for; a later attempt goes on from what was fetched. */
+  /** No source has what the root asks for; a later attempt resumes from what was fetched. */
   | 'unavailable'
 
 /** Every error of the state store: a code for programs, a message for people, the path inside the state if any. */
@@ -45,7 +47,7 @@ export function isNotAFile(error: unknown): boolean {
   return ['ENOENT', 'ENOTDIR', 'ELOOP', 'EISDIR'].includes(errorCodeOf(error) ?? '')
 }
 
-/** Any error as a StateError that says what was being done. */
+/** Wraps any error in a StateError whose message names the activity. */
 export function toStateError(error: unknown, doing: string): StateError {
   if (error instanceof StateError) return error
   const reason = messageOf(error)
@@ -53,7 +55,7 @@ export function toStateError(error: unknown, doing: string): StateError {
   if (errno === 'ENOSPC' || errno === 'EDQUOT') {
     return new StateError('disk-full', `no room left while ${doing} (${reason})`, { cause: error })
   }
-  // A path of macOS ends before the state's own limit. That is the contract's doing, and no fault of the disk.
+  // The path limit of macOS is below the state's own. The contract has caused this error, not the disk.
   if (errno === 'ENAMETOOLONG') {
     return new StateError('unsupported-entry', 'a path of the state is too long for this system', { cause: error })
   }

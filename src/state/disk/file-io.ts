@@ -1,4 +1,5 @@
-/** Reads and writes at a position that continue after a short transfer. */
+/** Positional reads and writes (pread and pwrite) that continue after a short transfer. */
+
 import fs from 'node:fs'
 import { promisify } from 'node:util'
 

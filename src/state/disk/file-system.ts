@@ -1,4 +1,8 @@
-/** Probes whether a file system can hold every valid state. */
+/**
+ * Probes at the node's start whether the file system can hold every valid state. One that folds case or lacks symlinks,
+ * for example, would alter a state that other nodes have agreed on, so the operator is warned.
+ */
+
 import fs from 'node:fs'
 import path from 'node:path'
 import { errorCodeOf } from '../../base/thrown.js'
@@ -11,7 +15,7 @@ export const FILE_SYSTEM_ADVICE =
     : 'move the contract directory to a file system such as ext4, xfs or btrfs, without folded case'
 
 /** These errors say nothing about the features of the file system. */
-const NO_ANSWERS = new Set(['ENOSPC', 'EDQUOT', 'EIO', 'EROFS', 'EACCES', 'EMFILE', 'ENFILE', 'ENOMEM'])
+const INCONCLUSIVE_ERRORS = new Set(['ENOSPC', 'EDQUOT', 'EIO', 'EROFS', 'EACCES', 'EMFILE', 'ENFILE', 'ENOMEM'])
 
 /** Each trial runs in an empty directory. It returns false or throws if the feature is missing. */
 const TRIALS: [string, (dir: string) => boolean][] = [
@@ -35,7 +39,7 @@ export async function findLacks(dir: string): Promise<string[]> {
     } catch (error) {
       const errno = errorCodeOf(error)
       if (errno === undefined) throw error
-      if (!NO_ANSWERS.has(errno)) lacks.push(`${what} (${errno})`)
+      if (!INCONCLUSIVE_ERRORS.has(errno)) lacks.push(`${what} (${errno})`)
     }
   }
   await removeTree(place, dir)

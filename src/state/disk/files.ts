@@ -1,3 +1,8 @@
+/**
+ * Helpers to open, fsync and remove files in trees that a contract controls, where any entry may be a symlink or a
+ * pipe, lack permissions, or be nested too deep for one path.
+ */
+
 import { execFile } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import fs from 'node:fs'
@@ -16,12 +21,12 @@ export const OPEN_CREATE = O.O_RDWR | O.O_CREAT | O.O_EXCL | O.O_NOFOLLOW
 export const FILE_MODE = 0o644
 export const EXECUTABLE_MODE = 0o755
 export const DIR_MODE = 0o755
-/** Paths longer than this are shortened by moving a directory before its content is removed; the limit is 4096 on Linux, and 1024 on macOS. */
+/** A directory with a longer path is moved before it is emptied. PATH_MAX is 4096 on Linux, and 1024 on macOS. */
 const PATH_SAFE_BYTES = process.platform === 'linux' ? 3500 : 700
 /** More files than this are made durable by one sync of the file system instead of one by one. */
 const FSYNC_FILES_MAX = 64
 /** The messages with which `sync` reports lost writes. */
-const LOST_WORDS = /(input\/output|I\/O) error|no space left on device|quota exceeded/i
+const LOST_WRITE_MESSAGES = /(input\/output|I\/O) error|no space left on device|quota exceeded/i
 
 /** Syncs a file or directory. A missing entry or a symlink is skipped. */
 export async function syncPath(file: string): Promise<void> {
@@ -40,7 +45,7 @@ export async function syncPath(file: string): Promise<void> {
   }
 }
 
-/** Makes paths below `dir` durable. For more than `filesMax` paths, the whole file system is synced at once. */
+/** Makes paths below `dir` durable. For more than `filesMax` paths, one call syncs the whole file system. */
 export async function syncPaths(dir: string, paths: ReadonlySet<string>, filesMax = FSYNC_FILES_MAX): Promise<void> {
   // The `sync` of macOS ignores -f, and succeeds before anything is written.
   if (paths.size > filesMax && process.platform === 'linux') {
@@ -49,7 +54,7 @@ export async function syncPaths(dir: string, paths: ReadonlySet<string>, filesMa
       return
     } catch (error) {
       // The kernel reports a write error only once, so a retry file by file could falsely succeed.
-      if (LOST_WORDS.test((error as Error).message)) throw error
+      if (LOST_WRITE_MESSAGES.test((error as Error).message)) throw error
       // `sync` is missing or lacks -f, so the files are synced one by one.
     }
   }

@@ -1,6 +1,8 @@
+/** The fixed parameters of the state's format (protocols/state.md), and the default limits on a state's size. */
+
 /** Bytes of one block of content; the last block of a file is shorter. */
 export const BLOCK_BYTES = 64 * 1024
-/** Hashes in one list node. */
+/** The fan-out of the Merkle tree above the blocks of a file. */
 export const LIST_FANOUT = 1024
 /** Longest name of an entry, bytes of UTF-8. */
 export const NAME_BYTES_MAX = 255
@@ -8,7 +10,7 @@ export const NAME_BYTES_MAX = 255
 export const PATH_BYTES_MAX = 2048
 /** Longest target of a symlink, bytes of UTF-8. */
 export const LINK_BYTES_MAX = 2048
-/** Directories inside each other. */
+/** The maximum nesting depth of directories. */
 export const DEPTH_MAX = 64
 
 export interface StateLimits {

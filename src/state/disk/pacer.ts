@@ -1,11 +1,11 @@
 import { setImmediate } from 'node:timers/promises'
 
-/** Longest stretch of synchronous work, ms; long enough to be cheap, short enough for the node's other work. */
+/** How long synchronous work may block the event loop. */
 const SLICE_MS = 5
-/** Small steps between two looks at the clock. */
+/** The clock is read once in this many steps, because reading it has a cost. */
 const STEPS = 32
 
-/** Lets long synchronous work give way to the rest of the process every few milliseconds. */
+/** Lets a long synchronous loop, such as a scan, yield to the event loop every few milliseconds. */
 export class Pacer {
   #steps = 0
   #sliceEnd = performance.now() + SLICE_MS

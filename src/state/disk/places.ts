@@ -1,11 +1,13 @@
+/** Creates the state directory and the store's private directory, and checks that rename(2) works between them. */
+
 import fs from 'node:fs'
 import { StateError } from './errors.js'
 
-/** The contract's directory is the unit that an operator may move. A contract could redirect a link inside it. */
+/** The advice for a state directory that is a symlink. That is refused, because a contract could redirect the link. */
 export const LINKED_STATE =
   'is a symbolic link, and must be a real directory: move the folder into its place, or move the whole contract directory and link to that'
 
-/** Makes the state directory and the node's private directory, between which files must be able to move. */
+/** Throws StateError if one directory contains the other, or if they are on different file systems. */
 export function prepareDirs(stateDir: string, metaDir: string): void {
   const inside = (inner: string, outer: string) => `${inner}/`.startsWith(`${outer}/`)
   if (inside(metaDir, stateDir) || inside(stateDir, metaDir)) {

@@ -1,4 +1,6 @@
-/** The disk is asked for this many reads in advance, so that it works on them side by side. */
+/** Speeds up a series of scattered synchronous reads by announcing each to the kernel in advance. */
+
+/** The disk is asked for this many reads in advance, so that it works on them concurrently. */
 const READS_AHEAD = 64
 /** For fewer reads, asking in advance costs more calls than it is worth. */
 const READS_MIN = 8

@@ -1,3 +1,8 @@
+/**
+ * Updates the scan cache after the store has written files itself, as in a rollback. Their hashes are already known, so
+ * only their stat data are read, and the next scan need not hash them again.
+ */
+
 import fs from 'node:fs'
 import { StateError } from '../disk/errors.js'
 import { Pacer } from '../disk/pacer.js'

@@ -1,3 +1,11 @@
+/**
+ * The inotify bookkeeping for one directory of the state, which lets a scan skip even the stat call for entries that
+ * nothing has touched. watcher.ts owns the tree of these objects.
+ *
+ * Invariant: each entry is either polled, which means that the next scan checks it, or watched, which means that any
+ * change raises an event that makes it polled. A directory counts as watched only if none of its entries is polled.
+ */
+
 import fs from 'node:fs'
 import { hasNoWriter, IN, type Inotify } from '../../system/inotify.js'
 import { OPEN_READ } from '../disk/files.js'
@@ -33,8 +41,8 @@ export function backoff(lifetime: number): number {
 }
 
 /**
- * Knows which entries of one directory a scan must check. Each entry is either polled, or covered by a watch whose next
- * event makes it polled. Every file has its own watch, because a directory hears nothing of writes through other hard links.
+ * Tracks which entries of one directory a scan must check. Every file has its own watch, because a directory gets no
+ * event for a write through a hard link elsewhere.
  */
 export class DirWatch {
   readonly #watches: Watches
@@ -95,7 +103,7 @@ export class DirWatch {
       return watch instanceof DirWatch && watch.#polled.size === 0
     }
     const { scans, hasRoom } = this.#watches
-    // A changed file would lose its watch at once, because the commit opens it.
+    // A changed file would lose its watch immediately, because the commit opens it.
     if (!isUnchanged || found.trust !== 'always' || !hasRoom || scans < (this.#polled.get(name) ?? 0)) return false
     if (this.#watchFile(name, found)) return true
     this.#unwatch(name)

@@ -1,4 +1,8 @@
-/** Finds out whether a scan may skip files by their timestamps. The type of a file system does not tell. */
+/**
+ * Tests whether every write changes a file's timestamps on this file system. Only then may a scan skip files whose
+ * timestamps are unchanged. Most types of file system must be tried, because the type alone does not decide it.
+ */
+
 import { randomUUID } from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
@@ -18,7 +22,7 @@ export const UNTRUE_TIMES =
  * layered over it, a write through a mapping does not. ext4, XFS and Btrfs need no trial, which could fail on a full disk.
  */
 export function hasTrueTimes(dir: string): boolean {
-  // macOS dates a mapped write only when it reaches the disk, so a trial could pass by chance.
+  // macOS timestamps a mapped write only when it reaches the disk, so a trial could pass by chance.
   return isOnLocalDisk(dir) || (usesLinux() && tryFileTimes(dir))
 }
 
@@ -38,7 +42,7 @@ export function tryFileTimes(dir: string): boolean {
 
 function isNoticed(file: string, write: (fd: number) => boolean): boolean {
   const beganMs = Date.now()
-  // By a file server's own clock, a file could look settled while it can still change within the same tick.
+  // If a file server has its own clock, a file could seem old while it can still change within the same tick.
   const isRecent = (timeNs: bigint): boolean =>
     trustAt(beganMs, timeNs) !== 'always' && trustAt(Date.now(), timeNs) !== 'before-ctime'
   fs.utimesSync(file, LONG_AGO, LONG_AGO)

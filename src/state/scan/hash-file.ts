@@ -1,3 +1,9 @@
+/**
+ * Hashes one file in blocks of 64 KiB for the scanner. It reads as little as it safely can: only the written blocks if
+ * the node itself made the writes, and otherwise the whole file. Stat data before and after the read expose a
+ * concurrent writer.
+ */
+
 import fs, { type BigIntStats } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { blake3Hex } from '../../crypto/index.js'

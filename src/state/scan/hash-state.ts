@@ -1,3 +1,5 @@
+/** Computes the Merkle root of a directory without a `StateStore` and without any cache. */
+
 import fs from 'node:fs'
 import path from 'node:path'
 import { errorCodeOf } from '../../base/thrown.js'

@@ -1,3 +1,8 @@
+/**
+ * The index is the scan cache on disk: each file's hashes and stat data, like git's index. It spares a restart from
+ * hashing the whole state. This file decides when to save it, and index-file.ts encodes it.
+ */
+
 import { spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
@@ -18,7 +23,7 @@ interface Amount {
   bytes: number
 }
 
-/** Decides when the index is saved. The index is only a cache: without it, the next start reads more files. */
+/** A missing or outdated index is harmless: the next start only reads more files. */
 export class IndexCache {
   readonly #file: string
   readonly #log: Logger

@@ -1,3 +1,8 @@
+/**
+ * Encodes the index, the saved scan cache of the state directory and the snapshot. The file holds a magic text, the
+ * boot id, both trees and a BLAKE3 checksum. A file that is damaged or from another boot is ignored.
+ */
+
 import { readFile } from 'node:fs/promises'
 import { replaceFile } from '../../base/durable-file.js'
 import { blake3 } from '../../crypto/index.js'
@@ -89,7 +94,7 @@ function writeFile(writer: ByteWriter, file: TrackedFile): void {
   writer.bigint(file.ctimeNs)
 }
 
-/** The snapshot mostly equals the state, so it takes its nodes from the state's directory `similar` where it can. */
+/** The snapshot mostly equals the state, so it shares the nodes of the state's directory `similar` to save memory. */
 async function readDir(reader: ByteReader, pacer: Pacer, similar: DirNode | undefined): Promise<TrackedDir> {
   const children: [string, Tracked][] = []
   const count = reader.number()

@@ -1,4 +1,11 @@
-/** Lets a scan read only what the node has written for a program. docs/development/storage.md explains why no change is missed. */
+/**
+ * Spares a scan from rehashing a large file, such as a database, of which a ledger changed a few pages. A resident
+ * program can ask the node to make its writes, so the node knows the changed ranges.
+ *
+ * The ranges are used only if nobody else can have written: the stat data before the writes equal those of the last
+ * scan, and the stat data after them equal the current ones. docs/development/storage.md has the full argument.
+ */
+
 import fs, { type BigIntStats } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { WrittenFile } from '../../system/file-writes.js'

@@ -1,3 +1,15 @@
+/**
+ * Computes the Merkle tree of a directory after each execution, incrementally. Three shortcuts keep the cost
+ * proportional to what has changed:
+ *
+ * - An entry for which inotify has reported nothing is skipped (dir-watch.ts).
+ * - A file whose stat data are unchanged keeps its hashes (tracked.ts).
+ * - Of a file that the node itself has written, only the written blocks are read (own-writes.ts).
+ *
+ * A scan can also write. It normalises permissions and splits hard links, because the root covers neither and all nodes
+ * must present the same files to the next execution. For a rollback, it removes entries that are invalid or unwanted.
+ */
+
 import fs, { type BigIntStats } from 'node:fs'
 import path from 'node:path'
 import { errorCodeOf } from '../../base/thrown.js'
@@ -43,9 +55,9 @@ export interface ScanOptions {
   limits: StateLimits
   /** What the last scan returned. */
   last: TrackedDir | undefined
-  /** Tells which entries may differ from `last`. Without it, every entry is checked. */
+  /** Reports which entries may differ from `last`. Without it, every entry is checked. */
   watch?: DirWatch | undefined
-  /** Tells which parts of large files may differ from `last`. Without it, a changed file is read whole. */
+  /** Reports which parts of large files may differ from `last`. Without it, a changed file is read whole. */
   writes?: OwnWrites | undefined
   /** False if a file can change without its timestamps, in which case every file is read. Defaults to true. */
   hasTrueTimes?: boolean
@@ -53,13 +65,13 @@ export interface ScanOptions {
    * If the clock was set back since the last scan, the earliest time that it can have shown. A file with a later ctime
    * is read, because a second change could have got the same ctime.
    */
-  putBackToMs?: number | undefined
+  rewoundToMs?: number | undefined
   /**
    * What to do with an entry that cannot be part of a state. With 'remove', an unreadable file counts as missing. The
    * file is kept until it is replaced, because a later read may succeed.
    */
   unsupported: 'throw' | 'remove'
-  /** Hears of each file that counts as missing because it cannot be read. */
+  /** Called for each file that counts as missing because it cannot be read. */
   onUnreadable?: (file: string) => void
   /** The tree that is about to be restored. Entries that cannot help to restore it are removed without being read. */
   wanted?: DirNode
@@ -94,15 +106,15 @@ interface Visit {
 }
 
 /** A file larger than twice its wanted size plus this margin is cheaper to rewrite than to read. */
-const FAR_BYTES = 1024 * 1024
+const REWRITE_MARGIN_BYTES = 1024 * 1024
 
-/** True when the entry is better removed than read on the way to `wanted`. */
-function isFar(stat: BigIntStats, wanted: TreeNode | undefined): boolean {
+/** True if removing the entry and restoring `wanted` from scratch is cheaper than reading and patching it. */
+function isCheaperToRewrite(stat: BigIntStats, wanted: TreeNode | undefined): boolean {
   if (wanted === undefined) return true
   const type = Number(stat.mode) & S_IFMT
   if (wanted.kind === 'dir') return type !== S_IFDIR
   if (wanted.kind === 'link') return type !== S_IFLNK
-  return type !== S_IFREG || stat.nlink > 1n || Number(stat.size) > 2 * wanted.size + FAR_BYTES
+  return type !== S_IFREG || stat.nlink > 1n || Number(stat.size) > 2 * wanted.size + REWRITE_MARGIN_BYTES
 }
 
 const KINDS: ReadonlyMap<number, string> = new Map([
@@ -211,7 +223,7 @@ export class Scanner {
     const { depth } = parent
     const rel = parent.prefix + name
     const wanted = parent.wanted?.children.get(name)
-    if (this.#options.wanted !== undefined && isFar(stat, wanted)) {
+    if (this.#options.wanted !== undefined && isCheaperToRewrite(stat, wanted)) {
       await removeTree(file, this.#options.scratchDir)
       return undefined
     }
@@ -277,8 +289,8 @@ export class Scanner {
   }
 
   #hasReliableTimes({ ctimeNs }: BigIntStats): boolean {
-    const { putBackToMs, hasTrueTimes = true } = this.#options
-    const mayRepeat = putBackToMs !== undefined && trustAt(putBackToMs, ctimeNs) !== 'always'
+    const { rewoundToMs, hasTrueTimes = true } = this.#options
+    const mayRepeat = rewoundToMs !== undefined && trustAt(rewoundToMs, ctimeNs) !== 'always'
     return hasTrueTimes && !mayRepeat
   }
 
@@ -341,7 +353,7 @@ export class Scanner {
     }
   }
 
-  /** A file with several names becomes a file of its own: copies of the state on other nodes have no hard links. */
+  /** Replaces a hard link by a separate file, because copies of the state on other nodes have no hard links. */
   async #normaliseFile(file: string, rel: string, stat: BigIntStats): Promise<BigIntStats> {
     if (stat.nlink > 1n && this.#options.normalise === 'all') {
       this.#countBytes(Number(stat.size))

@@ -1,4 +1,11 @@
-/** What scans remember of a directory tree: its hash tree, and the stat data that prove a file unchanged. */
+/**
+ * The scan cache: a directory's Merkle tree, together with the stat data that each file had when it was hashed. A scan
+ * skips a file whose stat data are unchanged.
+ *
+ * Timestamps are coarse, so a file that is written again just after it was hashed can keep its timestamps. Git calls
+ * this "racily clean". Each file therefore has a `trust`, which says whether its stat data prove anything.
+ */
+
 import type { BigIntStats } from 'node:fs'
 import { Pacer } from '../disk/pacer.js'
 import { updateDir } from '../tree/directory.js'

@@ -1,3 +1,8 @@
+/**
+ * Uses inotify to make a scan's cost independent of the number of untouched files. This file manages the inotify
+ * instance, its budget of watches, and the fallback to full scans. dir-watch.ts tracks the single entries.
+ */
+
 import fs from 'node:fs'
 import type { Logger } from 'pino'
 import { errorCodeOf, messageOf } from '../../base/thrown.js'
@@ -21,7 +26,7 @@ export class Watcher {
   readonly #share: number
   #session: Session | undefined
   #scans = 0
-  /** The first scan adds no watches, because a starting node is in a hurry and a command scans only once. */
+  /** The first scan adds no watches, because a starting node should not be delayed and a command scans only once. */
   #startAt = 2
   /** Lowered when the user runs out of watches. */
   #watchesMax = Number.POSITIVE_INFINITY

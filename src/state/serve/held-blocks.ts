@@ -1,3 +1,8 @@
+/**
+ * A temporary file for blocks that a commit is about to overwrite, but that a peer or a backup still needs because it
+ * is reading an older root. Blocks are addressed by hash, and the file does not survive a restart.
+ */
+
 import fs from 'node:fs'
 import path from 'node:path'
 import type { Hash } from '../../model/index.js'
@@ -17,7 +22,7 @@ interface HeldBlock {
   roots: Set<Hash>
 }
 
-/** Blocks of former states in a file of bounded size, each for as long as one of the roots that need it is held. */
+/** Keeps each block until no root that needs it is held any more. The size of the file is bounded. */
 export class HeldBlocks {
   readonly #file: string
   readonly #maxBytes: number
@@ -44,7 +49,7 @@ export class HeldBlocks {
     return block !== undefined
   }
 
-  /** False when there is no room. */
+  /** Stores a block for `roots`. Returns false if there is no room. */
   add(hash: Hash, bytes: Uint8Array, roots: readonly Hash[]): boolean {
     const pages = Math.ceil(bytes.length / PAGE_BYTES)
     let at = this.#free.get(pages)?.pop()
@@ -59,7 +64,7 @@ export class HeldBlocks {
     return true
   }
 
-  /** The bytes as they are in the file; undefined when the block is not here. */
+  /** Returns the block without verifying it, or undefined if it is not stored. */
   read(hash: Hash): Uint8Array | undefined {
     const block = this.#blocks.get(hash)
     if (block === undefined) return undefined

@@ -1,3 +1,8 @@
+/**
+ * Copying a state takes longer than a ledger, so a root must stay readable after newer ones are committed. This file
+ * decides which roots are held for that purpose: a lease that each request renews, with bounds against abuse.
+ */
+
 import { BoundedMap } from '../../base/collections/index.js'
 import type { Hash } from '../../model/index.js'
 import type { DirNode } from '../tree/tree.js'
@@ -41,7 +46,7 @@ export class HeldRoots {
     return this.#roots.has(root)
   }
 
-  /** The tree of a held root, which is held for this copier too from here on. */
+  /** Returns the tree of a held root, and starts or renews this copier's lease on it. */
   find(root: Hash, copier: Copier): DirNode | undefined {
     const held = this.#roots.get(root)
     if (held !== undefined) this.#note(held, copier)

@@ -1,3 +1,8 @@
+/**
+ * Finds the blocks that a write to the snapshot will destroy, so that they can first be saved for readers of older
+ * roots.
+ */
+
 import type { Hash } from '../../model/index.js'
 import type { Change } from '../tree/changes.js'
 import { blockCount, blockHash, type DirNode, type FileNode, findNode, hasBlock, type TreeNode } from '../tree/tree.js'

@@ -1,3 +1,5 @@
+/** Reads a byte range of a snapshot file. The file may be changing, so the caller verifies the bytes by their hash. */
+
 import fs from 'node:fs'
 import { isNotAFile } from '../disk/errors.js'
 import { readAt } from '../disk/file-io.js'

@@ -1,3 +1,12 @@
+/**
+ * The serving side of state transfer: answers peers' requests for chunks of the last agreed state, and pins states for
+ * backups.
+ *
+ * Commits change the snapshot's files in place, while a peer needs one root for its whole copy. Copy-on-write solves
+ * that: before a write, the blocks that held roots still need are saved (held-roots.ts and held-blocks.ts). Every chunk
+ * is verified against its hash before it is served, so a race or damage yields a missing chunk and never a wrong one.
+ */
+
 import fs from 'node:fs'
 import path from 'node:path'
 import type { Hash } from '../../model/index.js'
@@ -25,7 +34,7 @@ import { readPart } from './read-part.js'
 
 /** The most blocks in a single read. */
 const RUN_BLOCKS_MAX = 64
-/** Weight of a chunk for the pacer: it looks at the clock after each. */
+/** The pacer's weight for one chunk, which makes it read the clock after each. */
 const WANT_STEPS = 32
 
 /** Held roots are evicted when their old blocks exceed this size. */
@@ -33,10 +42,7 @@ const HELD_BYTES_MAX = 256 * 1024 * 1024
 /** This node itself. */
 const SELF: Copier = { name: '', isMember: true }
 
-/**
- * Serves the last agreed state to peers. A root stays readable while a peer keeps requesting it, because the blocks that
- * it needs are set aside before the snapshot's files change.
- */
+/** Reads chunks of the last agreed state, and of older roots for as long as a peer keeps requesting them. */
 export class SnapshotReader {
   readonly #snapshot: Snapshot
   readonly #held: HeldRoots
@@ -80,12 +86,12 @@ export class SnapshotReader {
     return this.#snapshot.dir
   }
 
-  /** The chunk, checked against its hash, or undefined when this node does not have (or no longer has) it. */
+  /** Returns the verified chunk, or undefined if this node does not have it. */
   async readChunk(root: Hash, want: ChunkWant): Promise<Uint8Array | undefined> {
     return (await this.readChunks(root, [want]))[0]
   }
 
-  /** Several chunks of one root, in their order; as `readChunk`. Blocks that follow each other are read at once. */
+  /** Like `readChunk` for several chunks of one root. Adjacent blocks are read with one system call. */
   readChunks(root: Hash, wants: readonly ChunkWant[], copier = SELF): Promise<(Uint8Array | undefined)[]> {
     const work = this.#readChunks(root, wants, copier).finally(() => this.#reading.delete(work))
     this.#reading.add(work)
@@ -113,7 +119,7 @@ export class SnapshotReader {
     })
   }
 
-  /** Only for the store's `pin`, which sees to it that the files hold the committed state and are not being written. */
+  /** Only for the store's `pin`, which ensures that the files hold the committed state and are not being written. */
   pinWritten(): PinnedState {
     const file = path.join(this.#pinnedDir, String(this.#pinCount++))
     const pinned: PinnedState = new PinnedState(this.#snapshot, file, () => this.#pinned.delete(pinned))
@@ -158,14 +164,14 @@ export class SnapshotReader {
   async #findTree(root: Hash, copier: Copier): Promise<DirNode | undefined> {
     const held = this.#held.find(root, copier)
     if (held !== undefined) return held
-    // The root that is being written is asked for just then, as it is the newest.
+    // Peers ask for the newest root, which may be in the middle of being written.
     await this.#snapshot.writing
     const { isReadable, tree } = this.#snapshot
     if (root !== this.#snapshot.root || !isReadable) return undefined
     return this.#held.find(root, copier) ?? (this.#held.hold(root, tree, copier) ? tree : undefined)
   }
 
-  /** Blocks of one file that follow each other. */
+  /** Reads adjacent blocks of one file, and falls back on the saved blocks for those that were overwritten. */
   async #readRun(file: string, node: FileNode, run: readonly ChunkWant[]): Promise<(Uint8Array | undefined)[]> {
     const start = run[0]!.index * BLOCK_BYTES
     const length = Math.min(run.length * BLOCK_BYTES, node.size - start)
@@ -187,7 +193,7 @@ export class SnapshotReader {
     return bytes !== undefined && isChunk(want, bytes) ? bytes : undefined
   }
 
-  /** Before the snapshot changes: puts aside the blocks that held roots still need. */
+  /** Runs before the snapshot changes, and saves the blocks that held roots still need. */
   async #preserve(changes: readonly Change[]): Promise<void> {
     this.#held.dropOld()
     if (this.#held.size === 0) return
@@ -234,7 +240,7 @@ function isReadable(want: ChunkWant): boolean {
   return [want.level, want.index, want.bytes].every((value) => Number.isSafeInteger(value) && value >= 0)
 }
 
-/** The wants from `first` on that ask for blocks of one file in their order. */
+/** Returns the wants from `first` on that ask for adjacent blocks of one file. */
 function takeRun(wants: readonly ChunkWant[], first: number, node: FileNode): ChunkWant[] {
   const { path: file, index } = wants[first]!
   const run = [wants[first]!]

@@ -1,4 +1,9 @@
-/** A ledger changes a few bytes here and there. Only those enter the journal, and the snapshot and replicas after it. */
+/**
+ * Writes a ledger's changes to the journal as a byte-level delta. A scan finds changes in blocks of 64 KiB, but a
+ * ledger usually alters only a few bytes of each. Every changed block is therefore compared with its committed content,
+ * and only the differing runs are recorded.
+ */
+
 import type { FileWrites } from '../../system/file-writes.js'
 import { toStateError } from '../disk/errors.js'
 import { BLOCK_BYTES } from '../disk/limits.js'

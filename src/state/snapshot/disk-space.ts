@@ -1,3 +1,8 @@
+/**
+ * Decides whether the disk has room for a commit and for the journal, so that a contract's growth fails one execution
+ * instead of stopping the node. It also explains to the operator what has run out after ENOSPC or EDQUOT.
+ */
+
 import fs from 'node:fs'
 import path from 'node:path'
 import { causesOf, isOverQuota } from '../../base/thrown.js'
@@ -11,7 +16,7 @@ const RESERVE_BYTES = 64 * MIB
 const RESERVE_PART = 1 / 20
 /** The unit of `blocks` in stat data. */
 const SECTOR_BYTES = 512
-/** Small changes lie in the journal and in the snapshot. */
+/** A small change is stored twice: in the journal and in the snapshot. */
 const SMALL_COPIES = 2
 /** The journal takes at most this fraction of the space that is free beyond the reserve. */
 const JOURNAL_SHARE = 1 / 4
@@ -43,7 +48,7 @@ export function hasAmpleRoom(stateDir: string, bytes: number): boolean {
  * @param from the snapshot's tree
  * @param to the tree in `stateDir`
  */
-export async function findLackOfRoom(from: DirNode, to: DirNode, stateDir: string): Promise<string | null> {
+export async function checkRoomForCommit(from: DirNode, to: DirNode, stateDir: string): Promise<string | null> {
   const { free, reserve } = measureRoom(stateDir)
   const changes = await planChanges(from, to)
   const large = new Set<unknown>(largeChanges(changes))
@@ -78,8 +83,8 @@ const NO_BYTES = 16 * MIB
 const PLENTY_BYTES = 1024 ** 3
 
 /**
- * Tells the operator what has run out and what helps. The system reports a full disk, a lack of inodes and other limits
- * alike, so the file system is examined.
+ * Returns a message that says what has run out and what helps. The system reports a full disk, a lack of inodes and
+ * other limits alike, so the file system is examined.
  *
  * @param place a path on that file system, which need not exist
  */

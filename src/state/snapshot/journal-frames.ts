@@ -1,4 +1,11 @@
-/** The format of the state's journal: a header, and frames. A frame's payload is the length of a head, the head as JSON, and data. */
+/**
+ * The on-disk format of the state's write-ahead journal (journal.ts): a header with a random salt and the starting
+ * root, followed by checksummed frames.
+ *
+ * A frame's payload is the length of a JSON head, that head, and data. It holds one operation, one mark that ends a
+ * group of operations, or several runs. A run is a range of bytes to write within one block of a file.
+ */
+
 import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
 import { blake3, CHECKSUM_BYTES, checksumOf } from '../../crypto/index.js'
@@ -16,7 +23,7 @@ export const HEADER_BYTES = MAGIC.length + SALT_BYTES + 32 + SUM_BYTES
 /** Length of the payload, checksum. */
 export const FRAME_HEAD_BYTES = 4 + SUM_BYTES
 export const FRAME_BYTES_MAX = BLOCK_BYTES + 6 * (PATH_BYTES_MAX + LINK_BYTES_MAX) + 1024
-/** Frames are read many at once, because a buffer and a system call for each cost more than its bytes. */
+/** Frames are read in large batches, because a buffer and a system call for each cost more than its bytes. */
 const READ_BYTES = 256 * 1024
 
 /** Ends a group of operations: from here on the snapshot stands for `root`. */
@@ -46,7 +53,7 @@ export interface Frame {
   end: number
 }
 
-/** A replay takes about as long for a frame as for four runs. */
+/** Estimates the cost of replaying an entry. An entry with its own frame takes about as long as four runs. */
 export const stepsOf = (entry: Entry): number => (entry.kind === 'block' ? 1 : 4)
 
 export function createHeader(root: Hash): { salt: Buffer; bytes: Buffer } {
@@ -76,7 +83,7 @@ export function sumOfFrame(salt: Buffer, position: number, payload: Uint8Array):
   return checksumOf(salt, place, payload)
 }
 
-/** Frames in order until one is incomplete or damaged. */
+/** Yields the frames in order, until one is incomplete or damaged. */
 export async function* readFrames(fd: number, salt: Buffer, start: number, readAt = readAtSync): AsyncGenerator<Frame> {
   const read = readAhead(fd, readAt)
   const pacer = new Pacer()
@@ -97,7 +104,8 @@ export async function* readFrames(fd: number, salt: Buffer, start: number, readA
 /** Returns a reader for rising positions. It gives undefined where the file has too few bytes. */
 function readAhead(fd: number, readAt: typeof readAtSync): (at: number, length: number) => Buffer | undefined {
   const { size } = fs.fstatSync(fd)
-  let [chunk, start] = [Buffer.alloc(0), 0]
+  let chunk = Buffer.alloc(0)
+  let start = 0
   return (at, length) => {
     if (at + length > start + chunk.length) {
       const buffer = Buffer.allocUnsafe(Math.max(length, Math.min(READ_BYTES, size - at)))

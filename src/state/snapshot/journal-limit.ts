@@ -2,12 +2,14 @@ import { isJournalTooLarge } from './disk-space.js'
 
 /** A larger journal is checkpointed and emptied. */
 const JOURNAL_BYTES_MAX = 64 * 1024 * 1024
-/** So is one with more steps, whose replay would delay the start after a power cut by seconds. */
+/** A journal with more steps (see `stepsOf`) is emptied too, because its replay would delay a restart by seconds. */
 const JOURNAL_STEPS_MAX = 250_000
 /** The free space is measured again when the journal has grown by this much. */
 const JOURNAL_GROWTH_BYTES = 64 * 1024
 
-/** Says when the state's journal must be emptied. */
+/**
+ * Decides when the state's write-ahead journal must be checkpointed: by its size, its replay cost and the free space.
+ */
 export class JournalLimit {
   readonly #dir: string
   /** The journal's size when the disk last had room for it. */

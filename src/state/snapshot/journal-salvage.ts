@@ -1,8 +1,9 @@
 /**
- * Saves the sound groups that follow damage in the state's journal.
+ * Recovers the intact groups that follow damage in the state's write-ahead journal. A group is the list of operations
+ * that turns one state root into the next, and ends with a mark that names that root.
  *
  * An ordinary read ends at the first bad frame, because that is what a torn write looks like. But the snapshot has
- * usually taken in the damaged group long ago, and the later groups hold results that this node has signed. Frames can
+ * usually applied the damaged group long ago, and the later groups hold results that this node has signed. Frames can
  * be found again after the damage, since each checksum covers the salt and the frame's position.
  *
  * - A group is kept only if none of its operations can be missing, and only with all groups between it and the snapshot.
@@ -68,7 +69,8 @@ async function salvage(file: string, found: SnapshotJournal | undefined, files: 
     const damaged = new DamagedJournal(fd)
     const root = rootOf(files.tracked.node)
     const kept = chooseGroups(await damaged.readGroups(root), root, () => found?.hasLost(root) ?? false)
-    const [first, last] = [kept[0], kept.at(-1)]
+    const first = kept[0]
+    const last = kept.at(-1)
     if (first === undefined || last === undefined || (found !== undefined && last.end < damaged.firstDamage))
       return false
     const draft = path.join(files.scratchDir, 'salvaged-journal')
@@ -143,7 +145,7 @@ class DamagedJournal {
       this.firstDamage = Math.min(this.firstDamage, at)
       const next = await this.#findFrame(at + 1)
       if (next === undefined) break
-      // A mark holds nothing that its neighbours do not tell.
+      // The damaged frame may have been a mark, whose content can be inferred from its neighbours.
       const marks: Mark[] = [open.base, snapshotRoot].map((root) => ({ kind: 'commit', root }))
       if (next.commits !== undefined) marks.push({ kind: 'result', base: open.base, root: next.commits })
       const isAfterResult = groups.at(-1)?.isCommitted === false && open.start === at
@@ -193,7 +195,7 @@ class DamagedJournal {
     )
   }
 
-  /** Finds the next sound frame, and the root that it commits, if any. */
+  /** Finds the next intact frame, and the root that it commits, if any. */
   async #findFrame(from: number): Promise<{ at: number; commits: Hash | undefined } | undefined> {
     for (let start = from + HEAD_AT; start < this.#size; start += WINDOW_BYTES) {
       const window = this.#read(start, Math.min(WINDOW_BYTES + HEAD_START.length, this.#size - start))

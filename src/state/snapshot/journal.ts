@@ -1,3 +1,16 @@
+/**
+ * The snapshot's write-ahead (redo) journal. It is a sequence of groups, each of which holds the file operations of one
+ * ledger.
+ *
+ * A group is open while it is appended. `preserve` ends it with a result mark and syncs it, before the network has
+ * agreed. A commit mark then makes it part of the agreed state, or `discard` truncates it. Only the last group can lack
+ * its commit mark.
+ *
+ *     header(A)  operations  result(A, B)  commit(B)  operations  result(B, C)
+ *
+ * This journal has the committed root B and the preserved root C. journal-frames.ts has the encoding.
+ */
+
 import fs from 'node:fs'
 import { promisify } from 'node:util'
 import { replaceFile } from '../../base/durable-file.js'
@@ -37,9 +50,8 @@ export interface PreservedGroup {
 }
 
 /**
- * The write-ahead journal of the snapshot: groups of operations, each closed by the root that they lead to. Only the
- * last group can lack its commit mark. A frame's checksum covers the file's salt and the frame's position, so a torn
- * write or old bytes are never taken for a group.
+ * A frame's checksum covers the file's salt and the frame's position, so a torn write or stale bytes are never mistaken
+ * for a group.
  */
 export class SnapshotJournal {
   readonly #file: string
@@ -50,7 +62,7 @@ export class SnapshotJournal {
   preserved: PreservedGroup | undefined
   /** What a replay would cost, by `stepsOf`. */
   steps = 0
-  /** Where the group begins that was committed last since the file was opened. */
+  /** The offset of the last group that was committed since the file was opened. */
   lastStart = HEADER_BYTES
   /** The end of the last committed group. */
   #end: number
@@ -58,7 +70,7 @@ export class SnapshotJournal {
   #at: number
   readonly #pending = Buffer.allocUnsafeSlow(WRITE_BYTES + 2 * (FRAME_HEAD_BYTES + FRAME_BYTES_MAX))
   #pendingBytes = 0
-  /** Where the frame begins, among the pending bytes, that takes further runs. */
+  /** The offset in `#pending` of the unfinished frame to which runs are being added. */
   #runsAt: number | undefined
   /** The commit mark that no sync has followed yet. After a failed sync it has to be written again. */
   #unsyncedMark: { at: number; bytes: Buffer; isLost: boolean } | undefined
@@ -126,7 +138,7 @@ export class SnapshotJournal {
     return new SnapshotJournal(file, fs.openSync(file, 'r+'), salt, root, HEADER_BYTES)
   }
 
-  /** True if the file, as it was opened, goes on with bytes that are no frame. */
+  /** True if the file, when it was opened, had bytes after its last valid frame. */
   get hasUnreadableRest(): boolean {
     return fs.fstatSync(this.#fd).size > this.#readUntil
   }
@@ -174,7 +186,8 @@ export class SnapshotJournal {
   /** Commits the preserved group. Until the next sync, a power cut can make it a preserved group again. */
   commitPreserved(root: Hash): void {
     this.#encode({ kind: 'commit', root })
-    const [at, bytes] = [this.#at, Buffer.from(this.#pending.subarray(0, this.#pendingBytes))]
+    const at = this.#at
+    const bytes = Buffer.from(this.#pending.subarray(0, this.#pendingBytes))
     this.#pendingBytes = 0
     // If this fails, the next try overwrites the torn mark.
     for (let done = 0; done < bytes.length; ) done += fs.writeSync(this.#fd, bytes, done, undefined, at + done)
@@ -235,7 +248,7 @@ export class SnapshotJournal {
     return this.operations(this.#end, this.#tail)
   }
 
-  /** True if damaged groups that led to `root` follow the last complete group. */
+  /** True if the unreadable rest of the file holds a possibly damaged commit mark for `root`. */
   hasLost(root: Hash): boolean {
     const frame = Buffer.alloc(FRAME_BYTES_MAX)
     const mark = frame.subarray(0, encodeHead({ kind: 'commit', root }, frame, 0))
@@ -270,7 +283,7 @@ export class SnapshotJournal {
     return this.#isReplaced
   }
 
-  /** Forgets all groups: the snapshot is on the disk as `root`. Durable when it returns. */
+  /** Durably empties the journal. The caller must have synced the snapshot at `root`. */
   async reset(): Promise<void> {
     this.#isReplaced = true
     const next = await SnapshotJournal.create(this.#file, this.root)

@@ -1,3 +1,9 @@
+/**
+ * Large new or rewritten files would be written twice if they went through the journal. They are instead copied to the
+ * scratch directory and synced ("staged" or "prepared"), and the journal records only a rename. This file also checks
+ * that nothing has changed between the scan and the commit.
+ */
+
 import { randomUUID } from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'

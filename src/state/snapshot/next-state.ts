@@ -1,4 +1,8 @@
-/** The two ways in which a state comes to the snapshot: scanned in the state directory, or copied from peers. */
+/**
+ * Describes the two sources of the snapshot's next state, a scan of the state directory or a copy from peers, and
+ * supplies the content of a scanned state's changes to the journal.
+ */
+
 import fs from 'node:fs'
 import path from 'node:path'
 import type { KnownChange } from '../scan/own-writes.js'
@@ -14,9 +18,9 @@ export interface InstallPlan {
   /** The snapshot's tree when the changes were planned. */
   from: DirNode
   changes: readonly Change[]
-  /** Path of a change -> the prepared file, as the journal names it. */
+  /** Maps the path of a large change to its prepared file, by the name that the journal uses. */
   staged: ReadonlyMap<string, string>
-  /** Path of a file that the state directory lacks -> a second prepared file, in the same form. */
+  /** Maps the path of a file that the state directory lacks to a second prepared file for that directory. */
   duplicates: ReadonlyMap<string, string>
   /** Reads the content of changes without a prepared file. */
   readBlock: BlockReader

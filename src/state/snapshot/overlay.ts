@@ -1,3 +1,9 @@
+/**
+ * Merges the writes of several ledgers in memory, like a write-back cache. The snapshot reads through an overlay while
+ * its files lag behind the commits, and replicas use one to catch up. A byte that many ledgers changed is then written
+ * only once.
+ */
+
 import { BLOCK_BYTES } from '../disk/limits.js'
 import type { Change, Operation } from '../tree/changes.js'
 
@@ -15,7 +21,7 @@ interface Run {
 }
 
 interface OverlaidFile {
-  /** The file below counts up to here. Beyond that it has been cut off, and zeros lie between the runs. */
+  /** This many leading bytes of the underlying file are still valid. The rest is zeros, apart from the runs. */
   keptBytes: number
   size: number
   /** By the block's index. The runs of a block do not overlap. */
@@ -24,7 +30,7 @@ interface OverlaidFile {
 
 /** The content that operations would give to the files of a directory. It holds each byte once, however often it was written. */
 export class Overlay {
-  /** Of all operations that were added. */
+  /** The sum of `weightOf` over all operations that were added. */
   weight = 0
   readonly #files = new Map<string, OverlaidFile>()
 
@@ -56,7 +62,8 @@ export class Overlay {
     bytes.fill(0, keptBytes)
     const start = position % BLOCK_BYTES
     for (const { offset, data } of file.blocks.get((position - start) / BLOCK_BYTES) ?? []) {
-      const [from, to] = [Math.max(start, offset), Math.min(start + bytes.length, offset + data.length)]
+      const from = Math.max(start, offset)
+      const to = Math.min(start + bytes.length, offset + data.length)
       if (from < to) bytes.set(data.subarray(from - offset, to - offset), from - start)
     }
     return true

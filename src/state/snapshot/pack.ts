@@ -11,7 +11,8 @@ const HEAD_BYTES = 32 + 4
 const SMALL_BYTES = 8 * 1024
 
 /**
- * An append-only file of fetched chunks, from which an interrupted copy resumes. Each read verifies the chunk's hash.
+ * An append-only file of the chunks that a state transfer has fetched from peers, addressed by hash. An interrupted
+ * transfer resumes from it. It is never synced, so each read verifies the chunk's hash.
  */
 export class ChunkPack {
   readonly #file: string
@@ -40,7 +41,7 @@ export class ChunkPack {
     }
   }
 
-  /** Chunks in the pack; more than one state's when a copy went on to a newer root. */
+  /** The number of chunks. They may belong to several states if a copy has moved on to a newer root. */
   get count(): number {
     return this.#places.size
   }

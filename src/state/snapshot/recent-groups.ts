@@ -1,3 +1,8 @@
+/**
+ * Keeps the journal's newest groups (the file operations of one ledger each) in memory, so that a replica that is a few
+ * ledgers behind can apply the same small writes instead of copying whole blocks.
+ */
+
 import type { Hash } from '../../model/index.js'
 import type { Operation } from '../tree/changes.js'
 import { Overlay } from './overlay.js'
@@ -13,7 +18,7 @@ export interface Group {
   weight: number
 }
 
-/** The journal's newest groups, from which replicas take what has changed. Only the last is kept until one has asked. */
+/** Until a replica has asked for the first time, only the last group is kept. */
 export class RecentGroups {
   readonly #groups: Group[] = []
   #weight = 0

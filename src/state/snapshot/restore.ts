@@ -1,3 +1,8 @@
+/**
+ * Copies content from the snapshot back into the contract's state directory, for a rollback, after a crash, or after a
+ * state was copied from peers. state-directory.ts works out which changes are needed.
+ */
+
 import { randomUUID } from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'

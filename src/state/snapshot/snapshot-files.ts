@@ -1,3 +1,8 @@
+/**
+ * The file tree of the snapshot, the node's private copy of the last agreed state. This class reads, writes and syncs
+ * the files, and remembers their hashes. snapshot.ts decides when, in step with the journal.
+ */
+
 import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
@@ -28,8 +33,8 @@ export class SnapshotFiles {
   readonly dir: string
   readonly scratchDir: string
   tracked: TrackedDir
-  /** Counts the starts and the ends of writing, so it is odd in between. */
-  writeMarks = 0
+  /** A seqlock counter. It is incremented before and after each write, and so is odd during one. */
+  writeSequence = 0
   readonly #metaDir: string
   readonly #unreadable: UnreadableFiles
   /** Paths that were written since the last sync. */
@@ -97,7 +102,7 @@ export class SnapshotFiles {
     const fetchedDir = stagingDir(this.#metaDir)
     const writer = new TreeWriter({ dir: this.dir, scratchDir: this.scratchDir, fetchedDir, repeat })
     this.close()
-    this.writeMarks++
+    this.writeSequence++
     try {
       for await (const operation of operations) {
         if (!this.#unreadable.isEmpty && replacesEntry(operation)) await this.#unreadable.setAside(operation.path)
@@ -107,12 +112,12 @@ export class SnapshotFiles {
     } catch (error) {
       throw toStateError(error, 'writing the snapshot of the state')
     } finally {
-      this.writeMarks++
+      this.writeSequence++
       writer.close()
     }
   }
 
-  /** The writes have made the files equal to `tree`. */
+  /** Records that the writes have made the files equal to `tree`. */
   async adopt(tree: DirNode): Promise<void> {
     this.tracked = await adoptTree(this.dir, tree, this.tracked, undefined)
   }
@@ -124,7 +129,7 @@ export class SnapshotFiles {
     this.#touched.add(file).add(path.dirname(file))
   }
 
-  /** @param isAll nothing is known to be on the disk */
+  /** Syncs the written files, or all files if `isAll` is set because none is known to be durable. */
   async sync(isAll: boolean): Promise<void> {
     if (isAll) await visitWritten(undefined, this.tracked, this.dir, (file) => this.#touched.add(file))
     await syncPaths(this.dir, this.#touched)

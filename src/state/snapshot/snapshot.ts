@@ -1,3 +1,22 @@
+/**
+ * The last agreed state, kept durable at the cost of one fsync per ledger. It consists of a second directory tree (the
+ * files) and a write-ahead journal of what has changed since that tree was last synced.
+ *
+ * - A group is the journal's list of operations that turns one root into the next.
+ * - A group is preserved when it is durable but not yet agreed. The node does that before it signs a result.
+ * - A commit appends a commit mark, and adds the group to an overlay in memory. The files then lag behind.
+ * - A write-back applies the overlay to the files. A checkpoint syncs the files and empties the journal.
+ *
+ * Invariants:
+ * - At most one group is preserved, and it is the last one.
+ * - The files change only after the commit mark is durable, because the journal has no undo records.
+ * - Operations are idempotent, so replaying the journal repairs any mix of old and new bytes. The root is recomputed
+ *   after a replay, and a mismatch marks the snapshot as damaged.
+ *
+ * For example, the files hold root A, the journal has committed B and preserved C, and the power fails. `open` replays
+ * the group of B into the files, and offers C as `preservedRoot`, since the network may have agreed on it.
+ */
+
 import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
@@ -23,21 +42,18 @@ const SUSPECTS_MAX = 1000
 export interface SnapshotOptions {
   metaDir: string
   log: Logger
-  /** What a former scan of the snapshot saw. */
+  /** The scan cache of the snapshot from the saved index, if there is one. */
   known: TrackedDir | undefined
 }
 
-/** Hears of changes, so that it can keep former states readable. */
+/** Is notified before the files change, so that it can keep older states readable. */
 export interface SnapshotObserver {
   /** True if the files have to hold this root before they hold a later one. */
   needs(root: Hash): boolean
   beforeWrite(changes: readonly Change[]): Promise<void>
 }
 
-/**
- * The last agreed state: a second directory tree, and a journal of what has changed since that tree was synced. The
- * files follow the commits when `writeBack` is called. docs/development/storage.md explains why a crash loses nothing.
- */
+/** Calls that write must not overlap, which `StateStore` ensures. See also docs/development/storage.md. */
 export class Snapshot {
   readonly dir: string
   readonly scratchDir: string
@@ -84,7 +100,7 @@ export class Snapshot {
       if (journal.hasUnreadableRest) {
         await aside.copy('state-journal', journal.readRest(), 'the end of the journal of the state cannot be read')
       }
-      await snapshot.#settle(found === undefined)
+      await snapshot.#recover(found === undefined)
     } catch (error) {
       journal.close()
       throw error
@@ -135,9 +151,9 @@ export class Snapshot {
     return !this.#damaged && !this.#behind
   }
 
-  /** Null while the files are written or damaged. */
+  /** A seqlock counter for the files. Null while they are being written, or are damaged. */
   get revision(): number | null {
-    return this.isIntact && this.#files.writeMarks % 2 === 0 ? this.#files.writeMarks : null
+    return this.isIntact && this.#files.writeSequence % 2 === 0 ? this.#files.writeSequence : null
   }
 
   /** Makes a scanned state and all commits before it durable, in place of any state that was preserved earlier. */
@@ -189,7 +205,7 @@ export class Snapshot {
     await this.#writeLastGroup(next, plan.changes)
   }
 
-  /** Gives up the preserved state. */
+  /** Discards the preserved group and its prepared files. */
   async discard(): Promise<void> {
     const hasFiles = this.#journal.preserved !== undefined && this.#preserved === undefined
     this.#preserved = undefined
@@ -199,7 +215,7 @@ export class Snapshot {
 
   /** Makes the files hold the committed state, without syncing them. */
   async writeBack(): Promise<void> {
-    await this.#catchUp()
+    await this.#finishFailedWrite()
     await this.#writeOverlay()
   }
 
@@ -226,7 +242,7 @@ export class Snapshot {
       await this.#files.scan(this.written)
     }
     if (this.root === this.#journal.root) {
-      if (this.#damaged) await this.#makeSound()
+      if (this.#damaged) await this.#declareIntact()
       return isAltered
     }
     if (!this.#damaged) this.#warnOfDamage(this.#journal.root)
@@ -234,7 +250,7 @@ export class Snapshot {
     return false
   }
 
-  /** The committed state is `root`, which the journal no longer leads to. */
+  /** Records that `root` is committed although the damaged journal no longer leads to it. */
   async noteLostCommits(root: Hash): Promise<void> {
     await this.writeBack()
     this.#warnOfDamage(root)
@@ -245,15 +261,15 @@ export class Snapshot {
   /** Accepts the current files as the committed state if they have this root. */
   async accept(root: Hash): Promise<boolean> {
     if (this.root !== root || this.#behind) return false
-    if (this.#damaged) await this.#makeSound()
+    if (this.#damaged) await this.#declareIntact()
     return true
   }
 
   /** Makes the files durable and empties the journal, unless a preserved state needs it. */
   async checkpoint(): Promise<void> {
     await this.#writeOverlay()
-    const isNeedless = this.#journal.size > 0 && this.#journal.preserved === undefined
-    if (isNeedless && this.isIntact) await this.#restartJournal(this.#journal.root)
+    const canEmpty = this.#journal.size > 0 && this.#journal.preserved === undefined
+    if (canEmpty && this.isIntact) await this.#restartJournal(this.#journal.root)
   }
 
   close(): void {
@@ -262,7 +278,7 @@ export class Snapshot {
   }
 
   async #repair(): Promise<void> {
-    await this.#catchUp()
+    await this.#finishFailedWrite()
     if (this.#suspects.size > 0) await this.check()
   }
 
@@ -277,8 +293,8 @@ export class Snapshot {
     const journal = this.#journal
     // Older groups must not be replayed before this one in two cases. A prepared file can be moved only once, and
     // changes after damage apply to the files as they are now.
-    const isWanted = journal.size > 0 && (content.staged.size > 0 || this.#limit.isReached(journal))
-    if (journal.needsReset || this.#damaged || isWanted) {
+    const mustEmpty = journal.size > 0 && (content.staged.size > 0 || this.#limit.isReached(journal))
+    if (journal.needsReset || this.#damaged || mustEmpty) {
       await this.#restartJournal(journal.root, new Set(content.staged.values()))
     }
     const readOld = (file: string, position: number, bytes: Uint8Array): boolean => {
@@ -309,7 +325,7 @@ export class Snapshot {
     const writing = this.#write(next, changes, this.#journal.operations(this.#journal.lastStart))
     this.writing = writing.catch(() => undefined)
     await writing
-    if (this.#damaged) await this.#makeSound()
+    if (this.#damaged) await this.#declareIntact()
   }
 
   async #write(next: DirNode, changes: readonly Change[], operations: Iterable<Operation> | AsyncIterable<Operation>) {
@@ -327,8 +343,8 @@ export class Snapshot {
     this.#behind = false
   }
 
-  /** Carries out what an I/O error left undone. */
-  async #catchUp(): Promise<void> {
+  /** Completes a write that an I/O error has interrupted, by replaying the journal. */
+  async #finishFailedWrite(): Promise<void> {
     if (!this.#behind) return
     await this.#replay()
     await this.#files.scan(undefined)
@@ -342,12 +358,13 @@ export class Snapshot {
     await this.#files.write(this.#journal.operations(start), true)
   }
 
-  async #settle(isNew: boolean): Promise<void> {
+  /** Crash recovery: brings the files to the last committed root, and checks the preserved group. */
+  async #recover(isNew: boolean): Promise<void> {
     const journal = this.#journal
     if (this.root !== journal.root && journal.hasLost(this.root)) {
       // The groups before the damage would undo those after it.
       this.#options.log.warn({ root: this.root }, 'the journal of the state is damaged, the snapshot is complete')
-      await this.#makeSound()
+      await this.#declareIntact()
     } else journal.abort()
     if (!isNew && this.root !== journal.root) {
       // After a kill, the files mostly lag by a few commits only.
@@ -380,11 +397,12 @@ export class Snapshot {
   }
 
   /** Declares the current files to be the committed state. */
-  async #makeSound(): Promise<void> {
+  async #declareIntact(): Promise<void> {
     await this.#restartJournal(this.root)
     this.#damaged = false
   }
 
+  /** Syncs the files, and replaces the journal by an empty one that begins at `root`. */
   async #restartJournal(root: Hash, keep?: ReadonlySet<string>): Promise<void> {
     await this.#writeOverlay()
     // After damage nothing is known to be on the disk.

@@ -10,7 +10,10 @@ const AHEAD_BYTES = 16 * BLOCK_BYTES
 /** Scattered changes often lie in a few neighbouring blocks. */
 const READS_BEFORE_AHEAD = 4
 
-/** Reads blocks out of the files of a directory; the last file stays open, as blocks are mostly read in order. */
+/**
+ * Reads blocks from the files of a directory, and verifies each against its hash in the Merkle tree. Blocks are mostly
+ * read in order, so the last file stays open and sequential reads trigger read-ahead.
+ */
 export class BlockSource {
   readonly #dir: string
   #path: string | undefined
@@ -26,8 +29,8 @@ export class BlockSource {
   }
 
   /**
-   * Block `index` of `path`, or undefined when what is there is not the block of `node`: missing, changed, damaged.
-   * The bytes are only good until the next read. One read at a time.
+   * Returns block `index` of `path`, or undefined if it is missing, damaged or differs from that of `node`. The bytes
+   * are valid only until the next read, and calls must not overlap.
    */
   async read(path: string, node: FileNode, index: number): Promise<Uint8Array | undefined> {
     let bytes: Uint8Array | undefined
@@ -49,7 +52,7 @@ export class BlockSource {
     return readAtSync(this.#fd, bytes, 0) === size ? bytes : undefined
   }
 
-  /** Blocks that are asked for in order are read many at once. */
+  /** Reads ahead once several blocks have been requested in order. */
   async #readAhead(node: FileNode, index: number): Promise<Uint8Array | undefined> {
     const start = index * BLOCK_BYTES
     const length = blockLength(node.size, index)

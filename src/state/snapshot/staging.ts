@@ -1,3 +1,8 @@
+/**
+ * While a state is copied from peers, its large files are assembled in a staging directory, as their blocks arrive in
+ * any order. Once they are complete and synced, the commit renames them into the snapshot.
+ */
+
 import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
@@ -25,20 +30,20 @@ const FLUSH_FILES_MAX = 256
 const NAME = /^[0-9a-f]{32}\.[0-9a-f]{16}$/
 const KEY_DIGITS = 32
 
-/** What a staged file holds, as it was read again after a restart. */
+/** A staged file that an earlier copy has left, with the hashes of its current content. */
 export interface FoundFile {
   name: string
   node: FileNode
 }
 
-/** A file of the wanted state that is put together out of its blocks. */
+/** A file of the target state that is being assembled. */
 export interface StagedFile {
   readonly path: string
   readonly node: FileNode
   readonly name: string
   /** The content that an earlier copy left. Only differing blocks must be written. */
   readonly found: FileNode | undefined
-  /** Bytes that need not be written because of it. */
+  /** The bytes that `found` saves from being written. */
   readonly foundBytes: number
   /** True once the file exists with its final size. */
   isMade: boolean
@@ -120,7 +125,7 @@ export class StagingArea {
     return { path: at, node, name, found: found?.node, foundBytes, isMade: false, written, duplicate }
   }
 
-  /** Writes checked blocks that follow each other, from `first` on. */
+  /** Writes adjacent verified blocks, from block `first` on. */
   async write(file: StagedFile, first: number, blocks: Uint8Array[]): Promise<void> {
     const isNew = !file.isMade
     const fd = this.#open(file)
@@ -135,7 +140,7 @@ export class StagingArea {
     if (this.#unsyncedBytes >= FLUSH_BYTES) this.#flushSoon()
   }
 
-  /** Makes sure that the files are there, whole, and on the disk. */
+  /** Checks that every block was written, and makes the files durable. */
   async finish(files: readonly StagedFile[]): Promise<void> {
     const pacer = new Pacer()
     for (const file of files) {
@@ -246,7 +251,7 @@ function keyOf(at: string): string {
   return blake3(Buffer.from(at)).toString('hex', 0, KEY_DIGITS / 2)
 }
 
-/** Opens a file for writing, makes it when it is not there, and gives it its size. */
+/** Opens or creates a file for writing, and truncates or extends it to `size` if that is given. */
 function openSized(full: string, size: number | undefined): number {
   const fd = fs.openSync(full, O_RDWR | O_CREAT | O_NOFOLLOW, 0o600)
   if (size === undefined) return fd

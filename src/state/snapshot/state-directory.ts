@@ -1,3 +1,8 @@
+/**
+ * The store's handle on the directory in which the contract works. It scans the directory for its Merkle root, keeps
+ * the scan cache between ledgers, and restores the directory from the snapshot for a rollback or after a crash.
+ */
+
 import type { Logger } from 'pino'
 import { SetAside } from '../../base/set-aside.js'
 import type { Hash } from '../../model/index.js'
@@ -33,7 +38,7 @@ export interface StateDirectoryOptions {
   metaDir: string
   snapshot: Snapshot
   indexCache: IndexCache
-  /** What a former scan of the directory saw. */
+  /** The scan cache of the directory from the saved index, if there is one. */
   known: TrackedDir | undefined
   watcher: Watcher | undefined
   hasTrueTimes: boolean
@@ -41,7 +46,7 @@ export interface StateDirectoryOptions {
   log: Logger
 }
 
-/** The directory that the contract writes to: what it holds, and its way back to the snapshot. Calls must not overlap. */
+/** Calls must not overlap, which `StateStore` ensures. */
 export class StateDirectory {
   readonly #options: StateDirectoryOptions
   readonly #dir: string
@@ -123,7 +128,7 @@ export class StateDirectory {
     }
   }
 
-  /** Throws when the file system gives back something else than `tree`, which was written. */
+  /** Rescans the directory after `tree` was written, and throws if the file system has altered it. */
   async checkKept(tree: DirNode): Promise<void> {
     if ((await this.#scanAll()) === rootOf(tree)) return
     const [change] = await planChanges(this.#tracked?.node ?? tree, tree)
@@ -136,7 +141,7 @@ export class StateDirectory {
   /** Like `tryScan`, but first puts the wanted state back if it is the preserved or the committed one. */
   async findOrRestore(wanted: Hash | undefined): Promise<Hash | undefined> {
     const isPreserved = wanted !== undefined && wanted === this.#snapshot.preservedRoot
-    // A result that changed nothing has no group, and a power cut can take its files all the same.
+    // A result that changed nothing has no group, but a power cut can still damage its files.
     const isKept = isPreserved || (wanted === this.#snapshot.root && this.#snapshot.isIntact)
     const found = await this.tryScan(isKept)
     if (found === wanted || !isKept) return found
@@ -190,11 +195,11 @@ export class StateDirectory {
   ): Promise<[TrackedDir, ScanStats]> {
     this.#scannedRoot = undefined
     this.#writes = options.writes
-    const putBackToMs = findClockRewind(this.#scannedAt)
+    const rewoundToMs = findClockRewind(this.#scannedAt)
     const scannedAt = readClocks()
-    if (putBackToMs !== undefined) this.#watcher?.reset()
+    if (rewoundToMs !== undefined) this.#watcher?.reset()
     const scanner = new Scanner({
-      putBackToMs,
+      rewoundToMs,
       dir: this.#dir,
       scratchDir: this.#snapshot.scratchDir,
       last: this.#tracked,

@@ -3,7 +3,7 @@ import path from 'node:path'
 import type { SetAside } from '../../base/set-aside.js'
 import type { Operation } from '../tree/changes.js'
 
-/** True if the operation does away with whatever is at its path. */
+/** True if the operation removes or replaces whatever is at its path. */
 export function replacesEntry(operation: Operation): operation is Exclude<Operation, { kind: 'block' }> {
   return operation.kind === 'file'
     ? operation.base !== 'patch'
@@ -11,8 +11,8 @@ export function replacesEntry(operation: Operation): operation is Exclude<Operat
 }
 
 /**
- * The files of a tree that its last scan could not read. They stay in place until something is about to replace them,
- * because a later read may succeed.
+ * The files of a tree that its last scan could not read (EIO). They stay in place, because a later read may succeed.
+ * When one is about to be replaced, it is moved to the set-aside folder, because it may be the last copy of its data.
  */
 export class UnreadableFiles {
   readonly #dir: string
@@ -34,7 +34,7 @@ export class UnreadableFiles {
     return this.#files.size === 0
   }
 
-  /** Call this before the entry at `replaced` is removed, or written anew. */
+  /** Call this before the entry at `replaced` is removed or replaced. */
   async setAside(replaced: string): Promise<void> {
     for (const file of this.#files) {
       if (file !== replaced && !file.startsWith(`${replaced}/`)) continue

@@ -21,7 +21,7 @@ export class Verifier {
   readonly #dir: string
   readonly #source: BlockSource
   readonly #paths: Iterator<string, undefined>
-  /** The file in which the pass stands, and its next block. */
+  /** The file that the pass has reached, and its next block. */
   #path: string | undefined
   #index = 0
 

@@ -1,12 +1,17 @@
+/**
+ * Commits reach only the journal and memory, and the snapshot's files are updated later, for many ledgers together.
+ * This timer triggers that write-back when the node is idle, or when the lag is too old or too large.
+ */
+
 import type { Logger } from 'pino'
 
-/** Beyond this lag, the files follow although ledgers keep coming. */
+/** Beyond this lag, the files are written even though ledgers keep coming. */
 const LAG_BYTES_MAX = 4 * 1024 * 1024
 const LAG_MS_MAX = 1000
-/** Without a commit for this long, the files follow too. */
+/** The files are also written after this long without a commit. */
 const IDLE_MS = 200
 
-/** Decides when the snapshot's files follow the commits, if no reader asks for it. */
+/** A reader of the snapshot can ask for a write-back earlier. */
 export class WriteBackTimer {
   readonly #writeBack: () => void
   /** When the oldest commit was made that the files may lack. */

@@ -1,3 +1,8 @@
+/**
+ * Applies file operations (tree/changes.ts) to a directory on disk. Journal replay, write-back, rollback and replicas
+ * all write through it. It does not sync.
+ */
+
 import { randomUUID } from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
@@ -15,7 +20,7 @@ export interface WriterOptions {
   dir: string
   /** Holds prepared and temporary files, on the same file system. */
   scratchDir: string
-  /** Same file system: holds prepared files whose name begins with "fetched/". */
+  /** Holds the prepared files whose names begin with "fetched/", on the same file system. */
   fetchedDir?: string
   /**
    * Set for a replay after a crash. Any operation may have been applied already, so parents are checked and created.
@@ -114,7 +119,7 @@ export class TreeWriter {
     stat: fs.Stats | undefined
   ): Promise<void> {
     if (stat?.isFile() && operation.base === 'patch') {
-      // A file with another name elsewhere (a reader's view) is left as it is there.
+      // A file with another hard link is copied first, so that the patch does not show under the other name.
       if (stat.nlink > 1) {
         const copy = path.join(this.#scratchDir, `patched-${randomUUID()}`)
         try {
@@ -138,7 +143,7 @@ export class TreeWriter {
   async #writeAt(position: number, data: Uint8Array): Promise<void> {
     const fd = this.#fd
     if (fd === undefined) throw new StateError('io', 'a block without a file')
-    // Writes to a large file may wait for the disk, so they leave the main thread. That would cost more than a few pages.
+    // A write to a large file may block, so it uses the thread pool, unless it has only a few pages.
     await writeAt(fd, data, position, this.#fileSize <= BLOCK_BYTES ? BLOCK_BYTES : BLOCK_BYTES / 4)
   }
 }

@@ -1,3 +1,9 @@
+/**
+ * The Merkle tree over the blocks of one file or directory listing (protocols/state.md). A "list" is an inner node with
+ * up to 1,024 hashes. In memory each list is split into "pieces" of 64 hashes, which versions of the file share, so
+ * that changing one block of a huge file copies and rehashes very little.
+ */
+
 import { blake3Hex } from '../../crypto/index.js'
 import type { Hash } from '../../model/index.js'
 import { LIST_FANOUT } from '../disk/limits.js'
@@ -106,14 +112,15 @@ export class BlockHashes {
     return new BlockHashes(count, lists, (this.#above ?? BlockHashes.NONE).with(lists.length, above))
   }
 
-  /** Yields, in order, the blocks that both have and whose hashes differ. Equal lists are not looked into. */
+  /** Yields, in order, the blocks that both have and whose hashes differ. Equal lists are skipped. */
   *differences(other: BlockHashes): Generator<number> {
     const count = Math.min(this.count, other.count)
     const lists = this.#above && other.#above ? this.#above.differences(other.#above) : [0]
     for (const list of lists) {
       const end = Math.min(count, (list + 1) * LIST_FANOUT)
       for (let first = list * LIST_FANOUT; first < end; first += PIECE_HASHES) {
-        const [a, b] = [this.#pieceOf(first)!, other.#pieceOf(first)!]
+        const a = this.#pieceOf(first)!
+        const b = other.#pieceOf(first)!
         if (a === b || a.equals(b)) continue
         for (let place = 0; place < Math.min(PIECE_HASHES, end - first); place++) {
           if (!isSameHash(a, b, place * HASH_BYTES)) yield first + place

@@ -1,3 +1,9 @@
+/**
+ * Computes the difference between two state trees, for commits, rollbacks, replicas and copies from peers. A `Change`
+ * names an entry that differs. An `Operation` is a step of bounded size that includes the data, and is what the journal
+ * stores and `TreeWriter` applies.
+ */
+
 import { blake3Hex } from '../../crypto/index.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
 import { Pacer } from '../disk/pacer.js'
@@ -26,7 +32,7 @@ export type Operation =
       path: string
       executable: boolean
       size: number
-      /** fresh: a new file of zeros; patch: what is there, cut or extended with zeros; staged: the prepared file. */
+      /** `fresh` creates a file of zeros, `patch` resizes the existing file, and `staged` renames a prepared one. */
       base: 'fresh' | 'patch' | 'staged'
       /** Name of the prepared file. */
       staged?: string
@@ -82,7 +88,7 @@ export function changedBytes(node: FileNode, base: FileNode | undefined): number
   return bytes
 }
 
-/** Content of new or mostly rewritten files that goes through the journal in one commit. */
+/** At most this many bytes of new or mostly rewritten files go through the journal in one commit. */
 const INLINE_BYTES_MAX = 8 * 1024 * 1024
 
 export type FileChange = Extract<Change, { kind: 'file' }>

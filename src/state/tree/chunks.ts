@@ -1,3 +1,8 @@
+/**
+ * A chunk is the unit in which peers transfer a state: the 40 bytes under the root, a list of hashes, or a block of a
+ * file or directory listing (protocols/state.md). This file names, sizes and verifies chunks.
+ */
+
 import { blake3Hex } from '../../crypto/index.js'
 import type { Hash } from '../../model/index.js'
 import { LIST_FANOUT } from '../disk/limits.js'
@@ -5,7 +10,7 @@ import { hashList } from './block-hashes.js'
 import { listingBlock } from './directory.js'
 import { blockCount, blockLength, decodeRootChunk, listDepth, ROOT_CHUNK_BYTES, type TreeNode } from './tree.js'
 
-/** Level of the chunk that a root is the hash of: size and content hash of the top listing. */
+/** The level of the root's own chunk, which holds the size and the content hash of the top listing. */
 export const ROOT_LEVEL = 255
 
 /**
@@ -36,7 +41,7 @@ export function isChunk(want: ChunkWant, bytes: Uint8Array): boolean {
   return bytes.length <= LIST_FANOUT * 32 && hashList([bytes]) === want.hash
 }
 
-/** Chunks of a level of content of `size` bytes. */
+/** Returns how many chunks one level has, for content of `size` bytes. */
 function chunkCount(size: number, level: number): number {
   let count = blockCount(size)
   for (let i = 0; i < level; i++) count = Math.ceil(count / LIST_FANOUT)

@@ -1,4 +1,9 @@
-/** Builds directory nodes. An update encodes only the changed pages of a listing, and hashes only the changed blocks. */
+/**
+ * Builds and updates the directory nodes of the Merkle tree. A directory's hash is that of its listing, the encoded
+ * list of its entries. For a huge directory, an update encodes only the changed pages of entries (name-map.ts), and
+ * hashes only the changed blocks of the listing.
+ */
+
 import { blake3Hex } from '../../crypto/index.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
 import { Pacer } from '../disk/pacer.js'

@@ -1,3 +1,8 @@
+/**
+ * The persistent sorted map that holds a directory's entries in the Merkle tree and in the scan cache. It is a flat
+ * array of immutable pages of up to 128 entries, like the leaves of a copy-on-write B-tree.
+ */
+
 import type { Pacer } from '../disk/pacer.js'
 
 /** A run of adjacent entries. A page is never empty and never changes. */
@@ -91,7 +96,10 @@ export class NameMap<V> {
         now.nextPage()
         continue
       }
-      const order = old.page === undefined ? 1 : now.page === undefined ? -1 : compareNames(old.name, now.name)
+      let order: number
+      if (old.page === undefined) order = 1
+      else if (now.page === undefined) order = -1
+      else order = compareNames(old.name, now.name)
       const name = order < 0 ? old.name : now.name
       const oldValue = order <= 0 ? old.take() : undefined
       const value = order >= 0 ? now.take() : undefined

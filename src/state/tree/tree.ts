@@ -1,3 +1,11 @@
+/**
+ * The Merkle tree of a state in memory, and its canonical encoding (protocols/state.md). A file is hashed in blocks of
+ * 64 KiB. A directory is encoded as a "listing" of its entries with their hashes, and is hashed like a file. The root,
+ * on which validators agree, is derived from the top listing.
+ *
+ * Nodes are immutable, so successive states share their unchanged subtrees, and comparisons can skip those.
+ */
+
 import { taggedHash, toHex } from '../../crypto/index.js'
 import type { Hash } from '../../model/index.js'
 import { StateError } from '../disk/errors.js'
@@ -5,10 +13,7 @@ import { BLOCK_BYTES, LINK_BYTES_MAX, LIST_FANOUT, NAME_BYTES_MAX } from '../dis
 import { BlockHashes, HASH_BYTES } from './block-hashes.js'
 import { NameMap } from './name-map.js'
 
-/**
- * The hash tree of a state; protocols/state.md has the format. Nodes never change once made, so that the trees of two
- * states share what they have in common and comparing two nodes by identity, then by hash, is enough.
- */
+/** A regular file. */
 export interface FileNode {
   readonly kind: 'file'
   readonly executable: boolean
@@ -53,7 +58,7 @@ const KIND_DIR = 2
 const KIND_LINK = 3
 const ROOT_DOMAIN = 'hp-p2p/state-root/1'
 export const NO_BLOCKS = BlockHashes.NONE
-/** Bytes of what a root is the hash of: the size and the content hash of the top listing. */
+/** The size of the root's preimage, which is the size and the content hash of the top listing. */
 export const ROOT_CHUNK_BYTES = 8 + HASH_BYTES
 
 export const EMPTY_DIR: DirNode = {
@@ -82,14 +87,14 @@ export function encodeRootChunk(dir: { size: number; hash: Hash }): Buffer {
   return bytes
 }
 
-/** Size and content hash of the top listing; undefined when `bytes` is not what `root` is the hash of. */
+/** Returns the size and content hash of the top listing, or undefined if `bytes` do not hash to `root`. */
 export function decodeRootChunk(root: Hash, bytes: Uint8Array): { size: number; hash: Hash } | undefined {
   if (bytes.length !== ROOT_CHUNK_BYTES || taggedHash(ROOT_DOMAIN, bytes) !== root) return undefined
   const view = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
   return { size: Number(view.readBigUInt64BE(0)), hash: view.toString('hex', 8) }
 }
 
-/** The root that the chunk of a root makes; undefined for bytes that are none. */
+/** Returns the root that a root chunk hashes to, or undefined if the bytes have the wrong length. */
 export function rootOfChunk(bytes: Uint8Array): Hash | undefined {
   return bytes.length === ROOT_CHUNK_BYTES ? taggedHash(ROOT_DOMAIN, bytes) : undefined
 }
@@ -126,12 +131,12 @@ export function hasBlock(found: FileNode | undefined, index: number, hash: Hash)
   return found !== undefined && index < blockCount(found.size) && blockHash(found, index) === hash
 }
 
-/** The hashes of all blocks, also of a single one, which its node does not keep apart. */
+/** Returns the hashes of all blocks, even for a node of one block, which stores no list. */
 export function blocksOf({ size, hash, blocks }: FileNode | DirNode): BlockHashes {
   return blockCount(size) === 1 ? BlockHashes.of(Buffer.from(hash, 'hex')) : blocks
 }
 
-/** What a node keeps of the hashes of its blocks. */
+/** Returns the hash fields of a node. Content of one block needs no list, because its hash is that of the block. */
 export function keepBlocks(blocks: BlockHashes): Pick<FileNode, 'hash' | 'blocks'> {
   return { hash: blocks.hash, blocks: blocks.count > 1 ? blocks : NO_BLOCKS }
 }
@@ -149,6 +154,12 @@ function entryBytes(name: string, node: TreeNode): number {
   return 2 + Buffer.byteLength(name) + (node.kind === 'link' ? 2 + Buffer.byteLength(node.target) : 8 + HASH_BYTES)
 }
 
+function kindOf(node: TreeNode): number {
+  if (node.kind === 'dir') return KIND_DIR
+  if (node.kind === 'link') return KIND_LINK
+  return node.executable ? KIND_EXECUTABLE : KIND_FILE
+}
+
 /** The listing of a directory, or a part of it: entries one after another in the order of their names. */
 export function encodeListing(children: Iterable<readonly [string, TreeNode]>): Buffer {
   let size = 0
@@ -156,8 +167,7 @@ export function encodeListing(children: Iterable<readonly [string, TreeNode]>): 
   const bytes = Buffer.allocUnsafe(size)
   let at = 0
   for (const [name, node] of children) {
-    bytes[at] =
-      node.kind === 'dir' ? KIND_DIR : node.kind === 'link' ? KIND_LINK : node.executable ? KIND_EXECUTABLE : KIND_FILE
+    bytes[at] = kindOf(node)
     const nameBytes = bytes.write(name, at + 2)
     bytes[at + 1] = nameBytes
     at += 2 + nameBytes
@@ -235,7 +245,7 @@ export function decodeListing(
 
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** The text that the bytes are in UTF-8; undefined when they are not valid UTF-8. */
+/** Decodes UTF-8, or returns undefined if the bytes are invalid. */
 export function decodeText(bytes: Uint8Array): string | undefined {
   try {
     return strictUtf8.decode(bytes)
@@ -244,7 +254,7 @@ export function decodeText(bytes: Uint8Array): string | undefined {
   }
 }
 
-/** What is wrong with the name of an entry; undefined when it is fine. */
+/** Returns the problem with an entry's name, or undefined if it is valid. */
 export function checkName(name: string): string | undefined {
   if (name === '') return 'it is empty'
   if (name === '.' || name === '..') return 'it is a reference to a directory'

@@ -1,3 +1,5 @@
+/** The types and helpers that the files of this folder share to bind C functions through the FFI package koffi. */
+
 import { errnoName } from '../../base/thrown.js'
 import type { SystemName } from './constants.js'
 import type { Libc } from './types.js'
@@ -15,7 +17,7 @@ export interface CLibrary {
   addressOf: (bytes: Uint8Array) => bigint
 }
 
-/** How one call is made from functions of the C library. Throws when one of them is missing. */
+/** For each call of `Libc`, a factory that builds it from C functions. It throws if one of them is missing. */
 export type Binders = { [Name in keyof Libc]: (c: CLibrary) => Libc[Name] }
 
 /** Binds an optional function, and returns null if it is missing. */
@@ -28,7 +30,7 @@ export function bindOptional<T>(bind: () => T): T | null {
 }
 
 export function bindFcntl(c: CLibrary): (fd: number, command: number, value: number) => number {
-  // A fixed third argument is quicker, because koffi prepares each call of a variadic function anew.
+  // A fixed third argument is quicker, because koffi prepares a variadic function again for each call.
   if (c.system === 'linux') return c.func('int fcntl(int fd, int command, int value)')
   // Apple's ARM64 passes variadic arguments on the stack, and fixed ones in registers.
   const fcntl = c.func('int fcntl(int fd, int command, ...)')

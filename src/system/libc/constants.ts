@@ -1,4 +1,4 @@
-/** The constants of the C headers that the portable calls use. A test compares them with the machine's own headers. */
+/** Constants from the C headers of Linux and macOS. A test compares them with the machine's own headers. */
 
 /** These have the same value on Linux and macOS. */
 export const POSIX = {

@@ -1,8 +1,13 @@
+/**
+ * Binds Linux's calls for files and descriptors, such as sealed memory files, close-on-exec, statx and read-ahead.
+ * types.ts documents each call.
+ */
+
 import { closeSync, existsSync, openSync, readdirSync, writeSync } from 'node:fs'
 import { type Binders, bindFcntl, bindOptional, type CLibrary, systemError } from './binding.js'
 import { POSIX } from './constants.js'
 
-// Values of Linux on every architecture that Node runs on.
+// These constants of Linux are the same on every architecture that Node.js runs on.
 const MFD_CLOEXEC = 0x1
 const MFD_ALLOW_SEALING = 0x2
 const MFD_NOEXEC_SEAL = 0x8
@@ -84,7 +89,7 @@ export const files: Pick<
     }
   },
 
-  // statx(2): a tenth of what fs.fstat costs.
+  // statx(2) costs a tenth of what fs.fstat does.
   lookAt: (c) => {
     const statx = c.func('int statx(int dir, const void *path, int flags, unsigned int mask, _Out_ uint8_t *facts)')
     const facts = Buffer.alloc(256)
@@ -92,8 +97,10 @@ export const files: Pick<
     const readNumber = (offset: number) => facts.readUInt32LE(offset) + facts.readUInt32LE(offset + 4) * 2 ** 32
     return (fd) => {
       if (statx(fd, noPath, AT_EMPTY_PATH, STATX_WANTED, facts) !== 0) return null
-      // Seconds and nanoseconds of the change, in one number that holds both exactly for a week.
-      const [size, blocks, mode] = [readNumber(40), readNumber(48), facts.readUInt16LE(28)]
+      const size = readNumber(40)
+      const blocks = readNumber(48)
+      const mode = facts.readUInt16LE(28)
+      // The ctime's seconds are cut to 20 bits, so that one number holds them and the nanoseconds exactly.
       return { size, blocks, mode, changed: (readNumber(96) % 2 ** 20) * 1e9 + facts.readUInt32LE(104) }
     }
   }

@@ -1,4 +1,8 @@
-/** Sockets and pipes for the portable way. */
+/**
+ * Binds the sockets and pipes between the node and a contract with POSIX calls only, for the POSIX fallback on systems
+ * such as macOS. On Linux, sockets.ts overrides most of them. types.ts documents each call.
+ */
+
 import { constants } from 'node:os'
 import { type Binders, bindFcntl, type CLibrary, systemError } from './binding.js'
 import { CONSTANTS, POSIX } from './constants.js'
@@ -42,7 +46,7 @@ export const posixSockets: Pick<
     }
   },
 
-  // The portable way uses this call only on streams, where 0 bytes are the end.
+  // The POSIX fallback uses this call only on streams, where 0 bytes are the end.
   receive: (c) => {
     const receive = bindReceive(c)
     return (fd, buffer) => {
@@ -67,7 +71,7 @@ export const posixSockets: Pick<
         // The reads of a datagram socket can be ended only through that socket itself, so the node keeps its copy.
         onStarted: () => (isOneWay ? ends.closeTheirs() : undefined),
         receive: (buffer) => {
-          // The peer is asked for first, because it may send a last message and close between two calls.
+          // The peer is checked first, because it may send a last message and close between two calls.
           const wasGone = isPeerGone()
           const received = receive(ends.ours, buffer)
           return received.kind === 'nothing' && wasGone ? { kind: 'closed' } : received
@@ -80,7 +84,7 @@ export const posixSockets: Pick<
   }
 }
 
-/** Returns a function that tells whether every copy of the socket's other end is closed. */
+/** Returns a function that reports whether every copy of the socket's other end is closed. */
 type WatchPeer = (fd: number) => () => boolean
 
 /** macOS disconnects a datagram socket when its peer is closed. */

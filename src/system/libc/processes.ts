@@ -1,3 +1,8 @@
+/**
+ * Binds posix_spawn, waitpid and related calls, with which the node starts a contract in its own session, with exactly
+ * the given descriptors, and reaps it. types.ts documents each call.
+ */
+
 import { type Binders, bindFcntl, bindOptional, type CLibrary, systemError } from './binding.js'
 import { CONSTANTS, DARWIN, POSIX } from './constants.js'
 
@@ -119,7 +124,7 @@ export const processes: Pick<Binders, 'spawn' | 'adoptOrphans' | 'wait' | 'waitF
 
 const bindWaitpid = (c: CLibrary) => c.func('int waitpid(int pid, _Out_ int *status, int options)')
 
-/** A shell that goes into the directory and becomes the program. */
+/** Where posix_spawn cannot change the directory, a shell does so and then executes the program. */
 const enterDir = (dir: string, file: string, args: string[]): string[] => [
   '/bin/sh',
   ...['-c', 'cd "$0" && exec "$@"', dir, file, ...args]

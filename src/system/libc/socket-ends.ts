@@ -2,14 +2,15 @@ import { closeSync } from 'node:fs'
 
 export type Pair = [number, number]
 
-/** Owns both ends of a socket pair, and closes each only once: a closed descriptor's number may be another file's. */
+/** Owns both ends of a socket pair, and closes each only once: a closed descriptor's number may have been reused. */
 export class SocketEnds {
   readonly ours: number
   readonly theirs: number
   readonly #open: Set<number>
 
   constructor(pair: Pair) {
-    ;[this.ours, this.theirs] = pair
+    this.ours = pair[0]
+    this.theirs = pair[1]
     this.#open = new Set(pair)
   }
 

@@ -1,3 +1,9 @@
+/**
+ * Binds Linux's sockets and pipes between the node and a contract or its launcher. Node.js has no API for
+ * SOCK_SEQPACKET, which keeps message boundaries, or for passing descriptors with SCM_RIGHTS. types.ts documents each
+ * call.
+ */
+
 import { constants } from 'node:os'
 import { type Binders, type CLibrary, systemError } from './binding.js'
 import { LINUX, POSIX } from './constants.js'
@@ -7,7 +13,7 @@ const { AF_UNIX, SOCK_STREAM, POLLIN, SHUT_WR } = POSIX
 const { EINTR, EAGAIN, EPIPE, ECONNRESET } = constants.errno
 const { MSG_DONTWAIT, SOL_SOCKET } = LINUX
 
-// Values of Linux on every architecture that Node runs on.
+// These constants of Linux are the same on every architecture that Node.js runs on.
 const SOCK_SEQPACKET = 5
 const CLOEXEC = 0o2000000
 const MSG_TRUNC = 0x20
@@ -65,7 +71,7 @@ export const sockets: Pick<Binders, SocketCall | 'openPipe'> = {
           if (errno === EINTR || errno === ECONNRESET) continue
           return { kind: errno === EAGAIN ? 'nothing' : 'closed' }
         }
-        // 0 is the end, or an empty message. One at a time: there may be no end of them.
+        // 0 means end of file or an empty message. Empty messages are returned one by one, as a peer may flood them.
         return isOver(fd) ? { kind: 'closed' } : { kind: 'message', size }
       }
     }
@@ -101,10 +107,10 @@ export const sockets: Pick<Binders, SocketCall | 'openPipe'> = {
   }
 }
 
-/** Whether nothing more can come from the other end and nothing that has content waits. */
+/** Binds a test for end of file: the other end has stopped writing, and no bytes are queued. */
 function bindIsOver(c: CLibrary): (fd: number) => boolean {
   const poll = c.func('int poll(_Inout_ uint8_t *fds, unsigned long count, int timeoutMs)')
-  // Declared with a fixed third argument: koffi prepares each call of a variadic function anew (0.1 ms). On Linux both
+  // Declared with a fixed third argument: koffi prepares a variadic function for each call (0.1 ms). On Linux both
   // kinds of call pass a pointer the same way.
   const ioctl = c.func('int ioctl(int fd, unsigned long request, _Out_ int *value)')
   return (fd) => {

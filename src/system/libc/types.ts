@@ -1,3 +1,5 @@
+/** The interface of the C library calls that the node makes through FFI. ../libc.ts binds them. */
+
 /** The result of polling a message socket. */
 export type Received =
   /** `size` may be larger than the buffer: the rest of the message is lost. */
@@ -57,7 +59,7 @@ export interface Libc {
   seal(fd: number): void
   /** Marks every descriptor from 3 close-on-exec, including inherited descriptors. */
   protectDescriptors(): void
-  /** Returns null if the file cannot be examined. */
+  /** A cheaper fstat. Returns null if the file cannot be examined. */
   lookAt(fd: number): FileFacts | null
   /** Starts to read these bytes of a file from the disk, unless they are in memory, and does not wait for them. */
   prefetch(fd: number, offset: number, bytes: number): void
@@ -68,8 +70,8 @@ export interface Libc {
   /** One message of at least a byte, with copies of descriptors. Never blocks. Throws an error with the system's code. */
   send(fd: number, bytes: Uint8Array, fds: readonly number[]): Sent
   /**
-   * Starts a process in a session of its own, with all signals as by default; the index in `stdio` is its descriptor,
-   * the value ours. Returns its pid, for `wait`. Throws an error with the system's code.
+   * Starts a process in a new session, with default signal handling. Our descriptor `stdio[n]` becomes its descriptor
+   * n. Returns its pid, for `wait`. Throws an error with the system's code.
    */
   spawn(file: string, args: string[], env: Record<string, string>, dir: string, stdio: readonly number[]): number
   /** This process's hard limit, which no child can raise. A huge number means that there is none. */
@@ -78,7 +80,7 @@ export interface Libc {
   adoptOrphans(isOn: boolean): void
   /** Returns the status of wait(2), or null while the child runs. Each exit is reported only once. */
   wait(pid: number): number | null
-  /** Asks for all that have ended in a process group and are children of this process: none of them stays as a zombie. */
+  /** Reaps the children of this process that have exited in a process group. Never blocks. */
   waitForGroup(group: number): void
 }
 

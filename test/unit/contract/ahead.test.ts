@@ -42,7 +42,7 @@ async function whenHeld(dir: string): Promise<number> {
       if (!/node|python/.test(readlinkSync(`/proc/${pid}/exe`))) return false
       const both = statusOf(pid) + statusOf(init)
       if (!/^State:\tt.*^State:\tS/ms.test(both)) return false
-      // The two are not read at one instant. Equal counts of context switches show that neither has run since the last look.
+      // The two are not read at one instant. Equal counts of context switches show that neither has run since the last poll.
       lastSeen = String(both.match(/^(Pid|\w+_ctxt_switches):.*/gm))
       return lastSeen === before
     } catch {

@@ -89,7 +89,7 @@ describe('the fdlist interface', () => {
   })
 
   for (const [name, make, needed] of scripts)
-    it(`serves 1,000 users at once: ${name}`, { ...needed, timeout: 120_000 }, async () => {
+    it(`serves 1,000 users in one execution: ${name}`, { ...needed, timeout: 120_000 }, async () => {
       const runner = makeRunner(make())
       const users = Array.from({ length: 1000 }, (_, index) => (index % 3 === 0 ? [] : [`USER ${index}`]))
       for (const seq of [1, 2]) {
@@ -107,7 +107,7 @@ describe('the fdlist interface', () => {
     delete process.env.HP_TEST_SECRET
     expect(outcome.reason).toBeNull()
     const seen = JSON.parse(textOf(outcome))
-    // 0..2, the party line, two users; Python's own look at the folder is the one more.
+    // 0..2, the party line, two users; and one that Python opens to list the folder.
     const fds = Object.entries<string>(seen.fds).filter(([, target]) => !target.startsWith('/proc/'))
     expect(fds.map(([fd]) => Number(fd)).sort((a, b) => a - b)).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8])
     expect(

@@ -44,7 +44,7 @@ describe('a watched path', WATCHES, () => {
     return { at, path, host }
   }
 
-  // A mount anywhere on the machine at this moment rightly causes a look.
+  // A mount anywhere on the machine at this moment rightly causes a recheck.
   it('is not looked at while only its neighbours and its content change', { retry: 3 }, () => {
     const { at, host } = makeWay()
     for (const name of ['a/new', 'c/new', 'c/cfg/new']) fs.writeFileSync(at(name), '')

@@ -262,7 +262,7 @@ describe('log files', () => {
     expect(existsSync(path('contract.stdout.log.3'))).toBe(false)
     expect(statSync(path('contract.stdout.log')).mode & 0o777).toBe(0o600)
   })
-  it('are made anew when an operator has removed them with their directory', async () => {
+  it('are recreated when an operator has removed them with their directory', async () => {
     const runner = makeRunner('/bin/sh', { args: ['-c', 'echo out'] })
     const log = join(runner.dir, 'log')
     expect((await runner.execute(makeExecution([], 1))).status).toBe('ok')

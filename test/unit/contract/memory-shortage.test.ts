@@ -8,7 +8,7 @@ import { makeDir, makeExecution, makeRunner, textOf, until } from './helpers.js'
 
 const scoreOf = (pid: number | string) => readFileSync(`/proc/${pid}/oom_score_adj`, 'utf8').trim()
 
-/** Tells the score of the contract, of a child, and of one that left the contract's group and lost its parent. */
+/** Prints the score of the contract, of a child, and of one that left the contract's group and lost its parent. */
 const TELL = `
 read -r list
 mine=$(cat /proc/$$/oom_score_adj)

@@ -60,7 +60,7 @@ describe.each(['on', 'off'] as const)('SIGKILL with the sandbox %s', (mode) => {
   })
 })
 
-// Go ignores SIGXCPU too. Linux's ps counts whole seconds, so on the portable way the kernel strikes before the watchdog.
+// Go ignores SIGXCPU too. Linux's ps counts whole seconds, so under the POSIX fallback the kernel strikes before the watchdog.
 it('fails a run that the kernel kills at the limit of CPU time', async () => {
   const { shell, runner } = makeNode({ isPortable: true })
   await shell(`[ -e begun ] || exec touch begun; ${ANSWER}; trap '' XCPU; while :; do :; done`)

@@ -512,7 +512,7 @@ describe('DiskUsage', () => {
       becomeOtherUser()
       const usage = new DiskUsage(dir)
       const limit = 1024 * 1024
-      // With the clock stopped, one look completes a count however busy the machine is.
+      // With the clock stopped, one poll completes a count however busy the machine is.
       const clock = vi.spyOn(performance, 'now').mockReturnValue(0)
       onCleanup(() => clock.mockRestore())
       // Root's, which shows nothing to others.
@@ -541,7 +541,7 @@ describe('LogFile', () => {
     expect(readFileSync(join(dir, 'log', 'x.log'), 'utf8')).toBe('text')
   })
 
-  it('is made anew when the contract took the right to write it away', () => {
+  it('is recreated when the contract took the right to write it away', () => {
     const dir = makeDir()
     chownSync(dir, OTHER_USER, -1)
     becomeOtherUser()
@@ -579,7 +579,7 @@ describe('LogFile', () => {
   })
 })
 
-it('the watchdog goes on when a look fails', async () => {
+it('the watchdog keeps running when a poll fails', async () => {
   const measure = () => sumUsage([])
   const check = vi.fn(() => 'disk limit')
   check.mockImplementationOnce(() => {

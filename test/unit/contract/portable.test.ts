@@ -46,7 +46,7 @@ it('reads what ps prints on macOS and on Linux', () => {
   ])
 })
 
-it('the portable way refuses to start if a sandbox is required', async () => {
+it('the POSIX fallback refuses to start if a sandbox is required', async () => {
   const runner = makeRunner('/bin/sh', { isPortable: true, sandbox: { mode: 'on' } })
   await expect(runner.start()).rejects.toMatchObject({
     code: 'sandbox-missing',
@@ -54,7 +54,7 @@ it('the portable way refuses to start if a sandbox is required', async () => {
   })
 })
 
-describe('the portable way', () => {
+describe('the POSIX fallback', () => {
   const shell = (script: string, limits = {}) =>
     makeRunner('/bin/bash', { args: ['-c', script], isPortable: true, limits })
 

@@ -44,7 +44,7 @@ describe.for(WAYS)('a resident program, by $name', ({ name, needs, options, lack
     expect(await run(';', { timeMs: 600_000, program: plain })).toBe('plain')
   })
 
-  it('starts anew for each ledger on a cold node', needs, async () => {
+  it('restarts for each ledger on a cold node', needs, async () => {
     const { run } = makeResident({ keepsResident: false })
     expect([await run(), await run()]).toEqual(['1', '1'])
   })
@@ -97,7 +97,7 @@ describe.for(WAYS)('a resident program, by $name', ({ name, needs, options, lack
     // The node knows the program's processes from an earlier ledger, and must notice the new one.
     await run(`${spawn('exec sleep 1000')}`)
     await run(`${spawn(script)}; ${grow}`)
-    // A running child would write thousands of bytes between two looks.
+    // A running child would write thousands of bytes between two polls.
     let [size, looks] = [-1, 0]
     await until(() => {
       looks = statSync(ticks).size === size ? looks + 1 : 0
@@ -119,14 +119,14 @@ describe.for(WAYS)('a resident program, by $name', ({ name, needs, options, lack
       expect(await run(code)).toBe('1 hidden')
     })
 
-    it('starts anew before what it leaves in /tmp fails a ledger', needs, async () => {
+    it('restarts before what it leaves in /tmp fails a ledger', needs, async () => {
       const { run } = makeResident({ limits: { tmpBytes: 10 * 1024 * 1024 } })
       const litter = 'fs.appendFileSync("/tmp/litter", Buffer.alloc(2 * 1024 * 1024))'
       for (const count of ['1', '2', '3', '4', '1', '2']) expect(await run(litter)).toBe(count)
     })
   }
 
-  // The portable way reads the whole state after each ledger.
+  // The POSIX fallback reads the whole state after each ledger.
   if (!name.includes('portable')) {
     it(
       'starts anew if it keeps a state file mapped for writing',
@@ -148,7 +148,7 @@ time.sleep(600)`
     )
   }
 
-  it('starts anew if it answers without reading its frames', needs, async () => {
+  it('restarts if it answers without reading its frames', needs, async () => {
     const script = `printf 'output ${USER} 1\\nxdone - 0\\n' >&4; exec sleep 600`
     const runner = makeRunner('/bin/sh', { ...options(), args: ['-c', script], settings: ['resident=true'] })
     for (const seq of [1, 2]) {

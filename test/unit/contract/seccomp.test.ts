@@ -16,7 +16,10 @@ const buildParts = (architecture: Architecture) =>
   )
 const FILTERS = { x64: buildParts('x64'), arm64: buildParts('arm64') }
 
-/** Returns the verdict on a call, which must be the same under the whole filter and under the launcher's two parts. */
+/**
+ * Returns the filter's action for a call, which must be the same under the whole filter and under the launcher's two
+ * parts.
+ */
 function judge(architecture: Architecture, number: number, args: number[] = [], audit = AUDIT[architecture]): number {
   const [whole, inherited, rest, byTracer, tracing] = FILTERS[architecture].map((program) =>
     interpret(program, number, args, audit)

@@ -64,7 +64,7 @@ describe.for(WAYS)('$name', ({ needs, options, lacksPs, isSandboxed }) => {
       }
     })
 
-    it('sends all messages of a contract that ends at once, and fails one that is too long', async () => {
+    it('sends all messages of a contract that exits immediately, and fails one that is too long', async () => {
       expect((await execute(shell('for n in {1..300}; do printf $n >&4; done'))).nplMessages).toBe(300)
       const tooLong = await execute(node('fs.writeSync(4, Buffer.alloc(131073))'))
       expect(tooLong.reason).toBe('party line message of more than 131072 bytes')

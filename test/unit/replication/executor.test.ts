@@ -151,7 +151,7 @@ class Rig {
           return rig.committed
         },
         scan: async () => ({ root: rig.#scanned }),
-        findLackOfRoom: async () => null,
+        checkRoomForCommit: async () => null,
         preserve: async () => {},
         commit: async (root: Hash) => {
           rig.committed = root
@@ -357,8 +357,8 @@ it('trouble of the machine after an execution is no result of it', async () => {
     const scan = async () => {
       throw new StateError('io', 'too many open files')
     }
-    const [findLackOfRoom, commit, rollback] = [async () => null, async () => {}, async () => rootAfter(0)]
-    const state = { committedRoot: rootAfter(0), scan, findLackOfRoom, commit, rollback, preserve: commit }
+    const [checkRoomForCommit, commit, rollback] = [async () => null, async () => {}, async () => rootAfter(0)]
+    const state = { committedRoot: rootAfter(0), scan, checkRoomForCommit, commit, rollback, preserve: commit }
     new Rig({ state, onExecuted, onFatal })
   })
   expect(fatal.message).toBe('too many open files')
@@ -584,7 +584,7 @@ describe('many ledgers that were missed', () => {
     const state = {
       committedRoot: rootAfter(0),
       scan: async () => ({ root: rootAfter(300) }),
-      findLackOfRoom: async () => null,
+      checkRoomForCommit: async () => null,
       preserve: async () => {},
       commit: async () => {},
       rollback: async () => {
@@ -675,7 +675,7 @@ it('a copy that the end of the node cuts off is not tried again', async () => {
   const state = {
     committedRoot: rootAfter(9),
     scan: vi.fn(),
-    findLackOfRoom: vi.fn(),
+    checkRoomForCommit: vi.fn(),
     preserve: vi.fn(),
     commit: vi.fn(),
     rollback: vi.fn()

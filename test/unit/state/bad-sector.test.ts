@@ -5,7 +5,7 @@ import { Sandbox } from './helpers.js'
 
 /** Reading these files fails as where a sector of the disk is bad; another file in their place is sound. */
 const bad = new Set<string>()
-/** Numbers of inodes are given again at once. */
+/** Inode numbers are reused immediately. */
 const nameOf = ({ ino, birthtimeMs }: fs.Stats) => `${ino} ${birthtimeMs}`
 
 describe('a file that the disk cannot read', () => {

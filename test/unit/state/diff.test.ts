@@ -36,7 +36,7 @@ describe('comparing states', { timeout: 60_000 }, () => {
     expect(await diff()).toMatchObject({ isEqual: true, differences: [], total: 0, fetchedBytes: 0 })
   })
 
-  it('tells what differs, and fetches only listings of directories that do', async () => {
+  it('reports what differs, and fetches only listings of directories that do', async () => {
     there.write('new', 'new')
     there.write('dir of theirs/x', 'x')
     here.write('mine', 'mine')
@@ -65,7 +65,7 @@ describe('comparing states', { timeout: 60_000 }, () => {
     expect(fetchedBytes).toBeLessThan(2000)
   })
 
-  it('bounds the list and tells how many there are', async () => {
+  it('bounds the list and reports how many there are', async () => {
     for (let i = 0; i < 500; i++) there.write(`many/${i}`, 'other')
     expect(await diff({ maxDifferences: 10 })).toMatchObject({ total: 500 })
     expect((await diff({ maxDifferences: 10 })).differences).toHaveLength(10)

@@ -162,7 +162,7 @@ describe('a full disk', { ...needs('root, to mount a file system', isAllowed), t
         expect(() => fs.appendFileSync(path.join(stateDir(), name), zeros)).toThrow('ENOSPC')
         if (isScanned) {
           await store.scan()
-          expect(await store.findLackOfRoom()).toMatch(/^lack of disk space/)
+          expect(await store.checkRoomForCommit()).toMatch(/^lack of disk space/)
         }
         expect(await store.rollback()).toBe(root)
         await expectState(root)

@@ -37,7 +37,7 @@ describe('room for the commit of a state', needs('root, to mount a file system',
 
   async function examine(): Promise<string | null> {
     await store.scan()
-    return await store.findLackOfRoom()
+    return await store.checkRoomForCommit()
   }
 
   async function commit(): Promise<void> {
@@ -56,7 +56,7 @@ describe('room for the commit of a state', needs('root, to mount a file system',
     expect(await examine()).toBeNull()
   })
 
-  it('is missing where a large file was written anew in its place', async () => {
+  it('is missing where a large file was rewritten in its place', async () => {
     write('large', 24 * MB)
     await commit()
     write('large', 24 * MB, 2)

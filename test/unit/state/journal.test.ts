@@ -24,7 +24,7 @@ it('brings a snapshot from any state on the way to the last root of the journal,
         const roots: string[] = []
         for (const [round, step] of steps.entries()) {
           for (const one of step) mutate(box.stateDir, one)
-          // Too large for the journal: it goes through a prepared file, and the journal starts anew.
+          // Too large for the journal: it goes through a prepared file, and the journal is emptied.
           if (withLarge && round === 0) box.write('large/file', makeBytes(9_000_000, round))
           else if (withLarge && round === 1) fs.truncateSync(box.path('large/file'), 8_900_000)
           const { root } = await store.scan()
@@ -168,7 +168,7 @@ function flip(bytes: Buffer, at: number): Buffer {
   return copy
 }
 
-it('writes the groups of a journal anew that it reads back: what a failed sync left unwritten passes for written', async () => {
+it('rewrites the groups that it reads back, because pages that a failed sync left unwritten count as clean', async () => {
   const box = new Sandbox()
   const file = path.join(box.dir, 'journal')
   const past = new Date(1_000_000_000_000)

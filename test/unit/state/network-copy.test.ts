@@ -54,7 +54,7 @@ describe('copying a state over the network', { timeout: 90_000 }, () => {
     return told
   }
 
-  it('takes it from several peers at once and tells how far it is', async () => {
+  it('takes it from several peers concurrently and reports how far it is', async () => {
     const [network, ...servers] = (await startNodes(4)) as [Network, ...Network[]]
     const sources = []
     for (const server of servers) {
@@ -148,7 +148,7 @@ describe('copying a state over the network', { timeout: 90_000 }, () => {
     expect(store.committedRoot).toBe(roots[1])
   })
 
-  it('names the root of a peer and tells what differs from it', async () => {
+  it('names the root of a peer and reports what differs from it', async () => {
     const [network, server] = (await startNodes(2)) as [Network, Network]
     const source = await openBox((box) => box.write('theirs', 'x'))
     const mine = await openBox((box) => box.write('mine', 'x'))

@@ -100,7 +100,7 @@ describe('free space', () => {
     const store = await box.open()
     box.write('file', 'content')
     await store.scan()
-    expect(await store.findLackOfRoom()).toBeNull()
+    expect(await store.checkRoomForCommit()).toBeNull()
   })
 
   it('is asked of the disk that is full, also if the error names no file or two', NEEDS_ROOT, async () => {

@@ -40,7 +40,7 @@ async function open() {
 }
 
 describe("a scan after the node's own writes", NEEDS_LINUX, () => {
-  it('reads only their blocks, also when one ledger follows another at once', async () => {
+  it('reads only their blocks, also when one ledger follows another immediately', async () => {
     const { store, write, scan } = await open()
     for (const block of [3, 9, 3])
       expect((await store.scan(await write([block * BLOCK_BYTES]))).hashedBytes).toBe(BLOCK_BYTES)

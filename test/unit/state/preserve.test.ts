@@ -189,7 +189,7 @@ describe('a ledger’s state', () => {
     await machine.expectAfterCut(root)
   })
 
-  it('is preserved anew if its prepared file is gone at the next start', async () => {
+  it('is preserved again if its prepared file is gone at the next start', async () => {
     const machine = await Machine.start()
     await machine.agree({ large: 'small so far' })
     const root = await machine.execute({ large: makeBytes(9 * 2 ** 20, 1) })

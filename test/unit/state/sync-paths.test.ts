@@ -22,7 +22,7 @@ async function syncWith(words: string): Promise<void> {
   await syncPaths(box.dir, new Set([box.dir]), 0)
 }
 
-it('hears of what the system could not write, which it tells once', NEEDS_LINUX, async () => {
+it('fails on a write error, which the system reports only once', NEEDS_LINUX, async () => {
   await expect(syncWith("sync: error syncing 'state': Input/output error")).rejects.toThrow('Input/output error')
 })
 

@@ -116,7 +116,7 @@ describe('files that somebody else changes', { timeout: 60_000 }, () => {
     expect(await store.recover(root)).toBe('unknown')
   })
 
-  it('serves no damaged block, the others still, and repairs it at the next look', async () => {
+  it('serves no damaged block, the others still, and repairs it at the next check', async () => {
     patch(path.join(store.reader.dir, 'dir/b'), 1000)
     expect(await store.reader.readBlock('dir/b', 0)).toBeUndefined()
     expect(await store.reader.readBlock('dir/b', 1)).toEqual(makeBytes(200_000, 1).subarray(65_536, 131_072))

@@ -43,7 +43,7 @@ function closeWriters(): void {
   writers = []
 }
 
-/** These tests make the store trust all timestamps at once. The next change must therefore get a later timestamp. */
+/** These tests make the store trust all timestamps immediately. The next change must therefore get a later timestamp. */
 function awaitClockTick(): void {
   const stamp = () => {
     fs.chmodSync(box.dir, 0o700)

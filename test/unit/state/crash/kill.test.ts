@@ -37,7 +37,7 @@ class CrashBox extends Sandbox {
       const root = await recoverOne(store, expected)
       expect(store.committedRoot).toBe(root)
       expect(store.isIntact).toBe(true)
-      // Read anew, without anything that the store remembers.
+      // Read from scratch, without anything that the store remembers.
       expect((await hashState(this.stateDir)).root).toBe(root)
       expect((await hashState(store.reader.dir)).root).toBe(root)
       return root
@@ -138,7 +138,7 @@ it.concurrent.each([
         async (seed) => {
           last = await box.check([targets[seed % 2]!, last])
           const fetched = path.join(box.metaDir, 'fetched/files')
-          // Now and then the copy begins anew, else it would soon have nothing left to fetch.
+          // Now and then the copy starts from scratch, else it would soon have nothing left to fetch.
           if (fs.existsSync(fetched)) resumed++
           if (seed % 3 === 0) fs.rmSync(path.join(box.metaDir, 'fetched'), { recursive: true, force: true })
         },
