@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process'
 import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -18,12 +17,6 @@ export interface BenchNetwork {
   /** User URL of each node. */
   urls: string[]
   status(index: number): Promise<NodeStatus>
-  /** Bytes that a node has sent to its peers. */
-  sentBytes(index: number): Promise<number>
-  /** Bytes on disk under hist/ of the first node. */
-  historyBytes(): number
-  /** Proposals that the last ledger of a node is made of. */
-  proposals(index: number): Promise<number>
   /** kill -9. */
   kill(index: number): Promise<void>
   /** Starts a node that was killed. */
@@ -73,18 +66,6 @@ export async function startNetwork(
     pids: nodes.map((node) => node.pid),
     urls: userUrls(network),
     status: (index) => adminRequest(network.nodeDirs[index] as string, '/v1/status'),
-    sentBytes: async (index) => {
-      const peers = await adminRequest(network.nodeDirs[index] as string, '/v1/peers')
-      return peers.reduce((sum, peer) => sum + peer.bytesOut, 0)
-    },
-    historyBytes: () => {
-      const printed = execFileSync('du', ['-sb', join(network.nodeDirs[0] as string, 'hist')], { encoding: 'utf8' })
-      return Number(printed.split('\t')[0])
-    },
-    proposals: async (index) => {
-      const ledger = await adminRequest(network.nodeDirs[index] as string, '/v1/ledgers/latest')
-      return ledger.proposals.length
-    },
     kill: async (index) => {
       const node = nodes[index] as NodeProcess
       node.kill()
