@@ -4,8 +4,8 @@ from __future__ import annotations
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from .key_files import _KeyFiles
     from .link import _Link
-    from .state import _KeyFiles
 
 
 class _Cache:
