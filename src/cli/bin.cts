@@ -1,4 +1,8 @@
 #!/usr/bin/env node
+/**
+ * The `hp-p2p` executable. It does the few things that must happen before the program loads: it guards the signals,
+ * sizes the thread pool, and then runs the bundle of main.ts from V8's code cache (start/compiled.cts).
+ */
 import guard = require('./start/guard-signals.cjs')
 
 const isNode = ['run', 'join'].includes(process.argv[2] ?? '')
@@ -8,18 +12,18 @@ guard.guardSignals(isNode)
 import path = require('node:path')
 import compiled = require('./start/compiled.cjs')
 
-// The thread pool of libuv reads its size when it starts, which is when the first ES module is loaded: too late for
-// anything that an ES module sets. Writes to disk, each with a sync, would queue behind each other in four threads.
+// libuv reads the size of its thread pool when the first ES module loads, so only a CommonJS file can set it. With the
+// default of four threads, synced writes to disk would queue behind each other.
 process.env.UV_THREADPOOL_SIZE ??= '16'
 
-/** By then a node has run nearly all that it needs to take part in its network. */
+/** A node saves the code cache after this long. By then it has compiled nearly all the code that it needs. */
 const KEEP_AFTER_MS = 10_000
 
 // scripts/bundle.mjs puts the program and its libraries into this one file.
 const program = compiled.load(path.join(__dirname, '../program/main.cjs'), isNode ? 'node' : 'command')
 if (!program.isComplete) {
   if (isNode) setTimeout(program.keep, KEEP_AFTER_MS).unref()
-  // A process that fails has run too little of the program.
+  // A process that fails has compiled too little to make a useful cache.
   process.once('exit', (code) => code === 0 && program.keep())
 }
 program.run()

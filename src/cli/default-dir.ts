@@ -1,3 +1,7 @@
+/**
+ * Lets operators leave out the `<dir>` argument, which names a node's contract directory. The default is $HP_P2P_DIR,
+ * or else the only contract directory at or directly below the working directory.
+ */
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command, type ParseOptionsResult } from 'commander'
@@ -34,7 +38,7 @@ function hasDevNodeHere(): boolean {
   }
 }
 
-/** Returns the directory for a command that names none, or ends the command with a usage error. */
+/** Returns the directory for a command that names none, or exits with a usage error. */
 export function defaultDir(command: Command): string {
   if (process.env.HP_P2P_DIR) return process.env.HP_P2P_DIR
   const dirs = findDirsHere()

@@ -1,7 +1,10 @@
-/** Exit codes of the program. */
+/** Exit codes of the program. `inDoubt` means that a request may have run, so a script must not simply repeat it. */
 export const EXIT = { ok: 0, failed: 1, usage: 2, notReachable: 3, inDoubt: 3 } as const
 
-/** A command sets this if its standard output is the only sign of what it has done. */
+/**
+ * The exit code to use if stdout cannot be written. A command sets it if its output is the only evidence of what it
+ * did, as with the answer to a request.
+ */
 export const lostOutput: { exitCode: number | null } = { exitCode: null }
 
 /** A failure that the program reports in one line, with its exit code. */

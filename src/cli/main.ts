@@ -1,21 +1,22 @@
 #!/usr/bin/env node
+/** The entry point of the bundled program: runs one command line, and exits once its output is flushed. */
 import { errorCodeOf, messageOf } from '../base/thrown.js'
 import { EXIT, lostOutput } from './errors.js'
 import { exitNow } from './start/exit.js'
 import { runProgram } from './start/run-program.js'
 
-/** Ends the process once what was written to a pipe has left it. */
+/** Exits once stdout and stderr are flushed, because writes to a pipe may still be pending. */
 function exitWith(code: number): void {
   process.exitCode = code
   process.stdout.write('', () => {
-    // It failed in this very turn of the loop, and the event would come too late.
+    // If the write failed in this turn of the event loop, its 'error' event would come only after the exit.
     const { errored } = process.stdout
     if (errored) process.stdout.emit('error', errored)
     process.stderr.write('', () => exitNow(code))
   })
 }
 
-// `hp-p2p ... | head` closes stdout early, which is no failure; what nobody reads of stderr is lost.
+// `hp-p2p ... | head` closes stdout early, which is not a failure. Errors on stderr cannot be reported anywhere.
 process.stderr.on('error', () => {})
 process.stdout.on('error', (error) => {
   if (errorCodeOf(error) === 'EPIPE') process.exit(lostOutput.exitCode ?? EXIT.ok)

@@ -1,3 +1,4 @@
+/** Parsers and checks for the options and arguments that several commands share. */
 import { stat } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { join } from 'node:path'

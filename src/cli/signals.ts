@@ -1,10 +1,13 @@
+/** Decides which signals ask a command or a node to shut down cleanly, and which ones a node ignores. */
 import { isatty } from 'node:tty'
 
-/** A person sends these, and means it when one follows another. The system repeats the other stop signals by itself. */
+/**
+ * A person sends these, so a second one means "exit immediately". The system may repeat other stop signals by itself.
+ */
 export const URGENT_SIGNALS: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGQUIT']
 
 /**
- * The signals that would end the process, and that it can answer. Those of crashes are left out, as is SIGPROF, which
+ * The signals that would terminate the process and that it can handle. Crash signals are left out, as is SIGPROF, which
  * V8's profiler needs. A name that the system lacks is harmless.
  */
 const STOP_SIGNALS: readonly NodeJS.Signals[] = [
@@ -18,10 +21,10 @@ const STOP_SIGNALS: readonly NodeJS.Signals[] = [
   'SIGSTKFLT'
 ]
 
-/** This is asked at the start, because a closed terminal no longer passes for one. */
+/** This is checked at startup, because a terminal that has been closed no longer counts as a TTY. */
 const HAS_TERMINAL = [0, 1, 2].some((fd) => isatty(fd))
 
-/** A node goes on after these. Without a terminal, SIGHUP comes from log rotation, or is what `nohup` should hold off. */
+/** A node ignores these. Without a terminal, SIGHUP comes from log rotation, or the node was started with `nohup`. */
 export const NODE_IGNORES: readonly NodeJS.Signals[] = HAS_TERMINAL
   ? ['SIGUSR1', 'SIGUSR2']
   : ['SIGUSR1', 'SIGUSR2', 'SIGHUP']

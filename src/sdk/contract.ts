@@ -1,4 +1,8 @@
-// The contract library for Node.js. The build makes one file of it, which has no dependencies and may be copied.
+// The entry point of the contract library for Node.js, which runs inside a contract's process and not in the node. The
+// build makes one file of it, which has no dependencies and may be copied.
+//
+// `serve` reads the JSON that the node puts on standard input, and chooses the interface. A resident program stays
+// alive and serves many ledgers (node/resident.ts). Any other is started for one ledger or read (node/one-shot.ts).
 import type { Handler, ServeOptions } from './node/api.js'
 import { fs } from './node/builtins.js'
 import { MigrationFailure } from './node/execution.js'

@@ -1,4 +1,5 @@
-// The test harness for Node.js. The build makes one file of it, which has no dependencies and may be copied.
+// The entry point of the test harness for Node.js. It runs a contract inside the test's process, on simulated
+// validators and without a node. The build makes one file of it, which has no dependencies and may be copied.
 import type { TestNetwork, TestOptions } from './testing/api.js'
 import { SimulatedNetwork } from './testing/network.js'
 

@@ -74,7 +74,7 @@ const WAYS = [
 ] as const
 
 for (const [language, isResident] of WAYS) {
-  describe(`the ${language} library, ${isResident ? 'resident' : 'started anew'}`, needsLanguage(language), () => {
+  describe(`the ${language} library, ${isResident ? 'resident' : 'restarted'}`, needsLanguage(language), () => {
     it('marks the request that loops or crashes, and refuses it once it is stopped', async () => {
       const { run, log } = await start(language, isResident)
       expect(await run('a\nloop\nb\n')).toMatchObject({

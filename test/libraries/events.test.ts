@@ -11,7 +11,7 @@ const TOO_MANY = '! too many events in one ledger'
 
 for (const { language, interpreter, program } of LIBRARIES) {
   for (const isResident of [false, true]) {
-    describe(`events in ${language}, ${isResident ? 'resident' : 'started anew'}`, needsLanguage(language), () => {
+    describe(`events in ${language}, ${isResident ? 'resident' : 'restarted'}`, needsLanguage(language), () => {
       async function start() {
         const dir = await makeTempDir()
         mkdirSync(join(dir, 'state'))

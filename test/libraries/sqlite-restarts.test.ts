@@ -1,6 +1,6 @@
 // Slow: starts many contracts, and may have to install builds of SQLite.
 /**
- * The same ledgers run in a program that stays, with its open database, and in one that starts anew before random ledgers.
+ * The same ledgers run in a program that stays, with its open database, and in one that restarts before random ledgers.
  * Their answers and files must be equal after each ledger. HP_LONG=1 adds builds and cases, and HP_SQLITE_SEEDS=100 more ledgers.
  */
 import fs from 'node:fs'

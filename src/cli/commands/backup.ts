@@ -1,3 +1,7 @@
+/**
+ * `hp-p2p backup` and `hp-p2p restore`. A running node writes its own backup through the admin API. For a stopped node,
+ * the command reads the directory itself. src/backup has the file format.
+ */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { adminPost, withCommandLock } from '../../admin/index.js'

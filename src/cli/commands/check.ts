@@ -1,3 +1,8 @@
+/**
+ * `hp-p2p check` tests whether a contract is deterministic, without a network. This file prepares the program and its
+ * inputs, and prints the report. src/debug/check runs the program in two different environments and compares the
+ * results.
+ */
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
@@ -57,7 +62,7 @@ async function prepare(
     // The author's own project wins over an example of the same name.
     return await prepareContract(existsSync(named) ? resolve(named) : named, join(workDir, 'build'), signal, flags)
   } catch (error) {
-    // This command takes as an argument what the devnet takes as an option.
+    // The errors name the devnet's option `--contract`, but here the program is a positional argument.
     throw error instanceof CliError ? new CliError(error.message.replace(/^--contract /, '')) : error
   }
 }

@@ -1,3 +1,11 @@
+/**
+ * `hp-p2p client` acts as a user of a contract. It has three kinds of mode: lines from a prompt, from stdin or from
+ * `--send`; single calls (`--request`, `--read`, `--outcome`); and a subscription to events.
+ *
+ * Scripts rely on the exit code of a signed request: 1 means that the request had no effect and may be repeated, and 3
+ * that it may have run. In that case its ticket, which holds the signed bytes, lets `--outcome` find out without
+ * running the request twice.
+ */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Command } from 'commander'
@@ -48,7 +56,8 @@ Example:
   hp-p2p client ws://localhost:8080 --network ID --outcome TICKET
   hp-p2p client --python > hp_client.py`
 
-const UNDONE = new Set(['no_effect', 'contract_error'])
+/** After these errors, a request has certainly had no effect. */
+const WITHOUT_EFFECT = new Set(['no_effect', 'contract_error'])
 /** After these, a request has run or may run, even if it has no ticket. */
 const MAY_HAVE_RUN = new Set(['timeout', 'closed', 'unknown_outcome', 'answer_dropped', 'no_answer', 'bad_answer'])
 
@@ -111,7 +120,7 @@ async function runCalls(
   let tickets: TicketFile | undefined
   let loss = ''
   let answered = 0
-  // Scripts repeat a request after the status of a failure, so an answer that is lost on its way out must not give that.
+  // Scripts repeat a request after exit code 1, so an answer that cannot be printed must not give that code.
   if (call !== 'read') lostOutput.exitCode = EXIT.inDoubt
   client.on('close', ({ code, reason }) => {
     loss = `; the connection was lost: ${reason || code}`
@@ -161,10 +170,10 @@ async function keepReceipt(result: Promise<unknown>, file: ReceiptFile): Promise
   return value
 }
 
-/** Only an outcome that is certain may end with the status of a failure, after which scripts repeat the request. */
+/** Exits with 1 only if the request certainly had no effect, because scripts then repeat it. */
 async function runOutcome(url: string, given: string, options: ClientOptions): Promise<void> {
   await runCalls(url, 'outcome', await readTickets(given), options).catch((error: unknown) => {
-    const isCertain = error instanceof HotPocketClientError && UNDONE.has(error.code)
+    const isCertain = error instanceof HotPocketClientError && WITHOUT_EFFECT.has(error.code)
     if (isCertain || (error instanceof CliError && error.exitCode !== EXIT.failed)) throw error
     throw new CliError(messageOf(error), EXIT.inDoubt)
   })

@@ -1,3 +1,4 @@
+/** `hp-p2p completion` generates a completion script for bash, zsh or fish from the tree of commands and options. */
 import { Argument, type Command, type Option } from 'commander'
 import { printLine } from '../terminal/output.js'
 

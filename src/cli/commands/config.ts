@@ -1,3 +1,8 @@
+/**
+ * `hp-p2p config ls` and `hp-p2p config set`. A setting is either local to one node's hp.cfg, or agreed by the network.
+ * An agreed setting changes once a quorum of validators has approved the same value. The admin API calls an approval a
+ * `wish`.
+ */
 import type { Command } from 'commander'
 import { adminRequest, type ConfigView } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'

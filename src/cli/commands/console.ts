@@ -1,3 +1,4 @@
+/** `hp-p2p console` gets a one-time login link to the operator's web page from a running node, and opens it. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { rm, stat, writeFile } from 'node:fs/promises'

@@ -1,3 +1,4 @@
+/** Declares `hp-p2p deploy` and its arguments. The work is in ../deploy, which is loaded only when it is needed. */
 import type { Command } from 'commander'
 import { isContractDir } from '../../config/index.js'
 import { defaultDir } from '../default-dir.js'

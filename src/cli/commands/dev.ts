@@ -1,3 +1,4 @@
+/** Declares `hp-p2p dev` and its options. The work is in ../project/dev.ts, which is loaded only when it is needed. */
 import type { Command } from 'commander'
 import { DEFAULT_NODES, NODES_MAX } from '../devnet/ports.js'
 import { portNumber, wholeNumber } from '../options.js'

@@ -1,3 +1,8 @@
+/**
+ * `hp-p2p devnet` runs a whole network on this machine, with a child process for each node. Once the nodes are ready,
+ * it connects as a user and sends the contract's sample inputs (`--once`), the lines of a pipe, or typed lines.
+ * ../devnet creates the directories and supervises the processes.
+ */
 import { fstatSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -82,7 +87,7 @@ async function playSample(cluster: Cluster, options: DevnetOptions): Promise<voi
       const startMs = performance.now()
       session.sendLine(input)
       await session.waitUntilSettled(options.timeout * 1000).catch(async (error: unknown) => {
-        // A bare web server never ends, so nothing is settled.
+        // A web server without an adapter never exits, so its execution never finishes and no input is settled.
         const isBare = interfaceOf(cluster.network) === 'fdlist' && mayNeedAdapter(await settingsOf(cluster.network))
         if (isBare && answers.length === 0 && !cluster.signal.aborted) printNote(ADAPTER_HINT)
         throw error

@@ -1,3 +1,8 @@
+/**
+ * The commands that create or alter a contract directory, which holds one node's keys, settings, program, ledgers and
+ * state: `new` creates it, `rekey` replaces its key, and `forget-votes` lets a validator vote again after it has lost
+ * the journal of its votes.
+ */
 import { existsSync } from 'node:fs'
 import { readdir, realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
@@ -86,7 +91,10 @@ function joinFiles(first: Program, second: Program): Program {
   return { ...first, manifest: { ...first.manifest, files }, sourceOf, notes: [...first.notes, ...second.notes] }
 }
 
-/** Makes the directory only when the program is built, checked, and its needs are decided. */
+/**
+ * Creates the directory only after the program is built and checked, and the operator has granted or denied each
+ * permission that it asks for.
+ */
 async function createWithProgram(
   dir: string,
   paths: string[],
@@ -192,7 +200,7 @@ async function runRekey(dir: string, options: JsonOption): Promise<void> {
     for (const line of [...adviseOnKey(agreed, result), ...entry]) printLine(line)
   }).catch((error: unknown) => {
     if (!(error instanceof AdminError) || error.code !== 'already-running') throw error
-    // Stopping it at once would lose a key that the network still counts on.
+    // If the operator simply stopped and rekeyed it, the network would lose a validator that it still counts on.
     throw new CliError(`${error.message}; if it is a validator, \`hp-p2p unl remove\` its key before that`)
   })
 }

@@ -1,3 +1,7 @@
+/**
+ * `hp-p2p doctor` prints the checks of src/operator/doctor. A running node runs them itself; for a stopped node, this
+ * process does.
+ */
 import type { Command } from 'commander'
 import { adminRequest, type DoctorReport } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'

@@ -1,3 +1,7 @@
+/**
+ * `hp-p2p init` creates a contract project from a template or an example. With `--libraries`, it instead updates the
+ * copies of our libraries in an existing project.
+ */
 import { cp, readdir, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { type Command, Option } from 'commander'

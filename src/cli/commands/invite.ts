@@ -1,3 +1,8 @@
+/**
+ * `hp-p2p invite` prints an invitation: one secret line with which a new node can `join`. The line holds the network's
+ * id, the inviter's addresses, and the seed of a one-time key. Validators approve that key in advance, and their
+ * approval then applies to the node that proves it holds the key.
+ */
 import { randomBytes } from 'node:crypto'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { adminPost, adminRequest, type NodeStatus } from '../../admin/index.js'
@@ -103,7 +108,7 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
     printNote(
       "The network's id changes when the new validator is admitted: then give your users the one that `hp-p2p status` shows."
     )
-  // The line names no recovery, because the new operator must accept each one knowingly.
+  // The invitation names no recovery, because the new operator must accept each one knowingly.
   const flags = (await readRecoveries(dirs[0] as string)).map((hash) => ` --recovery ${hash}`).join('')
   printNote(`On the new machine: hp-p2p join <new dir> <line>${flags}`)
   if (approvalsMissing > 0)

@@ -1,3 +1,8 @@
+/**
+ * `hp-p2p join` creates a new node's directory from a running network, starts the node, and shows its progress while it
+ * catches up. With an invitation for a validator, the node then asks to be admitted. Otherwise it follows as an
+ * observer, which does not vote. src/governance/join does the fetching and verifying.
+ */
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { formatBytes, formatCount } from '../../base/format.js'
@@ -79,7 +84,7 @@ async function followProgress(node: () => RunningNode): Promise<void> {
   }
 }
 
-/** Reports the consent that is still missing, until the node is a validator. */
+/** Reports the approvals that are still missing, until the node is a validator. */
 async function followAdmission(node: () => RunningNode): Promise<void> {
   printLine('The node has caught up, and asks the validators to admit it.')
   for (let said = ''; ; await delay(ADMISSION_POLL_MS, undefined, { ref: false })) {

@@ -1,3 +1,7 @@
+/**
+ * `hp-p2p ledger export` and `import`, and `ledger verify` for an exported file. Such a file holds a range of ledgers
+ * with their certificates, so that it can be verified without a node.
+ */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { adminPost, MAX_SEQ } from '../../admin/index.js'
@@ -54,7 +58,10 @@ async function runImport(dir: string, file: string, options: JsonOption): Promis
   ])
 }
 
-/** A branch that a recovery has abandoned is sound in itself. It must not pass for the recovered chain. */
+/**
+ * Throws unless the ledgers contain each recovery that `--recovery` names. A branch that a recovery has abandoned also
+ * verifies, and must not be mistaken for the recovered chain.
+ */
 export function requireRecoveries({ recovery = [] }: RecoveryOption, found: Recovery[] = []): void {
   const missing = recovery.find((named) => !found.some(({ hash }) => hash === named))
   if (missing === undefined) return

@@ -1,3 +1,7 @@
+/**
+ * `hp-p2p ledger ls`, `show` and `verify` inspect a node's chain of ledgers (blocks). They ask the running node, or
+ * open the store of a stopped one. A report's `milestones` are the ledgers that changed the agreed config.
+ */
 import type { Command } from 'commander'
 import {
   AdminError,
@@ -142,7 +146,8 @@ function readRef(text: string): LedgerRef | null {
 
 /** The ledger and the directory may come in either order, because neither can be mistaken for the other. */
 async function sortArguments(first: string, second: string): Promise<{ ref: LedgerRef; dir: string }> {
-  const [firstRef, secondRef] = [readRef(first), readRef(second)]
+  const firstRef = readRef(first)
+  const secondRef = readRef(second)
   if (secondRef !== null && (firstRef === null || (await isContractDir(first)))) return { ref: secondRef, dir: first }
   if (firstRef !== null) return { ref: firstRef, dir: second }
   const wrong = (await isContractDir(first)) ? second : first

@@ -1,3 +1,4 @@
+/** `hp-p2p logs` prints and follows the log files of a node and its contract. It needs no running node. */
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -25,7 +26,7 @@ type Log = [source: LogSource, reader: LogReader]
 
 const POLL_MS = 200
 const LINES_MAX = 1_000_000
-/** The last lines are looked for in this much of each log. */
+/** Only this much of the end of each log is searched for the last lines. */
 const SEARCHED_BYTES = 20 * 1024 * 1024
 
 function toEntries(source: LogSource, lines: string[], lowest: LogLevel = 'trace'): LogEntry[] {

@@ -1,3 +1,7 @@
+/**
+ * `hp-p2p peers` with its subcommands, and `hp-p2p ping`. Nearly all of them call the admin API of a running node. A
+ * guest is a node that is no validator, and that a validator (its host) has admitted to a closed network.
+ */
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { adminPost, adminRequest, type GuestRow, MAX_BAN_S, MAX_PINGS } from '../../admin/index.js'
@@ -105,7 +109,7 @@ async function changeGuest(verb: 'admit' | 'expel', dir: string, peer: string, o
   printLine(`${answer.publicKey} is ${verb === 'admit' ? "this validator's guest" : 'shut out'}`)
 }
 
-/** Only the start of a key, or a peer id, needs the running node. */
+/** Resolves a name, a key prefix or a peer id to a whole key. Only the last two need the running node. */
 async function findKey(dir: string, peer: string): Promise<string> {
   const word = await resolveName(dir, peer)
   const start = word.toLowerCase().replace(/\u2026$/, '')
@@ -144,7 +148,8 @@ async function runPing(dir: string, peer: string, options: JsonOption & { count:
   if (options.json) printValue({ publicKey: key, roundTripsMs: times, error })
   else if (answered.length > 0) {
     const mean = answered.reduce((sum, time) => sum + time, 0) / answered.length
-    const [least, most] = [Math.min(...answered), Math.max(...answered)]
+    const least = Math.min(...answered)
+    const most = Math.max(...answered)
     printLine(
       `${answered.length} of ${times.length} answered: ${formatMs(least)} least, ${formatMs(mean)} mean, ${formatMs(most)} most`
     )

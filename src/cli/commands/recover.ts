@@ -1,3 +1,8 @@
+/**
+ * `hp-p2p recover` continues a chain whose quorum is lost for good. One survivor appends a recovery: a ledger that
+ * replaces the validator list (UNL), and that no quorum has signed. Since nothing proves it, the operator of every
+ * other node must accept it by its hash.
+ */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { shellWord } from '../../base/shell-word.js'
 import { LIMITS } from '../../codec/limits.js'

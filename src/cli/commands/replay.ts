@@ -1,3 +1,7 @@
+/**
+ * `hp-p2p replay` executes agreed ledgers again on a copy of the state, and compares the results with the agreed ones,
+ * optionally under a debugger. This file supplies the ledgers and prints the report; src/debug/replay does the rest.
+ */
 import { mkdir, realpath } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { type Command, Option } from 'commander'

@@ -1,3 +1,7 @@
+/**
+ * `hp-p2p run` runs a node in the foreground. It handles what belongs to the process rather than to the node: signals,
+ * unhandled errors, logging, the exit code, and restarting the node in the same process when it asks for that.
+ */
 import { type Command, Option } from 'commander'
 import type { Logger } from 'pino'
 import { acquireNodeLock } from '../../admin/index.js'
@@ -39,7 +43,7 @@ function waitForStop(log: Logger): Promise<string> {
       isUrged = true
       stop(name, '; a second signal stops the node at once')
     }, NODE_STOP_SIGNALS)
-    // Writing this line also makes the node let go of a log that was renamed.
+    // Writing this line also makes the node reopen a log file that log rotation has renamed.
     for (const name of NODE_IGNORES) process.on(name, () => log.info(`going on after ${name}`))
     if (process.channel !== undefined) process.on('disconnect', () => stop('parent'))
   })
@@ -93,14 +97,14 @@ export async function waitForEnd(
 export interface RunOptions extends NodeLogOptions {
   /** Replaces `adminip` and `adminport` of hp.cfg. */
   adminport?: NodeConfig['admin']
-  /** Called once the node is up, and again when it started anew by itself. */
+  /** Called once the node is up, and again whenever it has restarted by itself. */
   onStarted?: (node: RunningNode) => void
 }
 
 /** A stopping process waits at most this long for a stalled log reader, such as `less`, or for name lookups. */
 const EXIT_MAX_MS = 2000
 
-/** Runs a node until a signal ends it, and the process soon after. Rejects when it cannot start or go on. */
+/** Runs a node until a signal stops it, and exits soon after. Rejects if the node cannot start or continue. */
 export async function runNode(dir: string, options: RunOptions): Promise<void> {
   try {
     await runUntilStopped(dir, options)

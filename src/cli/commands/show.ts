@@ -1,3 +1,4 @@
+/** `hp-p2p id`, `status` and `health` print a node's identity, its status, and the result of its health probes. */
 import type { Command } from 'commander'
 import { AdminError, adminRequest, answerProbe, type Finding, type NodeStatus } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'

@@ -1,3 +1,7 @@
+/**
+ * `hp-p2p state hash` and `state diff` help to diagnose a diverged node. The first prints the root hash of the
+ * contract's state and the ledger that agreed on it. The second lists the files in which a peer's state differs.
+ */
 import { join } from 'node:path'
 import type { Command } from 'commander'
 import {

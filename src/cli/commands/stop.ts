@@ -1,3 +1,4 @@
+/** `hp-p2p stop` finds the process that holds a node's directory, sends it SIGTERM, and waits until it is gone. */
 import { resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
@@ -13,7 +14,7 @@ const KILL_WAIT_S = 30
 const STATUS_WAIT_S = 5
 
 /** Sends the signal, and returns true once the node has released its directory. */
-async function end(dir: string, pid: number, signal: NodeJS.Signals, timeoutS: number): Promise<boolean> {
+async function signalAndWait(dir: string, pid: number, signal: NodeJS.Signals, timeoutS: number): Promise<boolean> {
   try {
     process.kill(pid, signal)
   } catch (error) {
@@ -27,7 +28,10 @@ async function end(dir: string, pid: number, signal: NodeJS.Signals, timeoutS: n
   return true
 }
 
-/** A node that hangs must be stopped too, so the question has little time and may fail. */
+/**
+ * Warns if the network loses its quorum without this node. A hung node must be stoppable too, so the query has a short
+ * timeout and may fail.
+ */
 async function warnOfStandstill(dir: string, timeoutS: number): Promise<void> {
   const timeoutMs = Math.ceil(1000 * Math.min(timeoutS, STATUS_WAIT_S)) || 1
   const status = await adminRequest(dir, '/v1/status', { timeoutMs }).catch(() => null)
@@ -50,8 +54,9 @@ async function runStop(dir: string, { timeout, force }: { timeout: number; force
     return printLine(`No node runs on ${where}.`)
   }
   await warnOfStandstill(dir, timeout)
-  if (await end(dir, pid, 'SIGTERM', timeout)) return printLine(`The node on ${where} has stopped.`)
-  if (force && (await end(dir, pid, 'SIGKILL', KILL_WAIT_S))) return printLine(`The node on ${where} was killed.`)
+  if (await signalAndWait(dir, pid, 'SIGTERM', timeout)) return printLine(`The node on ${where} has stopped.`)
+  if (force && (await signalAndWait(dir, pid, 'SIGKILL', KILL_WAIT_S)))
+    return printLine(`The node on ${where} was killed.`)
   const remedy = force ? 'it may be waiting for its disk' : '--force kills it'
   throw new CliError(`the node on ${where} (process ${pid}) has not stopped after ${timeout} s: ${remedy}`)
 }

@@ -1,3 +1,7 @@
+/**
+ * `hp-p2p unl` lists the validators (the UNL, or unique node list), and approves adding or removing one. A change takes
+ * effect once a quorum of validators has approved it.
+ */
 import type { Command } from 'commander'
 import { adminRequest, type UnlRow, type UnlView } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'
@@ -52,7 +56,10 @@ async function runChange(kind: 'add-validator' | 'remove-validator', words: stri
   await submitApproval(dirs, { kind, key }, options)
 }
 
-/** A single validator can propose any node, so its key is only suggested. An unset variable in a script must cast no vote. */
+/**
+ * Suggests keys for the usage error of `unl add`. It never picks one itself: a single validator can propose any node,
+ * and an unset variable in a script must not approve that.
+ */
 async function describeCandidates(dir: string): Promise<string> {
   // The usage error matters more than a node that does not answer.
   const { observers } = await adminRequest(dir, '/v1/unl').catch(() => ({ observers: [] }))

@@ -1,3 +1,4 @@
+/** Describes how a new program differs from the one in force, so that an operator sees what `deploy` would approve. */
 import { isDeepStrictEqual } from 'node:util'
 import type { ProgramView } from '../../admin/index.js'
 import { formatBytes, formatCount } from '../../base/format.js'
@@ -30,7 +31,8 @@ export function findChanges(from: ProgramView, to: ProgramView): FileChange[] {
 const formatCommand = ({ binary, args }: ProgramView): string => [binary, ...args].map(shellWord).join(' ')
 
 async function describeCommand(from: ProgramView, to: ProgramView, original: string): Promise<string> {
-  const [before, after] = [formatCommand(from), formatCommand(to)]
+  const before = formatCommand(from)
+  const after = formatCommand(to)
   if (from.binary === '') return after
   // The original program's binary is known by its path, and a deployed one's by the name in its contract.json.
   const locate = (program: ProgramView) => findDeployedBinary(program, original)
@@ -38,10 +40,14 @@ async function describeCommand(from: ProgramView, to: ProgramView, original: str
   return isSame ? after : `${after} (was ${before})`
 }
 
-/** Only needs are the operator's to grant, so the other settings are shown apart from them. */
+/**
+ * Lists the permissions that the program asks for ("needs") apart from its other settings, because the operator must
+ * grant them.
+ */
 function describeSettings(from: ProgramView, to: ProgramView): [string, string[]][] {
   const describe = (label: string, isShown: (setting: string) => boolean): [string, string[]][] => {
-    const [before, after] = [(from.settings ?? []).filter(isShown), (to.settings ?? []).filter(isShown)]
+    const before = (from.settings ?? []).filter(isShown)
+    const after = (to.settings ?? []).filter(isShown)
     const lines = [
       ...after.map((setting) => (before.includes(setting) ? setting : `${setting} (new)`)),
       ...before.filter((setting) => !after.includes(setting)).map((setting) => `no longer ${setting}`)

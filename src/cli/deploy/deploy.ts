@@ -1,3 +1,13 @@
+/**
+ * The work of `hp-p2p deploy`, which replaces the contract's program on the whole network.
+ *
+ * A program is identified by the hash of its manifest, which lists its files and its command. The command builds the
+ * program, shows what changes, checks it, stores its files in each named node's directory, and submits those nodes'
+ * approvals of the hash. Other nodes fetch the files from their peers.
+ *
+ * The program comes into force once a quorum has approved it. Its first execution is a trial: if that fails, or the
+ * validators disagree on its result, the network rolls back to the previous program, and the deploy is "undone".
+ */
 import { stat } from 'node:fs/promises'
 import {
   AdminError,
@@ -121,7 +131,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
       if (target.wantsSignedOnly && !(await adminRequest(dir, '/v1/config')).agreed.signedOnly)
         printNote(TAKES_UNSIGNED)
       warnIfExposed(target.program.settings, (await adminRequest(dir, '/v1/status')).isClosed !== false, CLOSING_ADVICE)
-      // Naming the program in force takes an approval back, which must always be possible.
+      // Deploying the program in force withdraws an approval, which no check may prevent.
       for (const each of target.hash === inForce ? [] : dirs) {
         refuseDestructive(target.faulty ?? (await findStoredFaults(each, target.hash)), each)
         await requireDecision(each, target.program, options)
@@ -164,7 +174,10 @@ async function show({ hash, program }: Target, inForce: Hash, current: ProgramVi
   return { hash, replaces: inForce, ...program, changes: findChanges(current, program) }
 }
 
-/** A node reads its grants only at its start, so the operator gives them in hp.cfg. A dry run only tells of them. */
+/**
+ * Throws if the program asks for a permission that the operator has neither granted nor denied. A node reads its grants
+ * from hp.cfg only at startup. A dry run only prints a note.
+ */
 async function requireDecision(dir: string, { settings }: ProgramView, options: DeployOptions): Promise<void> {
   const { grants = {} } = await adminRequest(dir, '/v1/programs')
   const open = findUndecided(settings, grants, options)
@@ -179,7 +192,7 @@ function findHash(named: string, deployments: Deployment[]): Hash | null {
   if (/^[0-9a-f]{64}$/i.test(named)) return named.toLowerCase()
   if (named === 'original') return ORIGINAL_PROGRAM
   if (named !== 'previous') return null
-  // A script that goes back after a failed deploy must not go one program further.
+  // After an undone deploy, the network has already rolled back. A script's `deploy previous` must not go back twice.
   if (isUndone(findLastDeploy(deployments))) {
     printNote('the last deploy was undone, so its previous program is in force: name an older one by its hash')
     return (deployments.at(-1) as Deployment).hash
@@ -212,7 +225,9 @@ async function prepare(path: string, options: PrepareOptions, wireVersion: numbe
   return { hash: manifestHash(manifest), program: manifest, faulty, store, wantsSignedOnly }
 }
 
-/** While older releases are in the network, a program takes the form, and so the hash, that they give it. */
+/**
+ * Converts a manifest to the form that the network's wire version allows, so that older releases compute the same hash.
+ */
 function fitToWire(given: ContractManifest, wireVersion: number): ContractManifest {
   const whole = wireVersion < WIRE.declaredFrames ? withoutFramesSetting(given) : given
   const manifest = wireVersion < WIRE.largePrograms ? withFilesForLinks(whole) : whole

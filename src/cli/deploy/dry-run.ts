@@ -1,3 +1,7 @@
+/**
+ * `deploy --dry-run` executes the new program on a copy of one node's state, and reports whether it would pass the
+ * trial of a real deploy.
+ */
 import { join } from 'node:path'
 import { adminPost, adminRequest } from '../../admin/index.js'
 import { loadConfig } from '../../config/index.js'

@@ -1,3 +1,8 @@
+/**
+ * `deploy --wait` polls the nodes until the new program has been executed and its result agreed. A deploy usually has a
+ * trial, which the network rolls back by itself if it fails. Without one, this file judges the first executions, and
+ * tells the operator how to go back.
+ */
 import { setTimeout as delay } from 'node:timers/promises'
 import { adminRequest, type Deployment, type LedgerView } from '../../admin/index.js'
 import { shellWord } from '../../base/shell-word.js'

@@ -1,3 +1,7 @@
+/**
+ * Detects and explains an undone deploy: one that the network rolled back, because the program's first execution failed
+ * or gave different results on the validators (a void ledger).
+ */
 import { setTimeout as delay } from 'node:timers/promises'
 import { AdminError, adminRequest, type UndoneDeploy } from '../../admin/index.js'
 import type { Hash } from '../../model/index.js'
@@ -6,10 +10,12 @@ import { nameProgram } from '../operator/approvals.js'
 import { printable, printNote } from '../terminal/output.js'
 
 const SHOWN_MAX = 12
-/** A node may learn that a trial has failed before its own run, which tells why, has ended. */
+/**
+ * How long to wait for the node's own execution, which gives the reason. It may learn of the failure from peers first.
+ */
 const OWN_RUN_MS = 20_000
 const POLL_MS = 100
-/** The frames of a Node.js stack would push the error's own words out. */
+/** Blank lines and the frames of a Node.js stack trace, which would push the error's message out of the shown lines. */
 const IS_NOISE = /^\s*$|^\s+at .*:\d+\)?( \{)?$|^\s+at .*\((<anonymous>|index \d+)\)$|^Node\.js v\d/
 
 /** Selects the lines that best say why a program has failed. */
@@ -45,7 +51,7 @@ export async function findUndone(dir: string, hash: Hash, afterSeq: number): Pro
   }
 }
 
-/** Throws CliError if `findUndone` finds something, after printing the program's last words. */
+/** Throws CliError if `findUndone` finds something, after printing the end of the program's output. */
 export async function refuseUndone(dir: string, hash: Hash, afterSeq: number): Promise<void> {
   const undone = await findUndone(dir, hash, afterSeq)
   if (undone === null) return

@@ -1,3 +1,7 @@
+/**
+ * Supervises the node processes of a local network for `devnet` and `dev`. The first Ctrl-C stops the nodes cleanly,
+ * the second kills them, and the third exits without cleaning up.
+ */
 import { once } from 'node:events'
 import { formatCount } from '../../base/format.js'
 import { shellWord } from '../../base/shell-word.js'
@@ -31,7 +35,7 @@ export class Cluster {
     return this.#interrupt.signal
   }
 
-  /** Describes a node that ended unexpectedly. */
+  /** Describes the first node that exited unexpectedly. */
   get died(): string | null {
     return this.#died
   }

@@ -1,3 +1,4 @@
+/** Follows the contracts' stdout and stderr logs on a local network, like `tail -F`, for `devnet` and `dev`. */
 import { closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'

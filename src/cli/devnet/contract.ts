@@ -1,4 +1,7 @@
-/** Resolves what `--contract` names, for the networks and checks that an author runs on this machine. */
+/**
+ * Resolves what `--contract` names (an example, a project or a file) into a program that can be installed on the nodes
+ * of a local network. `devnet`, `dev` and `check` use it.
+ */
 import { basename, join, resolve } from 'node:path'
 import { exists, statOrNull } from '../../base/files.js'
 import { findInPath, isNeed } from '../../config/index.js'
@@ -29,7 +32,7 @@ export interface Contract {
   note: string | null
 }
 
-/** The author's own nodes grant whatever the program asks for. */
+/** Wraps a prepared program. The author's own nodes grant every permission that it asks for. */
 export function contractOf(program: Program): Contract {
   const { name, description, sample, notes, manifest } = program
   const needs = manifest.settings?.filter(isNeed) ?? []

@@ -1,4 +1,9 @@
-/** The conventions of hpdevkit, HotPocket's tool for local networks: its contract folders and its environment variables. */
+/**
+ * Lets a contract that was written for HotPocket 0.6 run unchanged, by following the conventions of hpdevkit,
+ * HotPocket's tool for local networks. Its contract folder becomes the initial state. In that folder, hp.cfg.override
+ * holds settings, and disparate/N holds the private files of node N. Environment variables choose the number of nodes
+ * and their ports.
+ */
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { cp, readdir, readFile, realpath, stat } from 'node:fs/promises'

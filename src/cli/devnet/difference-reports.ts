@@ -4,11 +4,14 @@ import { parseJson } from '../../base/json.js'
 import { printable } from '../terminal/output.js'
 import type { NodeProcess } from './node-process.js'
 
-/** A node asks its peers before it reports, and a network that stops gives it this long. */
+/** A node queries its peers before it can explain a difference. A network that is stopping waits this long for that. */
 const REPORT_WAIT_MS = 15_000
 const POLL_MS = 25
 
-/** Prints what the nodes log about differing results. Of the reports on one ledger, only the first is shown. */
+/**
+ * Prints the nodes' logged explanations of why their execution results differ, so that the author of a nondeterministic
+ * contract sees them in `dev` and `devnet`. For each ledger, only the first node to report is shown.
+ */
 export class DifferenceReports {
   #shown: { seq: number; node: NodeProcess } | null = null
   #isReportDue = false

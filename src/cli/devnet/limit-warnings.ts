@@ -2,10 +2,13 @@ import { parseJson } from '../../base/json.js'
 import { printable } from '../terminal/output.js'
 import type { NodeProcess } from './node-process.js'
 
-/** A node that is killed may leave half a line. */
+/** Matches only a complete log line, because a node that is killed may leave half of one. */
 const RAISED_LIMIT = /^\{"level":30,.*"raised":"\w+","msg":"[^"]*"\}$/
 
-/** Warns once for each limit that a devnet has lifted, when a node logs that its default would have struck. */
+/**
+ * A devnet lifts some limits on users. This warns once for each of them when a node logs that the default would have
+ * been exceeded, because the same traffic would be refused in production.
+ */
 export function warnOfLimits(nodes: readonly Pick<NodeProcess, 'onLogLine'>[], show: (text: string) => void): void {
   const shown = new Set<string>()
   const take = (line: string): void => {

@@ -1,3 +1,10 @@
+/**
+ * Creates or reopens the directories of a local network: node1, node2 and so on, and a devnet.json that records the
+ * number of nodes, the ports and the contract. It starts no process; cluster.ts does that.
+ *
+ * A contract has one of two interfaces. With `fdlist`, the program lies in bin/ and can be replaced while the state
+ * stays. With `hotpocket`, the program is part of the state, so a new version needs a new chain.
+ */
 import { readdir, readFile, rename } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -56,10 +63,15 @@ export interface NetworkOptions {
   nodes: number | undefined
   contract: string | undefined
   flags?: AdapterFlags
-  /** Stands for `contract` in a new network. A kept network is only granted what this one asks for. */
+  /**
+   * Replaces `contract` for a new network. An existing network keeps its program, and only gets this one's permissions.
+   */
   prepared?: Contract
   basePort: number | undefined
-  /** The last of several new nodes starts a resident program anew for each ledger, and the others check their reads. */
+  /**
+   * Makes the last of several new nodes a "cold" node, which restarts a resident program for each ledger. A program
+   * that relies on its memory then gives other results there. The other nodes check their reads (`checkreads`).
+   */
   hasColdNode?: boolean
   /** The default is the interface of the existing network, or else follows from the contract's folder. */
   interface?: ContractInterface | undefined

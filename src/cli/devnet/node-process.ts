@@ -16,7 +16,7 @@ const NODE_FLAGS = ['--single-threaded-gc']
 const TAIL_LINES = 12
 const TAIL_BYTES = 16 * 1024
 const POLL_MS = 50
-/** A node has this long to stop in order before it is killed. */
+/** A node has this long to shut down cleanly before it is killed. */
 const STOP_TIMEOUT_MS = 15_000
 
 const lastLines = (lines: string[]): string[] => lines.filter((line) => line !== '').slice(-TAIL_LINES)
@@ -60,7 +60,7 @@ export class NodeProcess {
     return this.#alive
   }
 
-  /** True when the end of the process was asked for. */
+  /** True once the process has been asked to stop, or killed. */
   get isStopping(): boolean {
     return this.#stopping
   }

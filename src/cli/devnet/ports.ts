@@ -1,3 +1,4 @@
+/** Assigns the loopback ports of a local network's nodes, and finds a free range for them. */
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:net'
 import { formatCount } from '../../base/format.js'
@@ -12,11 +13,11 @@ const PORT_STEP = 10
 /** These ports lie below the system's range for outgoing connections. */
 const FIRST_BASE_PORT = 20_000
 const LAST_BASE_PORT = 30_000
-/** No node uses this port of its row, so it can mark the ports as chosen. */
-const MARK_OFFSET = 8
+/** No node uses this port of its row. Listening on it reserves the range against other devnets. */
+const RESERVATION_OFFSET = 8
 
-/** A process runs one network at a time, and keeps only the mark of its last choice. */
-let mark: Server | undefined
+/** The listener that holds the reservation. A process runs one network at a time, so it keeps only the last one. */
+let reservation: Server | undefined
 
 export interface PortPlan {
   nodes: number
@@ -75,12 +76,12 @@ export async function requireFreePorts(plan: PortPlan): Promise<PortPlan> {
 async function reserve({ basePort }: PortPlan): Promise<boolean> {
   const server = createServer((socket) => socket.destroy()).unref()
   try {
-    await once(server.listen(basePort + MARK_OFFSET, HOST), 'listening')
+    await once(server.listen(basePort + RESERVATION_OFFSET, HOST), 'listening')
   } catch {
     return false
   }
-  mark?.close()
-  mark = server
+  reservation?.close()
+  reservation = server
   return true
 }
 

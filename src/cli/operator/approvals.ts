@@ -1,3 +1,10 @@
+/**
+ * Submits an operator's approval of a change to running nodes, reports their answers, and with `--wait` polls until the
+ * change is in force. `unl`, `config set` and `deploy` share it.
+ *
+ * A change of the agreed config takes effect in a ledger once a quorum of validators has approved it. The admin API
+ * calls an approval a `wish`. A node refuses one that would endanger the quorum, unless `--force` is given.
+ */
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Command, InvalidArgumentError } from 'commander'
 import {
@@ -102,8 +109,8 @@ async function ask(dir: string, approval: ConfigApproval, force: boolean): Promi
   const none = { dir, change: null, notes: [], exitCode: EXIT.ok, error: null }
   try {
     // A node fetches a program before it approves it.
-    const patience = approval.kind === 'program' ? { timeoutMs: LONG_TASK_TIMEOUT_MS } : {}
-    return { ...none, ...(await adminPost(dir, '/v1/wishes', { wish: approval, force }, patience)) }
+    const timeout = approval.kind === 'program' ? { timeoutMs: LONG_TASK_TIMEOUT_MS } : {}
+    return { ...none, ...(await adminPost(dir, '/v1/wishes', { wish: approval, force }, timeout)) }
   } catch (error) {
     if (!(error instanceof AdminError)) throw error
     const exitCode = error.code === 'not-reachable' ? EXIT.notReachable : EXIT.failed
@@ -121,8 +128,13 @@ async function lacksQuorum(dir: string): Promise<boolean> {
   return view !== null && view.quorum.present < view.quorum.needed
 }
 
-/** With `--wait`, a new validator gets until `endMs` to become ready. */
-async function askPatiently(dir: string, approval: ConfigApproval, force: boolean, endMs: number): Promise<NodeAnswer> {
+/** Repeats the request until `endMs` while the node refuses it because the new validator is not ready yet. */
+async function askUntilReady(
+  dir: string,
+  approval: ConfigApproval,
+  force: boolean,
+  endMs: number
+): Promise<NodeAnswer> {
   for (let isFirst = true; ; isFirst = false) {
     const answer = await ask(dir, approval, force)
     if (!answer.error?.includes(NOT_READY_YET) || Date.now() >= endMs) return answer
@@ -211,7 +223,7 @@ export async function submitApproval(
   for (const dir of dirs) {
     // A further approval of what was just undone would stay, and count towards doing it again.
     if (answers.length > 0) await check?.(dir)
-    const answer = await askPatiently(dir, approval, options.force ?? false, endMs)
+    const answer = await askUntilReady(dir, approval, options.force ?? false, endMs)
     answers.push(answer)
     if (!options.json) printAnswer(approval, answer, dirs.length > 1, names)
   }
@@ -240,8 +252,9 @@ export async function submitApproval(
 function printAnswer(approval: ConfigApproval, answer: NodeAnswer, isOneOfMany: boolean, names: NodeNames): void {
   const prefix = isOneOfMany ? `${answer.dir}: ` : ''
   // The failure of a single node is reported at the end.
-  const isTold = answer.outcome === 'failed' || answer.outcome === 'not-counted'
-  if (!isTold || isOneOfMany) printLine(`${prefix}${printable(describeAnswer(approval, answer, isOneOfMany, names))}`)
+  const isReportedAtEnd = answer.outcome === 'failed' || answer.outcome === 'not-counted'
+  if (!isReportedAtEnd || isOneOfMany)
+    printLine(`${prefix}${printable(describeAnswer(approval, answer, isOneOfMany, names))}`)
   for (const note of answer.notes) printNote(`${prefix}forced, although ${printable(note)}`)
 }
 

@@ -1,3 +1,4 @@
+/** Turns the name and value of `config set` into an approval, or explains how that setting is changed instead. */
 import { messageOf } from '../../base/thrown.js'
 import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEY_NAMES, CONFIG_KEYS, nearestWord } from '../../config/index.js'
 import type { ConfigApproval } from '../../model/index.js'

@@ -1,3 +1,4 @@
+/** Derives a node's public key, peer id and addresses from its hp.cfg, for commands that run while it is stopped. */
 import { publicKeyFromRaw } from '@libp2p/crypto/keys'
 import { peerIdFromPublicKey } from '@libp2p/peer-id'
 import type { NodeId } from '../../admin/index.js'

@@ -1,3 +1,8 @@
+/**
+ * Encodes and parses the line that `hp-p2p invite` prints: a prefix, followed by a protobuf message and its checksum in
+ * base64url. People pass it on through chats and mails, so the parser tolerates line breaks, quotes and surrounding
+ * words.
+ */
 import {
   bytesToHex,
   CodecError,

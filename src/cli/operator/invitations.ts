@@ -1,3 +1,7 @@
+/**
+ * Approves an invitation on running validators, for `invite` and `unl add`. The approval names the invitation's
+ * one-time key. Its "holder" is the node that has joined with that key.
+ */
 import { setTimeout as delay } from 'node:timers/promises'
 import { adminPost, adminRequest, type InvitationRequest } from '../../admin/index.js'
 import { createKeyPair } from '../../crypto/index.js'
@@ -42,11 +46,11 @@ export async function addInvited(dirs: string[], invitation: Invitation, options
     printLine(
       `approved until ${formatTime(invitation.expiresMs)}: the approval counts once the invited node has caught up`
     )
-  let obstacle = await findObstacle(dirs, holder)
+  let obstacle = await checkAdmitted(dirs, holder)
   while (obstacle !== null && Date.now() < endMs) {
     await delay(POLL_MS)
     holder ??= await approveOn(dirs, invitation)
-    obstacle = await findObstacle(dirs, holder)
+    obstacle = await checkAdmitted(dirs, holder)
   }
   if (options.json) printValue({ holder, inForce: obstacle === null, expiresMs: invitation.expiresMs })
   else if (obstacle === null) printLine(`add validator ${holder}: in force`)
@@ -54,8 +58,8 @@ export async function addInvited(dirs: string[], invitation: Invitation, options
     throw new CliError(`not in force after ${waitMsOf(options) / 1000} s: ${obstacle}; the approval stays`)
 }
 
-/** Returns null once the holder is a validator on all these nodes. */
-async function findObstacle(dirs: string[], holder: PublicKey | null): Promise<string | null> {
+/** Says why the holder is not yet a validator on all these nodes, or returns null if it is. */
+async function checkAdmitted(dirs: string[], holder: PublicKey | null): Promise<string | null> {
   if (holder === null) return 'no node has joined with the invitation and caught up'
   for (const dir of dirs) {
     const { agreed, pending } = await adminRequest(dir, '/v1/config')

@@ -1,3 +1,4 @@
+/** Progress lines and clean interruption by Ctrl-C for commands that may take long, such as a backup or a build. */
 import { CliError } from '../errors.js'
 import type { JsonOption } from '../options.js'
 import { onStopSignal } from '../signals.js'

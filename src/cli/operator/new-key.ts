@@ -1,3 +1,7 @@
+/**
+ * Advice after `rekey` or `restore` has given a directory a new key: the network does not know that key, so the
+ * operator must have it admitted, and perhaps have the old one removed.
+ */
 import type { RekeyResult } from '../../config/index.js'
 import { quorumOf } from '../../consensus/quorum.js'
 import type { ConsensusConfig } from '../../model/index.js'

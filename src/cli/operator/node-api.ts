@@ -1,3 +1,7 @@
+/**
+ * Lets a command work whether or not its node runs. It asks the node's admin API first, and opens the ledger store
+ * itself only if no node answers.
+ */
 import { AdminError, adminRequest, hasLedgers, type LedgerRef } from '../../admin/index.js'
 import { withOpen } from '../../base/files.js'
 import type { LedgerView } from '../../ledger/index.js'

@@ -1,3 +1,7 @@
+/**
+ * The nicknames that an operator gives to public keys with `peers name`. They are stored in hp.cfg, and are local to
+ * that node.
+ */
 import { writeConfig } from '../../config/create.js'
 import { ConfigError } from '../../config/index.js'
 import { type NodeNames, namesKey } from '../../config/names.js'

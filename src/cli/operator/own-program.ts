@@ -1,3 +1,10 @@
+/**
+ * Interprets `--binary` and `--binargs`, mainly for `hp-p2p new`. A node starts its contract in its own directory, so
+ * each word must be classified: the user's own files are copied into bin/ and renamed in the command, while installed
+ * programs stay where they are.
+ *
+ * For example, `--binary python3 --binargs app.py` copies app.py, and becomes `python3 bin/app.py`.
+ */
 import { constants } from 'node:fs'
 import { access, readFile, realpath } from 'node:fs/promises'
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path'
@@ -76,7 +83,8 @@ export class OwnFiles {
   }
 
   take(word: string): string {
-    const [place, path] = [`bin/${basename(word)}`, resolve(word)]
+    const place = `bin/${basename(word)}`
+    const path = resolve(word)
     if ((this.#byPlace.get(place) ?? path) !== path) throw new CliError(`two files would become ${place}: rename one`)
     this.#byPlace.set(place, path)
     return place
@@ -96,7 +104,8 @@ const AS_PROJECT = 'put it into the bin/ of a project, such as `hp-p2p init` mak
 /** The node starts the interpreter in another folder, where a name that is not copied means nothing. */
 async function refuseLostScript(args: string[]): Promise<void> {
   const at = args.findIndex((word) => !word.startsWith('-'))
-  const [option, word] = [args[at - 1] ?? '', args[at]]
+  const option = args[at - 1] ?? ''
+  const word = args[at]
   if (word === undefined || isAbsolute(word) || LATER.test(word) || /^(-[cepr]|--eval|--print)$/.test(option)) return
   const top = word.split('.')[0] as string
   if (option === '-m' && ((await isReachable(resolve(top))) || (await isReachable(resolve(`${top}.py`)))))

@@ -1,3 +1,4 @@
+/** Formats the brief and the wide table of `hp-p2p peers`. */
 import type { PeerRow } from '../../admin/index.js'
 import { formatBytes } from '../../base/format.js'
 import type { NodeNames } from '../../config/names.js'

@@ -1,3 +1,7 @@
+/**
+ * The option `--recovery`. A recovery is a ledger that replaced the validators without a quorum's signatures, so a
+ * command trusts it only if the user names its hash.
+ */
 import { InvalidArgumentError, Option } from 'commander'
 import type { Hash } from '../../model/index.js'
 import { readHex32 } from '../terminal/pasted.js'

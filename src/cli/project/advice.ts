@@ -1,4 +1,7 @@
-/** Notes on a program that every node would take, and that its author has probably not meant. */
+/**
+ * Warnings about a program that is valid but probably not what its author meant: likely secrets among its files,
+ * dependencies that nodes would not get, or a library that is too old for its settings.
+ */
 import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { tryParseJson } from '../../base/json.js'
@@ -12,7 +15,7 @@ import { type ContractFile, hasBelow, type ProgramCommand } from '../../programs
 const LIKE_SECRET =
   /\/([^/]+\.(env|key|p12|pfx)|[^/]*key[^/]*\.pem|id_(rsa|dsa|ecdsa|ed25519)|(secrets?|credentials)\.(json|ya?ml|toml|txt))$/i
 
-/** Published packages are passed over, because their keys are those of their tests. */
+/** Skips published packages, because the keys in them belong to their tests. */
 export function findLikeSecrets(paths: string[]): string[] {
   return paths.filter((path) => LIKE_SECRET.test(path) && !path.includes('/node_modules/'))
 }
@@ -53,8 +56,12 @@ export async function findRequirementsBehind(project: string, files: ContractFil
   return names.filter((name) => !installed.has(pipNameOf(name)))
 }
 
-/** Every library has the first text, also in a bundle or compiled. Those that can be resident have the second one too. */
-const [OF_ANY_LIBRARY, OF_RESIDENT_LIBRARY] = ['must start this contract: try', 'the state is not migrated yet']
+/**
+ * Error messages by which a contract library is recognised, even in a bundle or a binary. Every library has this one.
+ */
+const OF_ANY_LIBRARY = 'must start this contract: try'
+/** Only libraries that can be resident have this one. */
+const OF_RESIDENT_LIBRARY = 'the state is not migrated yet'
 const LIBRARY_FILE = /\/(hp-contract\.mjs|hp_contract\.py|hp-p2p\/dist\/sdk\/contract\.js)$/
 const SEARCHED_BYTES = 64 * 1024 * 1024
 

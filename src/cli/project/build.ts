@@ -1,4 +1,7 @@
-/** Runs a project's build. It runs in the project, where it finds its caches and the folders beside it. */
+/**
+ * Runs the `build` command of a project's contract.json. It runs in the project, where it finds its caches and the
+ * folders beside it. Only a shipped example or a read-only project is built in a copy.
+ */
 import { spawn } from 'node:child_process'
 import { constants } from 'node:fs'
 import { access, cp, lstat, readdir, realpath } from 'node:fs/promises'
@@ -46,7 +49,8 @@ function run([tool = '', ...args]: string[], cwd: string, signal?: AbortSignal):
   return new Promise((done) => {
     const env = { SOURCE_DATE_EPOCH, ...process.env, PWD: cwd }
     const child = spawn(tool, args, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] })
-    let [printed, isLate] = ['', false]
+    let printed = ''
+    let isLate = false
     const stop = (): void => {
       child.kill()
       // A process that the build has started may keep the pipes open.
@@ -82,7 +86,7 @@ const isExample = async (folder: string): Promise<boolean> =>
   folder.startsWith(`${await realpath(EXAMPLES).catch(() => EXAMPLES)}/`)
 
 /** Says why a project must be built in a copy, or returns null. */
-async function findWhyCopied(folder: string): Promise<string | null> {
+async function reasonToCopy(folder: string): Promise<string | null> {
   if (await isExample(folder)) return 'it is an example'
   const isWritable = await access(folder, constants.W_OK).then(
     () => true,
@@ -114,7 +118,7 @@ export async function buildProject(
   { name, build }: { name: string; build: string[] },
   { workDir, show, signal }: BuildOptions
 ): Promise<string> {
-  const whyCopied = await findWhyCopied(folder)
+  const whyCopied = await reasonToCopy(folder)
   const root = whyCopied === null ? folder : await copyProject(folder, workDir)
   await makeDirs(join(root, 'bin'))
   signal?.throwIfAborted()

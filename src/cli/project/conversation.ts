@@ -8,7 +8,9 @@ import { ShownEvents } from './shown-events.js'
 const TIMEOUT_MS = 60_000
 const READ = /^\/read(?: |$)/
 
-/** The developer as a user of the contract. */
+/**
+ * The connection through which `hp-p2p dev` sends the developer's lines to the contract, and shows answers and events.
+ */
 export class Conversation {
   private constructor(
     readonly session: UserSession,

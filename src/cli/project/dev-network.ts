@@ -1,3 +1,4 @@
+/** The local network that `hp-p2p dev` keeps in a project's .devnet folder, so that the state lasts between runs. */
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { acquireNodeLock, refuseAsRoot, refuseNewerFormat } from '../../admin/index.js'

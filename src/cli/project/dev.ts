@@ -1,3 +1,10 @@
+/**
+ * `hp-p2p dev`, the edit-and-run loop for contract authors. It starts a local network, deploys each saved edit to it
+ * (watch.ts), sends typed or piped lines to the contract, and shows what the contract prints.
+ *
+ * The nodes are restarted with a new state after `/reset`, and with the same state when contract.json asks for other
+ * permissions, which a node reads only at startup. With `--once`, it sends the inputs to a temporary network and exits.
+ */
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { messageOf } from '../../base/thrown.js'

@@ -1,3 +1,4 @@
+/** Detects changed files by polling, for the watcher of `hp-p2p dev`. */
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -19,13 +20,13 @@ export function findChanged(before: Snapshot, after: Snapshot): string[] {
 }
 
 /**
- * Takes snapshots of a folder. They go by content, so that a file which is written again alike is no change. Callers
+ * Takes snapshots of a folder. They compare content, so rewriting a file with the same bytes is not a change. Callers
  * poll, because change events do not arrive from the shared folders of containers and virtual machines.
  */
 export class Fingerprint {
   #known = new Map<string, { stamp: string; hash: string }>()
 
-  /** @param isWatched judges a relative path whose folders are watched */
+  /** @param isWatched says whether to include a relative path; it is asked only if the parent folder is included */
   constructor(
     private readonly folder: string,
     private readonly isWatched: (path: string) => boolean

@@ -1,4 +1,7 @@
-/** Finds the files of a first state that the contract libraries would pass over, or could not read. */
+/**
+ * Finds the files of a project's initial state that the contract libraries would ignore or could not read, such as a
+ * key file that is not JSON. They are reported before the state becomes part of a network's genesis.
+ */
 import { isUtf8 } from 'node:buffer'
 import { open, readFile, stat } from 'node:fs/promises'
 import { readRange, withOpen } from '../../base/files.js'
@@ -25,7 +28,7 @@ async function checkKeyFile(name: string, place: string): Promise<string | null>
     : 'is not JSON: it must hold one value, with text in double quotes, and no comment or last comma'
 }
 
-async function findFault(path: string, place: string): Promise<string | null> {
+async function checkStateFile(path: string, place: string): Promise<string | null> {
   if (path.startsWith(KEY_FILES)) return await checkKeyFile(path.slice(KEY_FILES.length), place)
   if (path === 'state/db.sqlite') {
     const isDatabase = ['', SQLITE_HEAD].includes((await readHead(place)).toString('latin1'))
@@ -41,7 +44,9 @@ async function findFault(path: string, place: string): Promise<string | null> {
 export async function findFirstStateFaults(state: FirstState): Promise<string[]> {
   const faults: string[] = []
   for (const path of [...state.taken].sort()) {
-    const fault = await findFault(path, placeOf(state, path)).catch((error) => `cannot be read: ${messageOf(error)}`)
+    const fault = await checkStateFile(path, placeOf(state, path)).catch(
+      (error) => `cannot be read: ${messageOf(error)}`
+    )
     if (fault !== null) faults.push(`${path} ${fault}`)
   }
   return faults

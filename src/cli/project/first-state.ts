@@ -1,4 +1,7 @@
-/** The folder of a project that becomes the first state. Every node that joins gets it, as it gets the program. */
+/**
+ * Lists and copies the folder of a project that becomes the initial ("first") state of a new network. Every node that
+ * joins can fetch it, so files that may hold secrets are left out.
+ */
 import { cp, readdir, readlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { findOmission } from '../../programs/left-out.js'

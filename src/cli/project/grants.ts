@@ -1,4 +1,8 @@
-/** Who grants what a program asks for: the author's commands grant all of it, and an operator decides on each need. */
+/**
+ * The permissions that a program asks for in its settings, such as network access in the sandbox. The code calls them
+ * "needs". A program cannot give them to itself: each operator decides with `--grant` or `--deny`, and the grants go
+ * into that node's hp.cfg. Only the author's local networks grant everything.
+ */
 import { type Command, InvalidArgumentError } from 'commander'
 import { shellWord } from '../../base/shell-word.js'
 import { messageOf } from '../../base/thrown.js'

@@ -1,3 +1,7 @@
+/**
+ * Deploys an edited program on the local network of `hp-p2p dev`. It takes the same steps as `hp-p2p deploy`, but
+ * approves on all nodes, and waits for the program's trial, which is its first execution.
+ */
 import { setTimeout as delay } from 'node:timers/promises'
 import { adminPost, adminRequest, type Deployment, type UndoneDeploy } from '../../admin/index.js'
 import { ProgramStore } from '../../governance/deploy/store.js'
@@ -42,7 +46,7 @@ export async function installProgram(program: Program, { nodes, signal }: Cluste
     }
     throw new CliError(`the nodes do not agree on ${what}: \`hp-p2p status ${first}\` says why`)
   }
-  // A network that an older release has kept moves on with its first ledgers.
+  // A network that an older release created upgrades its wire version with its first ledgers.
   for (const dir of dirs)
     await waitFor('the wire version', async () => (await adminRequest(dir, '/v1/programs')).wireVersion === WIRE.newest)
   const { manifest, sourceOf } = program

@@ -1,7 +1,9 @@
 import type { Cluster } from '../devnet/cluster.js'
 import { CliError } from '../errors.js'
 
-/** Fails a test run whose last ledger has an error in `onLedger`, of which the answers show nothing. */
+/**
+ * Fails `dev --once` if the contract's `onLedger` hook threw an error in the last ledger. No answer would show that.
+ */
 export async function refuseFailedOnLedger({ nodes }: Cluster): Promise<void> {
   for (const node of nodes) {
     const fault = (await node.status())?.lastExecution?.faults?.find(({ kind }) => kind === 'error')

@@ -1,3 +1,4 @@
+/** A small static web server with which `hp-p2p dev` serves a project's client/ folder. */
 import { once } from 'node:events'
 import { readFile, realpath, stat } from 'node:fs/promises'
 import { createServer, type IncomingMessage } from 'node:http'
@@ -7,7 +8,7 @@ import { mediaTypeOf, namesOf } from '../../users/http/pages.js'
 import { parseTarget } from '../../users/http/target.js'
 import { HOST } from '../devnet/ports.js'
 
-/** A foreign site can point its own name at this machine, so other names are refused. */
+/** Other host names are refused, as a defence against DNS rebinding. */
 const OWN_HOST = /^(127\.0\.0\.1|localhost)(:\d+)?$/i
 
 export interface PageServer {

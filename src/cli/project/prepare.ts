@@ -1,4 +1,12 @@
-/** The one way from a project, a folder or a file to a program. Every command that takes a program goes through here. */
+/**
+ * Turns a project, a folder or a file into a program: a manifest of files with a command, which any node can fetch and
+ * run. Every command that takes a program goes through here, so that `dev`, `check`, `new` and `deploy` treat it alike.
+ *
+ * For a project, the steps are: read contract.json, run its build, list bin/, check the command against the files, find
+ * the initial state, add public/ as the web page, and wrap the command in an adapter if one is chosen.
+ *
+ * Every peer can fetch a program, so links out of the project and likely secrets are refused or left out.
+ */
 import { readdir, realpath, stat } from 'node:fs/promises'
 import { basename, join, relative, resolve } from 'node:path'
 import { describeIdleOptions } from '../../adapters/options.js'
@@ -119,7 +127,7 @@ async function prepareLone(named: string, adapter: Adapter, { binargs, signal }:
   return { ...describeFile(named, adapter), ...assemble(...(await wrap(adapter, command, listing)), null, notes) }
 }
 
-/** A folder that shows nothing but a bin/ stands for that. */
+/** If a folder's only visible entry is bin/, that is the program. */
 async function findBin(folder: string): Promise<string> {
   const names = (await readdir(folder)).filter((name) => !name.startsWith('.'))
   return names.join() === 'bin' ? join(folder, 'bin') : folder
@@ -260,7 +268,7 @@ function describeLeftOut(paths: string[]): string {
   return `no node gets ${listSome(paths)}: hidden files may hold secrets, and sockets or pipes cannot be copied`
 }
 
-/** Decoding applies every rule that peers will apply. */
+/** Encodes and decodes the manifest, which applies every check that peers will apply. */
 function checkAsPeers(manifest: ContractManifest): ContractManifest {
   try {
     return decodeManifest(encodeManifest(manifest))

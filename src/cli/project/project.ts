@@ -10,7 +10,10 @@ import { listSome, type Program, prepareProgram, writeBin } from './prepare.js'
 import { PUBLIC } from './public-folder.js'
 import { Sources } from './sources.js'
 
-/** A folder with a contract.json, whose edits `dev` follows. */
+/**
+ * A project as `hp-p2p dev` watches it. `update` polls for edits, rebuilds, and stages a copy of the resulting program,
+ * so that a later build cannot change the files while they are deployed.
+ */
 export class Project {
   readonly #sources: Sources
   readonly #bin: Fingerprint
@@ -37,8 +40,9 @@ export class Project {
 
   /** Builds and stages what has changed, and returns false if nothing has. A mistake throws once for each edit. */
   async update(show: (text: string) => void, signal: AbortSignal): Promise<boolean> {
-    const isEdited = this.#sources.look()
-    const [before, now] = [this.#lastBin, this.#bin.take()]
+    const isEdited = this.#sources.poll()
+    const before = this.#lastBin
+    const now = this.#bin.take()
     this.#lastBin = now
     if (!isEdited && findChanged(before, now).length === 0) return false
     // A mistake in contract.json is reported below.
@@ -61,7 +65,8 @@ export class Project {
   }
 
   async #stage(program: Program): Promise<void> {
-    const [hash, old] = [manifestHash(program.manifest), this.#staged?.hash]
+    const hash = manifestHash(program.manifest)
+    const old = this.#staged?.hash
     const root = join(this.workDir, hash)
     if (hash !== old) await writeBin(program, root)
     this.#staged = { hash, program: { ...program, notes: [], sourceOf: (path) => join(root, path) } }

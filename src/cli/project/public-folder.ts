@@ -1,3 +1,4 @@
+/** Makes a project's public/ folder part of its program, so that every node serves it as the application's web page. */
 import { join } from 'node:path'
 import { statOrNull } from '../../base/files.js'
 import type { Listing } from '../../programs/listing.js'

@@ -6,7 +6,7 @@ import { formatEvent } from '../user/subscribe.js'
 
 const FLUSH = { tries: 100, pauseMs: 50 }
 
-/** Shows the developer all events of the contract. */
+/** Subscribes to all events that the contract emits, and prints them in `hp-p2p dev`. */
 export class ShownEvents {
   readonly #events: Subscription
   #isOver = false
@@ -36,7 +36,7 @@ export class ShownEvents {
     for (let tries = 0; tries < FLUSH.tries && !this.#isOver; tries++) {
       const { seq = 0, count = null } = parseCursor(this.#events.cursor ?? '') ?? {}
       if (seq > lastSeq || (seq === lastSeq && count === null)) return
-      // A node tells a new subscription at once how far it is, even if no event comes.
+      // A node sends its current position to a new subscription immediately, even if there is no event.
       if (tries % 10 === 0) this.#events.reopen()
       await delay(FLUSH.pauseMs)
     }

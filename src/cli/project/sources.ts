@@ -9,8 +9,9 @@ const LITTER = /^[.#]|~$|\.log$|^__pycache__$/
 const REPEATS = { unknown: 1, edited: 4 }
 
 /**
- * Tells the author's edits from what a build writes beside the sources. A file that changes between builds is an edit. One
- * that changes during a build may be either, so the build is repeated. If it changes again, the build has written it.
+ * Decides when `hp-p2p dev` must rebuild a project. A build may write files beside the sources, and must not trigger
+ * itself for ever. A file that changes between builds is an edit. One that changes during a build may be an edit or an
+ * output, so the build is repeated. If the file keeps changing, it counts as an output.
  */
 export class Sources {
   /** Without a build, only contract.json is a source. */
@@ -28,8 +29,9 @@ export class Sources {
   }
 
   /** True if a build is due. The caller then calls `expect`, and `endBuild` after any build. */
-  look(): boolean {
-    const [last, now] = [this.#last, this.#fingerprint.take()]
+  poll(): boolean {
+    const last = this.#last
+    const now = this.#fingerprint.take()
     this.#last = now
     if (last === null) return true
     const changed = findChanged(last, now)

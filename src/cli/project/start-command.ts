@@ -1,4 +1,7 @@
-/** Chooses the command of a program, and checks it against the program's files. */
+/**
+ * Chooses the command with which nodes start a program, and checks it against the program's files. Nodes get only bin/
+ * and the state, so a command that works on the author's machine could otherwise fail on all of them.
+ */
 import { stat } from 'node:fs/promises'
 import { basename, isAbsolute, join, normalize, relative, resolve } from 'node:path'
 import { isFile } from '../../base/files.js'

@@ -1,3 +1,4 @@
+/** The project templates of `hp-p2p init`, one for each language. Their files are in templates/ of the package. */
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { PACKAGE_DIR } from '../../base/package.js'

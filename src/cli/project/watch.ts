@@ -1,3 +1,4 @@
+/** The loop of `hp-p2p dev` that polls a project for edits, and deploys each to the local network. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { adminRequest } from '../../admin/index.js'
 import { messageOf } from '../../base/thrown.js'
@@ -9,7 +10,7 @@ import type { MergedOutput } from './merged-output.js'
 import type { Project } from './project.js'
 
 const POLL_MS = 300
-/** The pause is this many times as long as a look at the files, so that a large project does not occupy a core. */
+/** The pause is this many times as long as a poll of the files, so that a large project does not occupy a core. */
 const IDLE_FACTOR = 5
 
 export interface Workbench {
@@ -20,8 +21,8 @@ export interface Workbench {
 }
 
 /**
- * Installs each edit of the project, and reports a program that fails. Ends when the signal aborts, or when the nodes
- * must start again, because they read their grants only then.
+ * Deploys each edit of the project, and reports a program that fails. Returns when the signal aborts, or when the nodes
+ * must restart, because they read their permissions only at startup.
  */
 export async function watchProject({ project, cluster, output, show }: Workbench, signal: AbortSignal): Promise<void> {
   let problem: string | null = null
@@ -40,7 +41,7 @@ export async function watchProject({ project, cluster, output, show }: Workbench
     if (needsRestart()) return
     output.forget()
     const seq = await installProgram(project.program, cluster).catch((error: unknown) => {
-      // The error tells of the failed trial, so the look at the last execution must not.
+      // This error reports the failed trial, so the check of the last execution below must not report it again.
       if (error instanceof UndoneError) firstSeq = error.seq + 1
       throw error
     })

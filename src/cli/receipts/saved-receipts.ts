@@ -1,4 +1,8 @@
-/** Finds the receipts in a file, in the forms in which people save them. */
+/**
+ * Reads the file of `hp-p2p verify`. People save receipts in many forms: as JSON lines, inside an HTTP answer, in a
+ * Markdown code block, or as UTF-16. This file extracts them, or explains what went wrong in saving. It verifies
+ * nothing.
+ */
 import { createReadStream } from 'node:fs'
 import { formatBytes } from '../../base/format.js'
 import { tryParseJson } from '../../base/json.js'

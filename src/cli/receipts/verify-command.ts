@@ -1,3 +1,8 @@
+/**
+ * `hp-p2p verify` checks receipts offline. A receipt proves, by the validators' signatures, that a network ran a signed
+ * request and agreed on its answer. The client library does the checking. This file prints what is proven, and escapes
+ * the users' text so that it cannot imitate the report.
+ */
 import { type Command, InvalidArgumentError } from 'commander'
 import { formatCount } from '../../base/format.js'
 import { type Proven, ReceiptError, verifyReceipt } from '../../client/receipts/verify.js'
@@ -36,7 +41,7 @@ function readId(text: string): string {
 
 const collectKeys = (text: string, previous: string[] = []): string[] => [...previous, ...text.split(',').map(readId)]
 
-/** Quotes and escapes keep a user's text on its one line, where it cannot pass for a part of the verdict. */
+/** Quotes and escapes keep a user's text on its one line, where it cannot imitate a part of the report. */
 function formatContent(content: string | Uint8Array): string {
   const text = typeof content === 'string' ? content : Buffer.from(content).toString('hex')
   const shown = text.slice(0, SHOWN_CHARS_MAX)
@@ -61,7 +66,7 @@ function formatTrust({ restsOn }: Proven): string[] {
 
 function formatProven(proven: Proven, hasValidators: boolean): string {
   const { answer, validators, signers, recovery } = proven
-  const verdict =
+  const headline =
     answer?.kind === 'error'
       ? 'Proven: the network ran this signed request, and the contract REFUSED it.'
       : 'Proven: the network ran this signed request, and agreed on its answer.'
@@ -85,7 +90,7 @@ function formatProven(proven: Proven, hasValidators: boolean): string {
       "This bare id trusts the keys of every quorum that the network ever had. Ask the operators for the full id, which names today's validators: `hp-p2p status` shows it."
   ].filter((note) => note !== false)
   // Wrapping between words would change the spaces in a user's text.
-  return [verdict, formatFields(fields, null), ...notes].join('\n')
+  return [headline, formatFields(fields, null), ...notes].join('\n')
 }
 
 function toJson({ request, answer, ...facts }: Proven): object {

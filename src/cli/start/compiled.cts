@@ -1,3 +1,13 @@
+/**
+ * Loads the bundled program with V8's code cache, because compiling it takes a third of a node's startup.
+ *
+ * The cache is a file beside the bundle, or in the user's cache folder if that place is read-only. V8 compiles lazily,
+ * so one process fills only a part of the cache. Each of the first few processes saves it again with its own part
+ * added; the number of saves is the cache's "generation".
+ *
+ * The cache is executed as code. It is therefore used only if its digest matches this source and this build of Node.js,
+ * and in the user's folder only if nobody else can write there. Any failure falls back to compiling.
+ */
 import crypto = require('node:crypto')
 import fs = require('node:fs')
 import nodeModule = require('node:module')
@@ -12,14 +22,14 @@ const GENERATIONS = 6
 /** Each build of Node.js and each set of flags leaves its own caches. A folder keeps the newest. */
 const CACHES_MAX = 8
 
-/** A script whose compiled form can be kept, so that later processes need not compile it: a third of a node's start. */
+/** A loaded script, whose compiled code can be saved for later processes. */
 interface Compiled {
-  /** It came from a file. */
+  /** True if the compiled code came from a cache file. */
   isKept: boolean
   /** Enough processes have added to the file, so `keep` would gain little. */
   isComplete: boolean
   run(): void
-  /** Keeps what is compiled by now, unless another process has since this one began. Without a writable folder nothing happens. */
+  /** Saves the code compiled so far, unless another process has saved a cache meanwhile or no folder is writable. */
   keep(): void
 }
 

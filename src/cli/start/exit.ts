@@ -1,7 +1,7 @@
 import { exitAtOnce } from '../../system/exit.js'
 
 /**
- * Ends this process right after its `exit` listeners. Node.js would wait for its thread pool, where a name lookup or an
+ * Exits right after running the `exit` listeners. Node.js would wait for its thread pool, where a name lookup or an
  * unresponsive disk can block for minutes.
  */
 export function exitNow(code?: number): void {

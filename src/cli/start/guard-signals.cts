@@ -1,7 +1,7 @@
 import tty = require('node:tty')
 
-/** A signal that came while Node.js was starting has had its effect by then, also on a crowded machine. */
-const LOOK_AGAIN_MS = 1000
+/** By this time, a signal that arrived during the startup of Node.js has taken effect, even on a busy machine. */
+const RECHECK_MS = 1000
 
 function isDebuggerAskedFor(): boolean {
   const flags = [...process.execArgv, process.env.NODE_OPTIONS].join(' ')
@@ -15,8 +15,8 @@ function closeDebugger(): void {
 }
 
 /**
- * Replaces the default actions that would expose a secret key, or end a node for no reason. It runs before the program
- * is loaded, and only in the command line's process. signals.ts lets commands stop in order.
+ * Replaces the default signal actions that would expose the secret key through a debugger or a core dump, or would kill
+ * a node needlessly. bin.cts calls it before the program is loaded. Clean shutdown is left to signals.ts.
  */
 function guardSignals(isNode: boolean): void {
   const ignore = (): void => {}
@@ -34,7 +34,7 @@ function guardSignals(isNode: boolean): void {
   // Node.js acts on that signal a second time when its event loop first polls, which is after the first timers.
   setImmediate(() => {
     closeDebugger()
-    setTimeout(closeDebugger, LOOK_AGAIN_MS).unref()
+    setTimeout(closeDebugger, RECHECK_MS).unref()
   })
 }
 

@@ -1,3 +1,6 @@
+/**
+ * Builds the whole tree of commands, grouped as `--help` shows them. Frequent commands bypass it: see run-program.ts.
+ */
 import type { Command } from 'commander'
 import { addBackupCommands } from '../commands/backup.js'
 import { addCheckCommand } from '../commands/check.js'

@@ -1,3 +1,4 @@
+/** The settings that all commands inherit, and the wording of the usage errors that commander detects. */
 import type { Command } from 'commander'
 import { VERSION } from '../../base/package.js'
 import { DEFAULT_DIR_HELP, DefaultDirCommand } from '../default-dir.js'

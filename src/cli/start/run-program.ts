@@ -1,3 +1,7 @@
+/**
+ * Runs one command line: loads the command's code, runs it, and turns any error into a short message on stderr and an
+ * exit code.
+ */
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import { type Command, CommanderError } from 'commander'

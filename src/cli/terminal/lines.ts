@@ -1,3 +1,7 @@
+/**
+ * Sends lines from a pipe or an interactive prompt to a contract, and prints its answers. `client`, `devnet` and `dev`
+ * share it. An input is "settled" once the node has reported whether it was executed.
+ */
 import { isUtf8 } from 'node:buffer'
 import { createInterface } from 'node:readline'
 import { messageOf } from '../../base/thrown.js'
@@ -31,7 +35,8 @@ export async function* readLines(input: NodeJS.ReadableStream): AsyncGenerator<s
     if (isUtf8(bytes)) return bytes.toString().replace(++number === 1 ? /^\ufeff|\r$/g : /\r$/, '')
     throw new CliError(`line ${number + 1} of the input is not UTF-8: convert it, for example with iconv`)
   }
-  let [parts, size]: [Buffer[], number] = [[], 0]
+  let parts: Buffer[] = []
+  let size = 0
   for await (const chunk of input) {
     let rest = Buffer.from(chunk)
     for (let end = rest.indexOf(10); end >= 0; end = rest.indexOf(10)) {

@@ -1,3 +1,7 @@
+/**
+ * Builds the node's logger. pino produces JSON lines, which go to log/node.log with rotation, and to stdout as text for
+ * a terminal, with syslog priorities for systemd's journal, or unchanged for a pipe.
+ */
 import { existsSync, fstatSync, statSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { type DestinationStream, type Level, type Logger, multistream, pino } from 'pino'
@@ -61,7 +65,7 @@ function chooseFormatter(out: NodeJS.WriteStream, format: LogFormat): (json: str
 
 function toStream(out: NodeJS.WriteStream, format: LogFormat): DestinationStream {
   const formatter = chooseFormatter(out, format)
-  // A closed pipe ends other commands, but it must not end a node.
+  // Other commands exit when their pipe closes, but a node must keep running.
   out.removeAllListeners('error').on('error', () => {})
   let dropped = 0
   const write = (line: string): void => {
@@ -95,7 +99,7 @@ export function openNodeLog(dir: string): NodeLogFile {
       file ??= new LogFile(paths.log, LOG_FILES.node, FILE_BYTES, FILES)
       writeSync(file.open(), Buffer.from(data))
     } catch {
-      // A full disk must not end this process here. The node reports a full disk itself.
+      // A full disk must not crash this process here. The node reports a full disk itself.
     }
   }
   return { write, close: () => file?.close() }
@@ -131,7 +135,8 @@ export function createNodeLogger(config: NodeConfig, options: NodeLogOptions): L
   const stdoutId = fileId(stdout)
   if (stdoutId !== null && stdoutId === fileId(path)) {
     // stdout is redirected to the log, and stays with the old file when that is rotated.
-    const [out, file] = [toStream(stdout, logformat), openNodeLog(config.dir)]
+    const out = toStream(stdout, logformat)
+    const file = openNodeLog(config.dir)
     const write = (line: string): void => (fileId(path) === stdoutId ? out : file).write(line)
     return logTo(loglevel, { write })
   }

@@ -1,3 +1,7 @@
+/**
+ * Printing and formatting for all commands. Results go to stdout and notes to stderr. Text from peers, users or
+ * contracts must pass through `printable`, so that it cannot send control sequences to the terminal.
+ */
 import { printableJson } from '../../base/printable-json.js'
 import { toJsonLine } from '../../sdk/node/exact-json.js'
 import { terminalWidth, wrapText } from './terminal.js'
@@ -59,7 +63,8 @@ export function formatRange(first: number, last: number): string {
 }
 
 export function formatYesNo(value: boolean | null): string {
-  return value === null ? '-' : value ? 'yes' : 'no'
+  if (value === null) return '-'
+  return value ? 'yes' : 'no'
 }
 
 export function printFields(fields: Field[]): void {

@@ -1,4 +1,7 @@
-/** Keys, ids, addresses and invitations reach the command line through chats, mails and documents, which decorate them. */
+/**
+ * Cleans up keys, ids, addresses and invitations that were pasted from chats, mails and documents, which add quotes,
+ * line breaks and punctuation. It also hides pasted secrets in error messages.
+ */
 import { InvalidArgumentError } from 'commander'
 import { NETWORK_ID_RULE, parseNetworkId } from '../../model/network-id.js'
 

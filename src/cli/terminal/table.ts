@@ -1,3 +1,7 @@
+/**
+ * Formats tables. To fit a narrow terminal, it shortens values, wraps cells and drops the least important columns. A
+ * pipe gets every column as plain text.
+ */
 import Table from 'cli-table3'
 import { printable } from './output.js'
 import { terminalWidth, wrapText } from './terminal.js'

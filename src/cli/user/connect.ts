@@ -1,3 +1,7 @@
+/**
+ * Connects the command line's client to either kind of user port. A `pubport` speaks the client library's own protocol.
+ * An `hpport` speaks that of HotPocket 0.6, so a bridge translates (signing-bridge.ts).
+ */
 import { type ClientOptions, HotPocketClient, type WebSocketLike, wsOpener } from '../../client/node.js'
 import { createKeyPair, type KeyPair } from '../../crypto/index.js'
 import type { SigningBridge } from './signing-bridge.js'

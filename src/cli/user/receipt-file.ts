@@ -3,7 +3,10 @@ import { messageOf } from '../../base/thrown.js'
 import type { Receipt } from '../../client/node.js'
 import { CliError, EXIT } from '../errors.js'
 
-/** The file of `client --receipt`, with one receipt in each line. What it held before stays until the first receipt. */
+/**
+ * The file of `client --receipt`, with one receipt in each line. A receipt proves a request's answer to third parties.
+ * The file's old content is replaced only when the first receipt arrives.
+ */
 export class ReceiptFile {
   #isEmptied = false
 

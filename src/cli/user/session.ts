@@ -1,3 +1,8 @@
+/**
+ * The user's side of `client`, `devnet` and `dev`: sends lines to a contract as inputs, shows outputs and notices,
+ * keeps to the node's rate limit, and tracks each input until it is settled, which means executed or known to have
+ * failed.
+ */
 import { Changes, Emitter } from '../../base/collections/index.js'
 import { formatCount } from '../../base/format.js'
 import { TokenBucket } from '../../base/rates/token-bucket.js'
@@ -14,7 +19,7 @@ import { CliError } from '../errors.js'
 /** The notices that a session's client must request. */
 export const SESSION_NOTICES = ['inputs_settled', 'input_rate', 'standstill']
 
-/** A node announces its input rate at once, but older versions never do. */
+/** A node announces its input rate immediately, but older versions never do. */
 const RATE_WAIT_MS = 1000
 /** The session uses only this share of the node's rate, because the node's clock may be slower. */
 const RATE_SHARE = 0.99
@@ -24,7 +29,7 @@ const LATE_SHARE = 0.1
 const TURN_MS = 50
 const WITHOUT_EFFECT = new Set(['no_effect', 'input_refused', 'wrong_clock', 'unsupported', 'not_connected'])
 
-/** When a session signs its lines: only if the network takes no others, if the network can, or without fail. */
+/** When a session signs its lines: only if the network requires it, whenever the network supports it, or always. */
 export type Signing = 'if-needed' | 'if-possible' | 'always'
 
 export interface Answer {
@@ -100,7 +105,7 @@ export class UserSession {
     private readonly signing: Signing = 'if-needed'
   ) {
     client.on('output', (output) => {
-      // Whoever names a network expects that all on the standard output is proven.
+      // A user who gave `--network` expects everything on stdout to be proven by a receipt.
       if (signing === 'always') show({ kind: 'notice', text: `sent without proof: ${textOf(output)}`, bytes: 0 })
       else this.#output(output)
     })
@@ -168,7 +173,7 @@ export class UserSession {
     const id = `signed ${this.#sent++}`
     this.#open.set(id, id)
     try {
-      // The session has its own timeout, which begins anew whenever an input is settled.
+      // The session has its own timeout, which restarts whenever an input is settled.
       const { seq, ...output } = await this.client.requestRaw(content, { timeoutMs: Number.POSITIVE_INFINITY })
       if (seq !== this.#answeredSeq && output.bytes.length > 0) this.#output(output)
       this.#answeredSeq = seq
@@ -194,7 +199,8 @@ export class UserSession {
       this.settledSeq = notice.seq ?? this.settledSeq
       for (const id of notice.ids ?? []) this.#settle(id, notice.status === 'ok')
     } else if (notice.notice === 'input_rate') {
-      const [perMinute, left] = [Number(notice.perMinute), Number(notice.left)]
+      const perMinute = Number(notice.perMinute)
+      const left = Number(notice.left)
       // A rate of zero would block the session forever. The lines are sent instead, and the node refuses them.
       if (perMinute >= 1 && left >= 0) {
         this.#rate = new TokenBucket((perMinute * RATE_SHARE) / 60, Math.max(1, left - perMinute * LATE_SHARE))

@@ -23,8 +23,11 @@ interface Input {
 }
 
 /**
- * Translates between the client library, which speaks the prototype's protocol, and a node's `hpport`. Inputs go out in
- * batches, each after the statuses of the batch before, so that a repeated input keeps its place.
+ * Lets the client library, which speaks the protocol of a `pubport`, talk to an `hpport`, which speaks that of
+ * HotPocket 0.6. It translates the messages both ways, and signs each input with a nonce and an expiry ledger.
+ *
+ * Inputs go out in batches. A batch is sent only after every status of the previous one has arrived, so that an input
+ * that expired and is signed again stays ahead of the inputs that are still queued.
  */
 export class SigningBridge {
   readonly #socket: WebSocketLike
@@ -112,15 +115,18 @@ export class SigningBridge {
     const { ordinal, content } = input
     if (status === 'accepted')
       this.#accepted.set(hash, inputIdOf(this.#signer.publicKey, this.#challenge, ordinal, content))
-    else if (reason === 'max_ledger_expired' && ++input.attempts < ATTEMPTS) this.#queued.push(input)
-    else this.#passNotice({ notice: 'input_refused', input: ordinal, reason })
+    else if (reason === 'max_ledger_expired' && input.attempts + 1 < ATTEMPTS) {
+      input.attempts++
+      this.#queued.push(input)
+    } else this.#passNotice({ notice: 'input_refused', input: ordinal, reason })
     if (this.#sent.size === 0) this.#beginBatch()
   }
 
   #takeNotice(fields: Document): void {
     const { notice, id, ids, code, reason } = fields
     if (notice === 'read_ended') {
-      const [head, outputs] = [Buffer.from(id, 'hex'), this.#reads.get(id) ?? []]
+      const head = Buffer.from(id, 'hex')
+      const outputs = this.#reads.get(id) ?? []
       this.#reads.delete(id)
       this.#passBytes(code === undefined ? encodeReadAnswer(head, outputs) : encodeReadRefusal(head, code, reason))
     } else if (notice === 'inputs_settled') {

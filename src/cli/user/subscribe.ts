@@ -1,3 +1,4 @@
+/** `hp-p2p client --subscribe` prints the events that a contract emits, optionally after the answer to one read. */
 import type { ContractEvent, HotPocketClient, SubscribeOptions } from '../../client/node.js'
 import { BAD_CURSOR, parseCursor } from '../../codec/events/cursor.js'
 import { checkPatterns } from '../../codec/events/topics.js'
@@ -28,7 +29,7 @@ export function checkSubscribeFlags({ subscribe, cursor, count, read = [] }: Sub
   if (read.length > 1) throw usageError('--subscribe takes only one --read')
 }
 
-/** Prints events until there are `count`. Without `json`, all else goes to standard error, but for the state. */
+/** Prints events until there are `count`. Without `json`, only events and the read's answer go to stdout. */
 export async function printEvents(client: HotPocketClient, flags: SubscribeFlags): Promise<void> {
   const { subscribe = [], cursor, read, timeout, json } = flags
   const note = (type: string, fields: { reason: string }): void =>

@@ -1,3 +1,7 @@
+/**
+ * The tickets of `hp-p2p client`. A ticket holds a signed request in one word. It can be saved before the request is
+ * sent, so that after a crash or a timeout `--outcome` can learn the result without running the request twice.
+ */
 import { type FileHandle, mkdtemp, open, readFile, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

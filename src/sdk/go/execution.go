@@ -1,3 +1,7 @@
+// This file runs the contract's handler for one ledger or read: the migrations, each user's messages in the agreed
+// order, and OnLedger. It also reports each request to the node before it runs, and logs the stacks of an execution
+// that hangs.
+
 package hp
 
 import (
@@ -73,7 +77,8 @@ type facts struct {
 	marks
 }
 
-// marks tells the node which request runs, before it runs. protocols/retries.md of hp-p2p describes the marks.
+// marks reports to the node which request is about to run, so that the node can blame the right one for a hang or a
+// crash. protocols/retries.md of hp-p2p has the format.
 type marks struct {
 	Marks   int // The descriptor, or 0 where requests have no budget.
 	Budget  int // In milliseconds.
@@ -156,10 +161,11 @@ func (l *Ledger) migrate(migrations []func(*Ledger) error) bool {
 	return true
 }
 
-// An execution that takes this long logs where it is, since the node's time limit would end it without a word.
+// An execution that takes this long logs its stacks, because the node would kill it without any trace.
 const stuckAfter = 5 * time.Second
 
-// watch returns a function that ends it. Each request that uses up its budget runs during one of the ticks.
+// watch starts the watchdog, and returns a function that stops it. The period is shorter than the budget, so a request
+// that uses up its budget is always logged.
 func watch(budgetMs int) func() {
 	period := stuckAfter
 	if part := time.Duration(budgetMs) * time.Millisecond * 3 / 4; part > 0 && part < period {

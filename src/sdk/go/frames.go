@@ -1,3 +1,7 @@
+// This file has the encodings between the node and the contract: the party line's messages on their descriptors, and
+// the users' messages and answers. A user's message is a plain line or a frame with an id. protocols/messages.md has
+// the format.
+
 package hp
 
 import (

@@ -1,3 +1,7 @@
+// This file has the two ways in which a node runs a contract. With serveOnce, the process serves one ledger or read
+// over the descriptors that standard input lists. With serveResident, it stays alive and exchanges frames with the
+// node.
+
 package hp
 
 import (
@@ -25,7 +29,7 @@ func serveOnce(given facts, npl [2]uintptr, users map[string][2]uintptr, handle 
 	}
 }
 
-// readFrames ends the process when the node has no more work. protocols/resident.md of hp-p2p describes the frames.
+// readFrames exits the process when the node has no more work. protocols/resident.md of hp-p2p describes the frames.
 func readFrames(source *os.File, frames chan<- frame) {
 	for reader := bufio.NewReaderSize(source, 1<<16); ; {
 		head, err := reader.ReadString('\n')

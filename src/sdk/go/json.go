@@ -1,3 +1,6 @@
+// This file wraps encoding/json, so that a value is either preserved exactly or refused. The standard package would
+// silently drop unexported fields, replace invalid UTF-8, and round large integers.
+
 package hp
 
 import (
@@ -19,7 +22,7 @@ func toJSON(value any) []byte {
 	encoder.SetEscapeHTML(false)
 	check(encoder.Encode(value))
 	data := bytes.TrimSuffix(text.Bytes(), []byte("\n"))
-	// The walk is slow, so it runs only where a loss may have left its trace.
+	// The walk is slow, so it runs only if the text shows that something may have been lost.
 	if bytes.Contains(data, []byte("{}")) || bytes.Contains(data, []byte(`\ufffd`)) {
 		refuseLossy(reflect.ValueOf(value))
 	}

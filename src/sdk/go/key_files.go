@@ -1,3 +1,5 @@
+// This file reads keys of the State that are stored as one JSON file each, and has helpers to check keys and values.
+
 package hp
 
 import (
@@ -15,8 +17,8 @@ import (
 // One ledger moves no more key files than this, so that it stays well within its time.
 const keyFilesDir, movedFiles, movedBytes = "state/kv/", 10000, 32 << 20
 
-// keyFiles is the store of one file for each key, which release 0.2 wrote and which is handy as an initial state. A file
-// counts before the tree, until a ledger has moved it there.
+// keyFiles is the store of one file for each key, which release 0.2 wrote and which is handy as an initial state. Such
+// a file takes precedence over the tree, until a ledger has moved its value there.
 type keyFiles struct {
 	names map[string]string
 	keys  []string

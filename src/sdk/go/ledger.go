@@ -1,3 +1,6 @@
+// This file has the Ledger that a handler gets. It buffers outputs and events within the limits, and makes each request
+// atomic: transact undoes everything that a failed request has done.
+
 package hp
 
 import (

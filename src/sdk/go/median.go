@@ -1,3 +1,6 @@
+// This file has the protocol behind PartyLine.Median, as a state machine without I/O. It is a port of
+// ../node/median.ts, whose opening comment explains the kinds of votes.
+
 package hp
 
 import (
@@ -6,8 +9,8 @@ import (
 	"sort"
 )
 
-// median is Byzantine agreement on a number that lies between the honest validators' numbers. It has no clock and no line
-// of its own, and NaN stands for no number. protocols/messages.md of hp-p2p has the rules and the argument.
+// median is Byzantine agreement on a number that lies between the honest validators' numbers. The caller supplies the
+// messages and the time. NaN stands for no number. protocols/messages.md of hp-p2p has the rules and the proof.
 type median struct {
 	isOver         bool
 	result         float64
@@ -52,7 +55,7 @@ func (m *median) silent() map[string]bool {
 	return silent
 }
 
-// take takes whatever a validator has sent.
+// take records a validator's vote. The message is untrusted, and is ignored if it is malformed.
 func (m *median) take(node string, message []byte) {
 	var parts []any
 	if json.Unmarshal(message, &parts) != nil || len(parts) != 3 {
@@ -190,7 +193,7 @@ func (m *median) find(kind string, round, least int) float64 {
 	return math.NaN()
 }
 
-// offer says the value, if there is one and this node has said no other.
+// offer sends a vote, unless there is no value or this node has already voted in this kind and round.
 func (m *median) offer(kind string, round int, value float64) bool {
 	if _, isSaid := m.said[ballot{kind, round}]; isSaid || math.IsNaN(value) {
 		return false

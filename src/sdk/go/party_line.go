@@ -1,3 +1,6 @@
+// This file has the party line: a broadcast channel between the copies of a contract that execute the same ledger on
+// different validators. A contract uses it to agree on data that differs between nodes.
+
 package hp
 
 import (
@@ -70,7 +73,7 @@ func (p *PartyLine) Quorum(value, target any) error {
 	return fromJSON([]byte(last), target)
 }
 
-// The timeout of a median holds this many of its shortest pauses.
+// A median's shortest pause is its timeout divided by this number.
 const medianUnits = 50
 
 // Median sends a number that differs between nodes, such as a price, and returns the same number on all of them. The result

@@ -1,3 +1,7 @@
+// This file has the contract's key-value store, as one execution sees it. A lookup tries this execution's changes, then
+// the key files, then the tree on disk. An undo log reverts a failed request, and nothing is written before the end of
+// the ledger.
+
 package hp
 
 import (

@@ -1,3 +1,6 @@
+// This file is the storage engine of the State: a B-epsilon tree with one small text file for each tree node. The files
+// are part of the hashed state, so it must write the same bytes as ../node/tree.ts, which explains the design.
+
 package hp
 
 import (
@@ -192,7 +195,8 @@ func (t *tree) listsAt(key string) (lists [][]string, end string) {
 	}
 }
 
-// A deletion's mark has a tab for this many bytes of the value, so that marks move down soon where they free much.
+// A tombstone ("mark") is padded with one tab for this many bytes of the deleted value, so that large deletions reach
+// the leaves soon.
 const bytesPerMark = 4
 
 // withMarks weighs the deletions among the lines. A key that is missing needs no mark.
@@ -221,7 +225,7 @@ func (t *tree) apply(lines []string) {
 		nodes = (&node{children: t.store(nodes, "\t")}).split()
 	}
 	t.root = append(nodes, &node{})[0]
-	// ext4 writes a file to the disk at once if it was emptied first, so the old text is overwritten instead.
+	// ext4 writes a file to the disk immediately if it was truncated to zero, so the old text is overwritten instead.
 	file := must(os.OpenFile(treeDir+"root", os.O_WRONLY|os.O_CREATE, 0o644))
 	check(file.Truncate(int64(must(fmt.Fprintf(file, "%s %d\n%s", t.format, t.nextName, t.root.format())))))
 	check(file.Close())

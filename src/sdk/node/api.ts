@@ -1,4 +1,5 @@
-// What a contract sees of the library.
+// The public types and limits of the contract library for Node.js. The manual's reference is generated from these
+// comments.
 import type { FileAnswer } from './file-answer.js'
 
 /**

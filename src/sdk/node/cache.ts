@@ -2,13 +2,13 @@ import type { Link } from './db/link.js'
 import type { KeyFiles } from './key-files.js'
 
 /**
- * What one execution of a resident program leaves to the next. Reads share all of it while they are about the same state
- * and ledger. A ledger gets only the connection.
+ * What a resident program, which serves many executions in one process, keeps from one to the next. Consecutive reads
+ * of the same state and ledger share all of it. A new ledger inherits only the database connection.
  */
 export interface Cache {
   keyFiles?: KeyFiles
   /** The number of migrations that have run. */
   migrations?: number
-  /** An open connection in which no request has left a trace. */
+  /** An open SQLite connection that no request has made dirty (see db/link.ts). */
   link?: Link | undefined
 }

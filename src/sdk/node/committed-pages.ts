@@ -11,8 +11,10 @@ export const FRAME_HEAD_BYTES = 24
 export const INDEX_VERSION = 3_007_000
 /** The index begins with two copies of its header. They differ if a writer died between them. */
 export const INDEX_HEAD_BYTES = 48
-/** Each block of the index lists the page numbers of this many frames. In the first block, the headers take some of the places. */
-const BLOCK = { bytes: 32_768, frames: 4096, takenPlaces: 34 }
+/**
+ * Each block of the index lists the page numbers of this many frames. In the first block, the headers take some slots.
+ */
+const BLOCK = { bytes: 32_768, frames: 4096, headerSlots: 34 }
 
 export interface Committed {
   pageBytes: number
@@ -33,7 +35,8 @@ export function countIndexedFrames(log: Buffer, index: Buffer): number | null {
   const head = index.subarray(0, INDEX_HEAD_BYTES)
   if (index.length < BLOCK.bytes || head.readUInt32LE(0) !== INDEX_VERSION) return null
   if (!head.equals(index.subarray(INDEX_HEAD_BYTES, 2 * INDEX_HEAD_BYTES))) return null
-  const [frames, pageBytes] = [head.readUInt32LE(16), pageBytesOf(log)]
+  const frames = head.readUInt32LE(16)
+  const pageBytes = pageBytesOf(log)
   if (frames === 0) return 0
   if (pageBytes === null || !head.subarray(32, 40).equals(log.subarray(16, 24))) return null
   const step = FRAME_HEAD_BYTES + pageBytes
@@ -42,7 +45,7 @@ export function countIndexedFrames(log: Buffer, index: Buffer): number | null {
   if (end > log.length || head.readUInt32LE(20) === 0 || log.readUInt32BE(end - step + 4) !== head.readUInt32LE(20))
     return null
   for (let frame = 0; frame < frames; frame++) {
-    const place = frame + BLOCK.takenPlaces
+    const place = frame + BLOCK.headerSlots
     const at = Math.floor(place / BLOCK.frames) * BLOCK.bytes + 4 * (place % BLOCK.frames)
     const number = log.readUInt32BE(LOG_HEAD_BYTES + frame * step)
     if (number === 0 || at + 4 > index.length || index.readUInt32LE(at) !== number) return null

@@ -1,4 +1,11 @@
-/** The file of `ledger.db` during one execution. protocols/key-value.md says what keeps its bytes equal on all nodes. */
+/**
+ * Manages the file of `ledger.db` during one execution, so that its bytes end up identical on all nodes. The file is
+ * part of the hashed state, so any difference would be a disagreement.
+ *
+ * It fixes the pragmas whose defaults differ between builds of SQLite, and afterwards overwrites the header's change
+ * counters and version with values that depend on nothing local. The pages that changed in a large file are handed to
+ * the node instead of being written here (write-ahead-log.ts). protocols/key-value.md has the rules.
+ */
 import { fs } from './builtins.js'
 import { type Connection, connect, FILE, NAME } from './sqlite-driver.js'
 import { isThere } from './state-files.js'
@@ -26,7 +33,7 @@ const SETTINGS = [
   'automatic_index = ON',
   'reverse_unordered_selects = OFF',
   'threads = 0',
-  // These decide which pages leave the cache. A rollback restores a free page only if it has left.
+  // These decide which pages spill from the cache. A rollback restores a free page only if it has spilled.
   'cache_size = 512',
   'cache_spill = 1',
   'mmap_size = 0'
@@ -39,7 +46,7 @@ export class DatabaseFile {
   /** The file's header before the execution. */
   readonly #header: Buffer
   readonly #hasLog: boolean
-  /** Tells this file from another one, and from one that somebody else has changed. Empty if there is none. */
+  /** Identifies the file and its version as this execution found it. Empty if there is no file. */
   readonly found: string
 
   constructor() {
@@ -67,18 +74,21 @@ export class DatabaseFile {
   }
 
   /**
-   * Closes the connection, unless it may and can stay. Its transaction must have been committed.
+   * Closes the connection, unless it can be reused. Its transaction must have been committed.
    *
-   * @param leaveToNode takes the bytes of a frame `write`, if the node accepts one
+   * @param leaveToNode sends changed pages in a `write` frame, if the node accepts one
    * @returns what the next ledger must have `found` to use the connection, or null if it is closed
    */
-  end(connection: Connection, mayStay: boolean, leaveToNode?: (writes: Buffer) => void): string | null {
-    const [hasLog, header] = [this.#hasLog, this.#header]
+  end(connection: Connection, isReusable: boolean, leaveToNode?: (writes: Buffer) => void): string | null {
+    const hasLog = this.#hasLog
+    const header = this.#header
     const pages = hasLog && leaveToNode !== undefined ? readLog(FILE, measure(connection)) : null
-    const hasChanged =
-      pages !== null ? pages.parts.length > 0 : hasLog ? emptyLog(connection) : !readHeader(FILE).equals(header)
+    let hasChanged: boolean
+    if (pages !== null) hasChanged = pages.parts.length > 0
+    else if (hasLog) hasChanged = emptyLog(connection)
+    else hasChanged = !readHeader(FILE).equals(header)
     if (pages !== null) discardLog(FILE)
-    const stays = mayStay && (!hasLog || leaveLog(connection))
+    const stays = isReusable && (!hasLog || leaveLog(connection))
     if (!stays) connection.close()
     if (hasLog) removeLog(FILE)
     if (hasLog && !stays) checkUnused()
@@ -130,7 +140,10 @@ function encodeNumber(value: number): Buffer {
   return bytes
 }
 
-/** Readers rely on the count of changes to drop their caches. SQLite would count each commit, or with a log none. */
+/**
+ * Returns the header fields to overwrite after a change. Readers rely on the change counter to drop their caches, but
+ * SQLite would count each commit, or none if it uses a log.
+ */
 function stampsOf(oldHeader: Buffer): Part[] {
   const counter = encodeNumber(oldHeader.readUInt32BE(COUNTER_OFFSETS[0]) + 1)
   return [...COUNTER_OFFSETS.map((offset): Part => [offset, counter]), [VERSION_OFFSET, encodeNumber(FIXED_VERSION)]]

@@ -1,4 +1,13 @@
-/** The SQLite database of one execution, and the transactions of its requests. */
+/**
+ * The lifecycle of `ledger.db`, a contract's SQLite database, during one execution. The parts are:
+ *
+ * - `Transaction`, here: the ledger's one transaction. It opens or reuses a connection, and commits at the end.
+ * - db/link.ts: one connection of the driver, with flags that say whether it can be reused.
+ * - db/session.ts: one request's savepoint, which lets a failed request be undone alone.
+ * - db/handle.ts and db/statement.ts: the objects that the contract sees.
+ * - db/plan.ts: classifies each statement before SQLite runs it.
+ * - database-file.ts: keeps the file's bytes identical on all nodes.
+ */
 import type { Database } from './api.js'
 import type { Cache } from './cache.js'
 import { DatabaseFile } from './database-file.js'
@@ -10,7 +19,7 @@ import { connect } from './sqlite-driver.js'
 
 /** One transaction, with a savepoint for each request. It begins when the contract first asks for the database. */
 export class Transaction {
-  /** A handle that the program keeps serves later executions too. */
+  /** The current execution's transaction. A handle that the program kept from an earlier execution is routed here. */
   static #latest: Transaction
   /** The version of SQLite, once it has opened the database for a ledger. */
   version: string | undefined
@@ -52,9 +61,10 @@ export class Transaction {
   #cleanLink(): Link {
     const old = this.#link
     // The steps of a migration may hand each other temporary tables.
-    if (old !== undefined && (!old.hasTrace || this.#isMigrating)) return old
+    if (old !== undefined && (!old.isDirty || this.#isMigrating)) return old
     if (!this.#readOnly) this.#file ??= new DatabaseFile()
-    const use = this.#readOnly ? 'read' : this.#isMigrating ? 'migration' : 'ledger'
+    const writingUse = this.#isMigrating ? 'migration' : 'ledger'
+    const use = this.#readOnly ? 'read' : writingUse
     const link = this.#resume() ?? new Link(this.#file?.connect() ?? connect('read'), use, this.#time)
     old?.connection.close()
     Handle.poseAs(link.connection)
@@ -95,21 +105,22 @@ export class Transaction {
     if (!IS_EDITION_0_3) this.#handle = undefined
   }
 
-  /** @param leaveToNode takes the bytes of a frame `write`, if the node accepts one */
+  /** @param leaveToNode sends changed pages in a `write` frame, if the node accepts one */
   commit(leaveToNode?: (writes: Buffer) => void): void {
-    const [link, file] = [this.#link, this.#file]
+    const link = this.#link
+    const file = this.#file
     this.#link = undefined
     this.#file = undefined
     if (link === undefined) return void file?.abandon()
-    let mayStay = this.#cache !== undefined && link.mayStay && !link.hasTrace
+    let isReusable = this.#cache !== undefined && link.isReusable && !link.isDirty
     if (file !== undefined) {
       link.run('COMMIT')
-      link.leftFile = file.end(link.connection, mayStay, leaveToNode)
-      mayStay = link.leftFile !== null
+      link.leftFile = file.end(link.connection, isReusable, leaveToNode)
+      isReusable = link.leftFile !== null
     }
     // The commit releases the lock that better-sqlite3 takes for a read.
-    else if (mayStay) link.commitAndBegin()
+    else if (isReusable) link.commitAndBegin()
     else link.connection.close()
-    if (this.#cache !== undefined) this.#cache.link = mayStay ? link : undefined
+    if (this.#cache !== undefined) this.#cache.link = isReusable ? link : undefined
   }
 }

@@ -1,6 +1,10 @@
 /**
- * JSON that keeps a value or refuses it. The contract library, the client and the commands share this file, so it uses
- * nothing of Node.js. docs/data.md has the rules.
+ * JSON that preserves a value exactly, or refuses it. JSON.stringify silently turns NaN into null and a Map into {},
+ * and JSON.parse rounds large integers. Here the first two throw, and a large integer becomes a bigint. The built-in
+ * functions are tried first, and the slower code runs only if their text shows that something may have been lost.
+ *
+ * The contract library, the client and the commands share this file, so it imports nothing from Node.js. docs/data.md
+ * has the rules.
  */
 import { IS_EDITION_0_3 } from './edition.js'
 
@@ -62,7 +66,7 @@ function format(key: string, given: unknown, mark: string): string | undefined {
   return `{${members.join()}}`
 }
 
-/** Null if JSON.stringify cannot write the value, or if a value that needs more care may have left its trace. */
+/** The fast path. Returns null if JSON.stringify fails, or if its text could stem from a value that needs more care. */
 function formatQuickly(value: unknown): string | null {
   try {
     const text = JSON.stringify(value) ?? 'null'

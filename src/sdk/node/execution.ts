@@ -1,3 +1,15 @@
+/**
+ * The core of the contract library: runs the contract's handler for one ledger, or for one read.
+ *
+ * A ledger runs the pending migrations, then each user's messages in the agreed order, then `onLedger`, and finally
+ * saves the state. A read answers a message on one node and changes nothing.
+ *
+ * Each request is atomic. If its handler throws, its changes to the key-value state, the database, the files, the
+ * outputs and the events are undone, the user gets an error, and the other requests go on. The text of an unexpected
+ * error never reaches an output, because it may differ between nodes.
+ *
+ * one-shot.ts, resident.ts and the test harness supply the inputs and deliver the outputs.
+ */
 import { type Handler, type Ledger, limits, Refusal, type ServeOptions, type UploadedFile } from './api.js'
 import { fs, loadBuiltin } from './builtins.js'
 import type { Cache } from './cache.js'
@@ -26,11 +38,11 @@ export interface Facts extends BudgetFacts {
   unl: string[]
   pubkey: string
   readonly?: boolean
-  /** Only an adapter gets it. */
+  /** The ledger's secret, from which an adapter derives random bytes. Other programs do not get it. */
   secret?: string
-  /** The agreed order of the users with input, as their places among the sorted keys. */
+  /** The agreed order of the users with input, as their indexes among the sorted keys. */
   order?: number[]
-  /** The node takes the frame `write`. */
+  /** True if the node accepts `write` frames, and so writes changed database pages for the program. */
   writes?: boolean
   /** Present if the node takes events: their descriptor, or true for a resident program. */
   events?: number | true
@@ -41,9 +53,9 @@ export interface Job {
   users: string[]
   /** A user's bytes, in a latin1 string. */
   inputOf: (user: string) => string
-  /** Null in a read. */
+  /** The party line's transport, or null in a read. */
   line: Line | null
-  /** Takes the bytes of a frame `write`. */
+  /** Sends changed database pages to the node in a `write` frame. */
   leaveToNode?: ((writes: Buffer) => void) | undefined
   /** Present in a resident program. */
   cache?: Cache | undefined
@@ -56,7 +68,7 @@ export interface Contract extends ServeOptions {
   tree: Tree
 }
 
-/** Tells a callback which request it stems from. */
+/** Tracks which request started the running callback, so that a late one cannot act within another request. */
 const origin = new (loadBuiltin('node:async_hooks').AsyncLocalStorage)<object>()
 
 const isPromise = (value: unknown): value is PromiseLike<unknown> => typeof Object(value).then === 'function'
@@ -76,7 +88,7 @@ const DB = {
   }
 }
 
-/** Its message says all. The step's own error is in the log already. */
+/** A migration has failed. Only the message is printed, because the step's own error is already in the log. */
 export class MigrationFailure extends Error {}
 
 /** One ledger or read. */
@@ -194,7 +206,8 @@ export class Execution {
   }
 
   async #serveUser(user: string, place: number, isMigrated: boolean): Promise<void> {
-    const [readOnly, isRaw] = [this.#readOnly, this.#isRaw]
+    const readOnly = this.#readOnly
+    const isRaw = this.#isRaw
     const given = this.#job.inputOf(user)
     const [question, input] = readOnly && !isRaw ? openPartQuestion(given) : [null, given]
     if (input === '' && !readOnly) return

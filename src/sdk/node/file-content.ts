@@ -1,3 +1,5 @@
+/** Keeps the content of a `FileAnswer` out of its public type. An uploaded file is read lazily, range by range. */
+
 /** Bytes that need not be in memory. The hash changes whenever they do. */
 export interface FileContent {
   hash(): string

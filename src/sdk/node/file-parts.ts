@@ -1,4 +1,8 @@
-/** Files as the answers of reads. protocols/files.md has the format. */
+/**
+ * Encodes a file as the answer to a read. To serve a file over HTTP, a node repeats the read with a prefix that asks
+ * for one byte range (a "part question"). Without that prefix, the answer is only the file's name, type and size.
+ * protocols/files.md has the format.
+ */
 import { toJson } from './exact-json.js'
 import { contents, type FileContent } from './file-content.js'
 import { encode } from './framing.js'

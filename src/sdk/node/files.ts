@@ -1,10 +1,13 @@
-/** `ledger.files`. protocols/files.md has the format. */
+/**
+ * `ledger.files`: the files that users have uploaded. Each is stored in the state as blocks of 1 MiB, and a JSON record
+ * that exists once the upload is complete. uploads.ts fills them, and protocols/files.md has the format.
+ */
 import { type Files, Refusal, type UploadedFile } from './api.js'
 import { FileAnswer } from './file-answer.js'
 import { contents } from './file-content.js'
 import type { FileDisk } from './file-disk.js'
 
-/** A file lies in blocks, so that neither a range nor a further piece makes anybody read or hash all of it. */
+/** Blocks let a range be read, or a piece be appended, without reading or hashing the whole file. */
 const BLOCK_BYTES = 1024 * 1024
 
 export interface StoredFile extends UploadedFile {
@@ -48,7 +51,8 @@ export class FileStore implements Files {
   /** @param size of the blocks that the file has so far */
   append(id: string, size: number, bytes: Buffer): void {
     for (let at = 0; at < bytes.length; ) {
-      const [index, used] = [Math.floor((size + at) / BLOCK_BYTES), (size + at) % BLOCK_BYTES]
+      const index = Math.floor((size + at) / BLOCK_BYTES)
+      const used = (size + at) % BLOCK_BYTES
       const piece = bytes.subarray(at, at + BLOCK_BYTES - used)
       this.#disk.write(pathOf(id, index), used === 0 ? piece : Buffer.concat([this.#block(id, index, size), piece]))
       at += piece.length

@@ -1,3 +1,8 @@
+/**
+ * Splits a user's input into messages, and encodes the answers. The node delivers a ledger's input as one byte stream
+ * for each user. A message in it is either a plain line, or a frame: the byte 0x1E, an id, a kind, an escaped payload
+ * and a line end. The answer to a frame carries the same id. protocols/messages.md has the format.
+ */
 import { Refusal } from './api.js'
 import { isWellFormed, toJson } from './exact-json.js'
 
@@ -19,7 +24,10 @@ const BACKSLASH = 0x5c
 /** What `n`, `s` and a backslash mean after a backslash. */
 const UNESCAPED: Record<number, number> = { 110: 0x0a, 115: 0x1e, [BACKSLASH]: BACKSLASH }
 
-/** Returns null for an unknown escape. Its time counts against the request before, so it makes no call for each escape. */
+/**
+ * Returns null for an unknown escape. It avoids a call for each escape, because it runs before the request is marked,
+ * and so its time counts against the previous request's budget.
+ */
 function unescapePayload(payload: string): string | null {
   if (!payload.includes('\\')) return payload
   const bytes = Buffer.from(payload, 'latin1')
@@ -45,12 +53,19 @@ export function* splitMessages(input: string): Generator<Message> {
 }
 
 export function encode(id: string | null, value: unknown, isRaw: boolean): string {
-  let [kind, content]: [string, string | Uint8Array] = ['json', '']
-  if (value instanceof Refusal) [kind, content] = ['error', value.message]
-  else if (value instanceof Uint8Array) [kind, content] = ['bytes', value]
-  // Only JSON can spell half of a surrogate pair.
-  else if (typeof value === 'string' && isWellFormed(value)) [kind, content] = ['text', value]
-  else if ((value ?? null) === null && (isRaw || id === null)) return ''
+  let kind = 'json'
+  let content: string | Uint8Array
+  if (value instanceof Refusal) {
+    kind = 'error'
+    content = value.message
+  } else if (value instanceof Uint8Array) {
+    kind = 'bytes'
+    content = value
+  } else if (typeof value === 'string' && isWellFormed(value)) {
+    // A string with half of a surrogate pair is not handled here, because only JSON can spell it.
+    kind = 'text'
+    content = value
+  } else if ((value ?? null) === null && (isRaw || id === null)) return ''
   else content = toJson(value)
   if (!isRaw && id !== null && typeof content === 'string' && SIMPLE.test(content))
     return `${START}${id} ${kind} ${content}\n`

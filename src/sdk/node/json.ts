@@ -1,3 +1,5 @@
+/** Checks on JSON text that every contract library applies alike, so that no input is valid in only some runtimes. */
+
 export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text)
@@ -20,7 +22,7 @@ export function isTooDeep(json: string): boolean {
   return false
 }
 
-/** Python reads no longer integer, and the time to read one grows faster than its length. */
+/** Python refuses longer integers, and the time to parse one grows faster than its length. */
 const DIGITS_MAX = 4300
 
 /** True for an integer of too many digits, or for another number that would be read as infinity. */

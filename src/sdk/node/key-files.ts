@@ -1,6 +1,7 @@
 /**
- * The store of one file for each key, which release 0.2 wrote and which is handy as an initial state. A file counts
- * before the tree, until a ledger has moved it there.
+ * Reads keys of `ledger.state` from state/kv/, where each key is one JSON file. Release 0.2 wrote this form, and it is
+ * handy for writing an initial state by hand. Such a file takes precedence over the tree (tree.ts), until a ledger has
+ * moved its value there and deleted it.
  */
 import { fs } from './builtins.js'
 import { parseJson } from './json.js'

@@ -1,2 +1,5 @@
-/** What the node has said of the ledger that runs now. An adapter makes the program's clock and random bytes of it. */
+/**
+ * The node's data about the ledger that a resident program is executing. resident.ts sets it, and an adapter derives
+ * the wrapped program's clock and random bytes from it.
+ */
 export const running: { facts?: { lcl: string; state?: string; secret?: string; timems?: number } } = {}

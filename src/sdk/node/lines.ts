@@ -1,6 +1,7 @@
 /**
- * Sorted lists of lines `<key>\t<value>`. A line holds UTF-8 in a latin1 string, so that strings compare as bytes do.
- * A stored key ends with its tab, which sorts before every byte of a key.
+ * The building block of the key-value store (tree.ts and state.ts): sorted lists of lines `<key>\t<value>`. A line
+ * holds UTF-8 in a latin1 string, so that strings compare as bytes do. A stored key includes its final tab, which sorts
+ * before every byte of a key.
  */
 
 export const PLAIN = /^[ -~]*$/

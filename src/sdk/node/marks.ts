@@ -1,4 +1,13 @@
-/** Tells the node which request runs, before it runs. protocols/retries.md of hp-p2p describes the marks. */
+/**
+ * Reports to the node which request is running, so that one bad request cannot fail a whole ledger for good.
+ *
+ * Before each request, the library writes a 12-byte "mark" to a descriptor that the node reads. If the program then
+ * hangs or crashes, the last mark names the suspect. Once the validators have agreed on it, the ledger's inputs run
+ * again, and that request is listed in `stopped`: the library refuses it without calling the handler.
+ *
+ * Further marks pause the request's time budget during a wait, and say that the requests are over. protocols/retries.md
+ * has the format.
+ */
 import { fs } from './builtins.js'
 
 /** What a node that gives requests a budget says about an execution. */
@@ -20,7 +29,7 @@ export const STUCK_MS = 5000
 class Marks {
   /** An adapter proposes the budget that suits its own timeout. */
   proposedMs = 0
-  /** Hears with each mark after how long the program counts as stuck, or 0 if it only waits. */
+  /** Is called at each mark, with the time after which the program counts as stuck, or with 0 while it only waits. */
   onProgress: (stuckMs: number) => void = () => {}
   /** The message that was marked last. */
   current = { user: '', index: 0 }
@@ -29,7 +38,7 @@ class Marks {
   #kind = 0
   #waits = 0
 
-  /** A request that runs for this long logs where it is, since the node would end it without a word. */
+  /** A request that runs for this long logs its stack, because the node would kill it without any trace. */
   get stuckMs(): number {
     const { budget } = this.#facts
     return budget === undefined ? STUCK_MS : Math.min(STUCK_MS, 0.5 * (this.proposedMs || budget))
@@ -41,10 +50,15 @@ class Marks {
 
   begin(facts: BudgetFacts): void {
     this.#facts = facts
-    this.#kind = this.#waits = 0
+    this.#kind = 0
+    this.#waits = 0
   }
 
-  /** Marks a message, and returns the reason if the nodes have agreed that it must not run. @param place of the user in `users` */
+  /**
+   * Marks a message, and returns the reason if the nodes have agreed that it must not run.
+   *
+   * @param place the user's index in `users`
+   */
   request(user: string, place: number, index: number): string | undefined {
     this.current = { user, index }
     this.#mark.writeUInt16BE(place, 2)
@@ -56,7 +70,8 @@ class Marks {
 
   /** The time until `waiting` settles does not count against the request's budget. */
   async uncounted<Value>(waiting: Promise<Value>): Promise<Value> {
-    if (this.#waits++ === 0 && this.#kind === KINDS.request) this.#write(KINDS.wait)
+    this.#waits++
+    if (this.#waits === 1 && this.#kind === KINDS.request) this.#write(KINDS.wait)
     try {
       return await waiting
     } finally {
@@ -69,7 +84,9 @@ class Marks {
     if (this.#kind !== 0) this.#write(KINDS.end)
   }
 
-  /** Only what the handlers have left running holds the execution up from here on. */
+  /**
+   * Reports that all work is done, and that the execution now waits only for timers or sockets that handlers left open.
+   */
   awaitLeftovers(): void {
     if (this.#kind !== 0) this.#write(KINDS.leftover)
   }

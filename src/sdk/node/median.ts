@@ -1,6 +1,14 @@
 /**
- * Byzantine agreement on a number that lies between the honest validators' numbers. It has no clock and no line of its
- * own. protocols/messages.md has the rules and the argument, and the libraries for Python and Go follow this file.
+ * The protocol behind `ledger.party.median`: Byzantine agreement on a number that lies between the honest validators'
+ * numbers. A plain median would not do, because a faulty validator can tell each node something else.
+ *
+ * Each validator first broadcasts its `value`. In round 0, each node echoes the median of what it has heard. Later
+ * rounds have a rotating leader, whose proposal must lie within enough validators' ranges (`low`, `high`). `echo` and
+ * `ready` are Bracha's reliable broadcast, `commit` takes a lock as in Tendermint, `leave` changes the round, and a
+ * quorum of `done` decides.
+ *
+ * The class is a pure state machine: party.ts gives it the messages and the time. protocols/messages.md has the rules
+ * and the proof, and the libraries for Python and Go follow this file.
  */
 
 export type Vote = [kind: string, round: number, value: number | null]
@@ -53,7 +61,7 @@ export class Median {
     return this.#options.unl.filter((node) => !this.#votesOf('value', 0).has(node))
   }
 
-  /** Takes whatever a validator has sent. */
+  /** Records a validator's vote. The message is untrusted, and is ignored if it is malformed. */
   take(node: string, message: unknown): void {
     if (!Array.isArray(message) || message.length !== 3) return
     const [kind, round, value] = message
@@ -66,7 +74,8 @@ export class Median {
 
   /** Applies all rules. Returns the time of the next call, unless a vote comes before. */
   step(nowMs: number): number {
-    const [few, quorum] = [this.#faulty + 1, this.#quorum]
+    const few = this.#faulty + 1
+    const quorum = this.#quorum
     const given = [...this.#votesOf('value', 0).values()]
     const values = given.filter((value) => value !== null).sort((a, b) => a - b)
     if (values.length >= quorum) this.#startMs = Math.min(this.#startMs, nowMs)
@@ -86,7 +95,8 @@ export class Median {
     this.result = given.length - values.length >= quorum ? null : this.#find('done', 0, quorum)
 
     const pauseMs = (round + 1) * this.#options.unitMs
-    const [pausedMs, endMs] = [this.#startMs + pauseMs, this.#startMs + PAUSES * pauseMs]
+    const pausedMs = this.#startMs + pauseMs
+    const endMs = this.#startMs + PAUSES * pauseMs
     if (round > 0) this.#followLeader(values, nowMs >= pausedMs)
     else if (
       values.length >= quorum &&
@@ -118,7 +128,8 @@ export class Median {
 
   /** How many validators' ranges hold the value. */
   #countCovering(value: number): number {
-    const [lows, highs] = [this.#votesOf('low', 0), this.#votesOf('high', 0)]
+    const lows = this.#votesOf('low', 0)
+    const highs = this.#votesOf('high', 0)
     const covers = (node: string) => (lows.get(node) ?? Number.NaN) <= value && value <= (highs.get(node) ?? Number.NaN)
     return this.#options.unl.filter(covers).length
   }
@@ -139,12 +150,12 @@ export class Median {
     return undefined
   }
 
-  /** Says as `next` what at least `least` validators have said as `kind`. */
+  /** Votes `next` for the number that at least `least` validators have voted for as `kind`. */
   #pass(kind: string, least: number, next: string, round: number): void {
     this.#offer(next, round, this.#find(kind, round, least))
   }
 
-  /** Says the value, if there is one and this node has said no other. */
+  /** Sends a vote, unless there is no value or this node has already voted in this kind and round. */
   #offer(kind: string, round: number, value: number | undefined): boolean {
     if (value === undefined || this.#said.has(`${kind} ${round}`)) return false
     this.#say(kind, round, value)

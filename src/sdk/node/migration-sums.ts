@@ -14,7 +14,8 @@ const SUMS = 'state/migrations.sums'
 /** The library for Python writes this for a step whose source it cannot find. */
 const UNKNOWN = '-'
 /** What a formatter may change does not count. */
-const [SQL_LAYOUT, CODE_LAYOUT] = [/[ \t\r\n]/g, /[ \t\r\n;,'"]/g]
+const SQL_LAYOUT = /[ \t\r\n]/g
+const CODE_LAYOUT = /[ \t\r\n;,'"]/g
 
 /** A resident program computes each checksum once. */
 const known = new Map<Steps[number], string>()

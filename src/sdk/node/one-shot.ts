@@ -1,4 +1,7 @@
-/** The `fdlist` interface: the process serves one ledger or read over the descriptors that it was given. */
+/**
+ * The `fdlist` interface, in which the node starts a new process for each ledger or read. Standard input lists the
+ * descriptors: a pair for each user, and the pair `npl` for the party line. protocols/contract.md has the format.
+ */
 import type { Socket } from 'node:net'
 import { fs, loadBuiltin } from './builtins.js'
 import { type Contract, Execution, type Facts } from './execution.js'
@@ -45,7 +48,7 @@ class DescriptorLine implements Line {
         unparsed = unparsed.subarray(head.length + Number(length))
       }
     }
-    // Each wait has a timer. The socket itself must not hide that a handler waits for nothing.
+    // Each wait has its own timer. The socket is unreferenced, so that a handler that can never finish is detected.
     this.#socket = new (loadBuiltin('node:net').Socket)({ fd: this.#fds[0], writable: false })
       .on('data', take)
       .on('error', () => {})

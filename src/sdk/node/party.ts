@@ -1,3 +1,10 @@
+/**
+ * `ledger.party`, the "party line": a broadcast channel between the copies of a contract that execute the same ledger
+ * on different validators. A contract uses it to agree on data that differs between nodes, such as a fetched price.
+ *
+ * Each message is `<topic> <JSON>`. The topic numbers the request and the call within it, so matching calls find each
+ * other as long as all nodes make them in the same order. Messages from other nodes are untrusted.
+ */
 import { limits, type PartyLine, Refusal } from './api.js'
 import { parseExact, toJson } from './exact-json.js'
 import { parseJson } from './json.js'
@@ -29,7 +36,7 @@ const MACHINE_CLOCK: Clock = {
   }
 }
 
-/** The timeout of a median holds this many of its shortest pauses. */
+/** A median's shortest pause is its timeout divided by this number. */
 const MEDIAN_UNITS = 50
 
 export class Party implements PartyLine {

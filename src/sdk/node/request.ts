@@ -1,3 +1,4 @@
+/** Builds the `Request` object that a handler gets, and refuses messages that would be misread as text or JSON. */
 import { Refusal, type Request } from './api.js'
 import { loadBuiltin } from './builtins.js'
 import { IS_EDITION_0_3 } from './edition.js'

@@ -1,4 +1,11 @@
-/** The resident protocol: the process stays, and serves one ledger or read after another. See protocols/resident.md. */
+/**
+ * The resident interface, in which the contract's process stays alive and serves one ledger or read after another. That
+ * saves starting Node.js and opening the state each time.
+ *
+ * The node and the program exchange frames `<kind> <key> <length>\n<body>` over a pair of descriptors. The node sends
+ * the users' `input` frames and then a `ledger` frame. The program answers with `output` frames and `done`.
+ * protocols/resident.md has the format.
+ */
 import type { Socket } from 'node:net'
 import { fs, loadBuiltin } from './builtins.js'
 import type { Cache } from './cache.js'
@@ -51,7 +58,7 @@ class Channel implements Line {
         if (kind === 'input') inputs.set(key, body.toString('latin1'))
         if (kind !== 'ledger') continue
         this.#frames.splice(0, index + 1)
-        // The socket must not hide that a handler waits for nothing.
+        // An open socket would keep the event loop alive, and so hide a handler that can never finish.
         this.#socket.unref()
         return { facts: JSON.parse(body.toString()), inputs }
       }
@@ -124,7 +131,8 @@ export async function serveResident(fds: [number, number], contract: Contract): 
   for (let job = await channel.nextJob(); job !== null; job = await channel.nextJob()) {
     const { facts, inputs } = job
     if (facts.state !== seen.state) contract.tree.refresh()
-    // A state may return to an earlier root in other files, so the ledger counts too.
+    // The cache is valid only for reads of the same state and ledger. The root alone does not prove that, because a
+    // state may return to an earlier root while its files have been replaced.
     if (!facts.readonly || facts.state !== seen.state || facts.lcl !== seen.lcl || facts.time !== seen.time) {
       const link = !facts.readonly && cache.link?.use === 'ledger' ? cache.link : undefined
       if (link === undefined) cache.link?.connection.close()
@@ -142,7 +150,7 @@ export async function serveResident(fds: [number, number], contract: Contract): 
       watch.begin()
       const outputs = await execution.run()
       const unwatch = watchLeftovers()
-      // What a handler has left running belongs to this ledger, as it does in a process that ends.
+      // What a handler has left running belongs to this ledger, as it does in a process that exits.
       await new Promise<void>(whenIdle)
       unwatch()
       watch.end()

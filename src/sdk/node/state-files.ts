@@ -1,4 +1,7 @@
-/** Reads the library's own files. Only a file that does not exist counts as nothing; any other fault is an error. */
+/**
+ * Reads the library's own files in the state. Only a missing file counts as empty. Any other error is thrown, so that a
+ * damaged state is never mistaken for a new one.
+ */
 import { fs } from './builtins.js'
 
 export const isThere = (path: string): boolean => fs.lstatSync(path, { throwIfNoEntry: false }) !== undefined

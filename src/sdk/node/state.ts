@@ -1,3 +1,8 @@
+/**
+ * `ledger.state`, the contract's key-value store, as one execution sees it. A lookup tries three layers in order: this
+ * execution's changes in memory, the single files of key-files.ts, and the tree on disk (tree.ts). An undo log reverts
+ * the changes of a failed request. Nothing is written before `save`, at the end of the ledger.
+ */
 import { type Range, type RangeOptions, Refusal, type State } from './api.js'
 import type { Cache } from './cache.js'
 import { isWellFormed, parseStored, toStored } from './exact-json.js'
@@ -132,7 +137,9 @@ export class Store implements State {
   *#scan(prefix: string, from: string, to: string | undefined): Generator<[string, string]> {
     this.#sortedKeys = merge(this.#sortedKeys, [...this.#unsortedKeys].sort())
     this.#unsortedKeys.clear()
-    const [first, start, last] = [boundOf(prefix), boundOf(from), boundOf(to ?? '')]
+    const first = boundOf(prefix)
+    const start = boundOf(from)
+    const last = boundOf(to ?? '')
     const stem = first.slice(0, -1)
     for (let at: string | undefined = [first, start].sort()[1]; at?.startsWith(stem); ) {
       const step = this.#keysFrom(at)

@@ -1,13 +1,17 @@
-/** Logs where a long request or execution is, since the node would end it without a word. */
+/**
+ * A watchdog for resident programs. It logs the stack of a request that runs too long, because the node will kill the
+ * process and the author would otherwise not learn where it hung. A worker thread pauses the main thread through the
+ * inspector to get that stack.
+ */
 import { loadBuiltin } from './builtins.js'
 import { marks, STUCK_MS } from './marks.js'
 
-const LOOK_MS = 100
+const POLL_MS = 100
 
 /**
- * Only another thread can look into an endless loop. It counts its own waits instead of reading a clock, because the
- * process stands still between executions. The first shared number changes with all progress. The second is the time
- * after which to log, or 0 while nothing runs.
+ * The worker's source. It counts its own polls instead of reading a clock, because the process is suspended between
+ * executions. The first shared number changes with any progress. The second is the time after which to log, or 0 while
+ * nothing runs.
  */
 const WATCHER = `
 const { workerData: shared } = require('node:worker_threads')
@@ -29,12 +33,14 @@ function placeOf(file, { lineNumber, columnNumber }) {
   if (!source || !URL.canParse(source, file.map.base)) return file.url + ':' + (lineNumber + 1)
   return new URL(source, file.map.base) + ':' + (originalLine + 1)
 }
-let [last, looks] = [0, 0]
+let last = 0
+let polls = 0
 setInterval(() => {
-  const [now, stuckMs] = [Atomics.load(shared, 0), Atomics.load(shared, 1)]
-  looks = now === last ? looks + 1 : 0
+  const now = Atomics.load(shared, 0)
+  const stuckMs = Atomics.load(shared, 1)
+  polls = now === last ? polls + 1 : 0
   last = now
-  if (stuckMs === 0 || looks !== Math.max(1, Math.floor(stuckMs / ${LOOK_MS}) - 1)) return
+  if (stuckMs === 0 || polls !== Math.max(1, Math.floor(stuckMs / ${POLL_MS}) - 1)) return
   const session = new (require('node:inspector').Session)()
   const files = new Map()
   session.connectToMainThread()
@@ -47,7 +53,7 @@ setInterval(() => {
   })
   session.post('Debugger.enable')
   session.post('Debugger.pause')
-}, ${LOOK_MS})`
+}, ${POLL_MS})`
 
 export function watchForLoops(): { begin(): void; end(): void } {
   const shared = new Int32Array(new SharedArrayBuffer(8))

@@ -1,6 +1,11 @@
 /**
- * The stored keys, as a B-epsilon tree of small files: changes wait in inner nodes, and move down in batches. A ledger
- * thus writes few files whatever the store's size, and a lookup reads only one path. protocols/key-value.md has the format.
+ * The storage engine of `ledger.state`: a B-epsilon tree with one small text file for each tree node. Changes are
+ * buffered in the inner nodes, and move down in batches. A ledger thus writes few files whatever the store's size, and
+ * a lookup reads one path from the root, on which the entry nearest to the root wins.
+ *
+ * The files are part of the hashed state. The same changes must therefore give the same bytes on every node, and the
+ * constants and splitting rules here are part of the format. Only the root's file is ever overwritten. A deletion is
+ * stored as a tombstone, called a "mark", until it reaches a leaf. protocols/key-value.md has the format.
  */
 import { fs } from './builtins.js'
 import { bisect, bytesOf, keyOfLine, merge } from './lines.js'
@@ -14,7 +19,10 @@ const TYPED_FORMAT = 'kv2'
 const BUFFER_BYTES = 65_536
 const LEAF_BYTES = 131_072
 const FANOUT = 16
-/** A deletion's mark has a tab for this many bytes of the value, so that marks move down soon where they free much. */
+/**
+ * A tombstone is padded with one tab for this many bytes of the deleted value, so that large deletions fill the buffer
+ * and reach the leaves soon.
+ */
 const BYTES_PER_MARK = 4
 const CACHE_BYTES = 96 * 1024 * 1024
 /** What a line takes in memory beside its text. */
@@ -121,14 +129,14 @@ export class Tree {
     this.#root = nodes[0] ?? { children: [], lines: [] }
     if (changes.some((line) => line.includes('\r'))) this.#format = TYPED_FORMAT
     const text = `${this.#format} ${this.#nextName}\n${format(this.#root)}`
-    // ext4 writes a file to the disk at once if it was emptied first, so the old text is overwritten instead.
+    // ext4 writes a file to the disk immediately if it was truncated to zero, so the old text is overwritten instead.
     const fd = fs.openSync(ROOT, fs.constants.O_WRONLY | fs.constants.O_CREAT, 0o644)
     fs.writeFileSync(fd, text, 'latin1')
     fs.ftruncateSync(fd, text.length)
     fs.closeSync(fd)
   }
 
-  /** A key that is missing needs no mark. */
+  /** Returns the tombstone for a key, or nothing if the key is missing. */
   #markOf(key: string): string[] {
     const bytes = this.get(key).length
     return bytes === 0 ? [] : [key + '\t'.repeat(Math.min(Math.floor(bytes / BYTES_PER_MARK), BUFFER_BYTES))]

@@ -1,16 +1,23 @@
-/** Keeps a handler that does not finish from passing for one that did. */
+/**
+ * Detects handlers that never finish: a promise that nothing can settle, a call of `process.exit(0)` within a ledger,
+ * or a timer left running. Without this, Node.js would exit with 0 as if the ledger had succeeded, or hang without
+ * saying why.
+ */
 import { fs } from './builtins.js'
 import { marks } from './marks.js'
 
 /** Calls `then` when nothing is left that could run more code. Returns a function that cancels the call. */
 export function whenIdle(then: () => void): () => void {
-  // Node.js would end after this event, unless the event loop has new work.
+  // Node.js would exit after this event, unless the event loop has new work.
   const listener = (): unknown => setImmediate(then)
   process.once('beforeExit', listener)
   return () => process.off('beforeExit', listener)
 }
 
-/** Names what still keeps the process busy after a while, since the node would end it without a word. Returns a function that cancels this. */
+/**
+ * After a while, logs what still keeps the process alive, because the node would kill it without any trace. Returns a
+ * function that cancels this.
+ */
 export function watchLeftovers(): () => void {
   marks.awaitLeftovers()
   const timer = setTimeout(() => {

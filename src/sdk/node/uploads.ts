@@ -1,4 +1,11 @@
-/** Takes the steps of uploads, as protocols/files.md specifies them. */
+/**
+ * Receives files that users upload. A file is too large for one request, so the client sends the steps `begin`, `piece`
+ * (repeatedly) and `end`, or `cancel`. The contract's `mayUpload` is asked at `begin` and at `end`, and its handler
+ * runs only at `end`.
+ *
+ * Unfinished uploads are listed in the state, where their number and size are bounded, and idle ones are evicted by the
+ * ledger's time. protocols/files.md has the format.
+ */
 import { limits, Refusal, type UploadedFile } from './api.js'
 import { loadBuiltin } from './builtins.js'
 import type { FileDisk } from './file-disk.js'
@@ -10,12 +17,12 @@ export const UPLOAD_MARK = '\xffhp-upload/1 '
 const STEP = /^([0-9a-f]{32}) (begin|piece|end|cancel) (\d{1,15})\n/
 const ABOUT = /^([^\n]{0,1024})\n([ -~]{0,255})\n/
 const UNFINISHED = 'unfinished.json'
-/** An upload that has rested for this long gives its place to a new one. */
+/** An upload that has been idle for this long may be evicted by a new one. */
 const RESTING_SECONDS = 60
 
 interface Unfinished extends StoredFile {
   received: number
-  /** Of the last step. */
+  /** The ledger's time at the last step. */
   time: number
   user: string
 }
@@ -39,7 +46,8 @@ export class Uploads {
   async serve(user: string, payload: string, mayUpload: Call, handle: Call): Promise<unknown> {
     const [head, key, step, digits] = STEP.exec(payload.slice(UPLOAD_MARK.length)) ?? []
     if (head === undefined) throw new Refusal('malformed upload')
-    const [number, body] = [Number(digits), payload.slice(UPLOAD_MARK.length + head.length)]
+    const number = Number(digits)
+    const body = payload.slice(UPLOAD_MARK.length + head.length)
     const id = sha256(`${user} ${key}`).slice(0, 32)
     const all = this.#load()
     const known = all.find((each) => each.id === id)
@@ -92,7 +100,7 @@ export class Uploads {
     return received + bytes.length
   }
 
-  /** Returns the uploads that stay. The list begins with those that have rested longest. */
+  /** Returns the uploads that stay. The list begins with those that have been idle longest. */
   #makeRoom(all: Unfinished[], { user, size }: Unfinished): Unfinished[] {
     for (let kept = all; ; ) {
       const own = kept.filter((each) => each.user === user)

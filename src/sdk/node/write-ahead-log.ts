@@ -1,6 +1,8 @@
 /**
- * A large database collects a ledger's changes in SQLite's write-ahead log. The node then writes those pages into the
- * file, and has to read nothing else. protocols/key-value.md has the steps.
+ * Keeps the cost of a ledger independent of the database's size. If SQLite wrote into a large file itself, the node
+ * would have to read all of it to find what changed. Instead, the changes collect in SQLite's write-ahead log. The
+ * library reads the changed pages from there, discards the log, and sends them to the node in a `write` frame.
+ * protocols/key-value.md has the steps.
  */
 import { fs } from './builtins.js'
 import { collectPages, countIndexedFrames, INDEX_HEAD_BYTES, LOG_HEAD_BYTES } from './committed-pages.js'

@@ -1,4 +1,4 @@
-"""What one execution of a resident program leaves to the next."""
+"""What a resident program, which serves many executions in one process, keeps from one execution to the next."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ if TYPE_CHECKING:
 
 
 class _Cache:
-    """Reads share all of it while they are about the same state and ledger. A ledger gets only the connection."""
+    """Consecutive reads of the same state and ledger share all of it. A new ledger inherits only the connection."""
 
     key_files: _KeyFiles | None = None
     # The number of migrations that have run.
     migrations: int | None = None
-    # An open connection in which no request has left a trace.
+    # An open SQLite connection that no request has made dirty.
     link: _Link | None = None

@@ -1,7 +1,11 @@
-"""The connection that a contract gets as `ledger.db`. Each request gets a new one.
+"""The object that a contract gets as `ledger.db`.
 
-A connection that the program keeps, as a pool does, serves later requests too. It then brings along its functions, and the
-pragmas that came before its first use, so that a node behaves the same whether or not its process has just started.
+It imitates `sqlite3.Connection`, so that libraries such as SQLAlchemy and pandas work, but routes every statement
+through the current request's session (session.py).
+
+Each request gets a new one. A connection that the program keeps, as a pool does, serves later requests too. It then
+applies its user-defined functions again, and the pragmas that were set before its first use, so that a node behaves the
+same whether or not its process has just started.
 """
 
 from __future__ import annotations
@@ -58,7 +62,7 @@ class _Connection:
         return other
 
     @property
-    def _party(self) -> object:
+    def _owner(self) -> object:
         """A pool's connection has transactions of its own. All others of a request share theirs."""
         return self if self._is_pooled or (self._is_lent and _is_called_by("sqlalchemy")) else None
 
@@ -79,7 +83,7 @@ class _Connection:
 
     def _set_in_driver(self, method: str, values: Any, named: Any) -> Any:
         def apply(session: _Session) -> object:
-            session.link.has_trace = True
+            session.link.is_dirty = True
             return getattr(session.link.db, method)(*values, **named)
 
         # SQLAlchemy adds its functions to a connection before anything else.
@@ -92,17 +96,17 @@ class _Connection:
         """Returns False if the library has performed the statement itself."""
         session, kind = self._enter(), plan.kind
         if kind == "setting":
-            # The three pragmas serve one change of the data, and are no habit of a connection.
+            # These three pragmas accompany one change of the data, so they are not applied again in later requests.
             if self._is_used or plan.name in ("foreign_keys", "defer_foreign_keys", "writable_schema"):
                 session.set(plan)
             else:
                 self._set(plan.name, lambda session: session.set(plan))
             return False
         if kind not in ("query", "attach"):
-            party = self._party
-            session.claim(party)
+            owner = self._owner
+            session.claim(owner)
             # A pool expects of definitions that they need no commit, as in `sqlite3`.
-            begins = kind in ("write", "savepoint") or (kind == "define" and party is None)
+            begins = kind in ("write", "savepoint") or (kind == "define" and owner is None)
             if begins and self._level is not None and not session.savepoints:
                 session.push(session.IMPLICIT)
         if kind in plan.CONTROLS:
@@ -138,12 +142,12 @@ class _Connection:
     def in_transaction(self) -> bool:
         """The garbage collector may let a pool roll back at any time, so this must not enter a later request."""
         session = self._session
-        return not session.has_ended and bool(session.savepoints) and session.owner is self._party
+        return not session.has_ended and bool(session.savepoints) and session.owner is self._owner
 
     @property
     def _spans_request(self) -> bool:
         """In edition 0.3 the whole request is one transaction, unless it has begun its own, which that release could not."""
-        return _IS_EDITION_0_3 and self._party is None and _Session.BEGUN not in self._session.savepoints
+        return _IS_EDITION_0_3 and self._owner is None and _Session.BEGUN not in self._session.savepoints
 
     def commit(self) -> None:
         if not self._session.has_ended:
@@ -161,12 +165,12 @@ class _Connection:
 
     def close(self) -> None:
         """Rolls back what must have a commit. The library closes the database."""
-        if self._party is not None or _Session.BEGUN in self._session.savepoints:
+        if self._owner is not None or _Session.BEGUN in self._session.savepoints:
             self.rollback()
 
     def __enter__(self) -> Any:
         session, block = self._enter(), object()
-        session.claim(self._party)
+        session.claim(self._owner)
         if session.BEGUN not in session.savepoints:
             if not session.savepoints:
                 session.push(session.IMPLICIT)
@@ -219,7 +223,7 @@ class _Connection:
             if method == "set_progress_handler" and values[0] is not None:
                 session.expect_rollback()
             call(*values)
-            session.link.has_trace = True
+            session.link.is_dirty = True
             session.cleanups[method] = lambda: call(*neutral)
 
         self._set(method, apply)
@@ -243,7 +247,7 @@ class _Connection:
             first = session.link.db.setlimit(category, limit)
             session.cleanups.setdefault(category, lambda: session.link.db.setlimit(category, first))
             # A statement that was compiled before would escape the limit.
-            session.link.has_trace = True
+            session.link.is_dirty = True
 
         self._set(category, apply)
         return old
@@ -275,7 +279,7 @@ class _Connection:
         if name in ("getconfig", "getlimit", "iterdump", "serialize"):
             # A dump that is half read holds a cursor which the library does not see.
             link = self._enter().link
-            link.may_stay &= name != "iterdump"
+            link.is_reusable &= name != "iterdump"
             link.db.text_factory = self.text_factory
             return getattr(link.db, name)
         if name.startswith("create_") or name in ("enable_load_extension", "load_extension", "setconfig"):

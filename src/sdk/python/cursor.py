@@ -1,4 +1,6 @@
-"""The cursors of `ledger.db`."""
+"""The cursors of `ledger.db`. They subclass `sqlite3.Cursor`, and classify each statement (sql_plan.py) before it runs,
+so that no request can end the ledger's transaction.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,11 @@
-"""The file of `ledger.db` and its write-ahead log."""
+"""Manages the file of `ledger.db`, so that its bytes end up identical on all nodes.
+
+The file is part of the hashed state. This module fixes the pragmas whose defaults differ between builds of SQLite, and
+overwrites the header's change counters and version after a commit.
+
+The changes of a large file collect in SQLite's write-ahead log. Their pages go to the node in a `write` frame, so that
+the node need not read the whole file to find what changed. protocols/key-value.md has the steps.
+"""
 
 from __future__ import annotations
 
@@ -138,7 +145,8 @@ class _DatabaseFile:
     def __init__(self) -> None:
         self._header = _read_header()
         self._log = _WriteAheadLog.begin(_DATABASE_FILE, self._header)
-        # What tells this file from another one, now and once the execution has ended with its connection still open.
+        # These identify the file and its version: as this execution found it, and as it left it if the connection stays
+        # open.
         self.found = self._identify(self._header[24:28]) if any(self._header) else None
         self.left: object = None
 
@@ -160,7 +168,7 @@ class _DatabaseFile:
         if self._log:
             self._log.remove()
 
-    def end(self, db: sqlite3.Connection, node_writes: bool, may_stay: bool) -> list[bytes | memoryview]:
+    def end(self, db: sqlite3.Connection, node_writes: bool, is_reusable: bool) -> list[bytes | memoryview]:
         """Sets `left`, or closes the connection. Its transaction must have been committed.
 
         Returns the pieces of a frame `write`, if the node accepts one and there is something to leave to it.
@@ -170,7 +178,7 @@ class _DatabaseFile:
         has_changed = bool(pages[1] if pages else self._empty_log(db)) if log else _read_header() != self._header
         if log and pages:
             log.discard()
-        if may_stay and (log is None or self._leave_log(db)):
+        if is_reusable and (log is None or self._leave_log(db)):
             self.left = self._identify(self._stamps()[0][1] if has_changed else self._header[24:28])
         else:
             db.close()

@@ -1,4 +1,8 @@
-"""Files as the answers of reads. protocols/files.md of hp-p2p has the format."""
+"""Files as the answers of reads.
+
+To serve a file over HTTP, a node repeats the read with a prefix that asks for one byte range (a "part question").
+protocols/files.md has the format.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""`ledger.files`. protocols/files.md of hp-p2p has the format."""
+"""`ledger.files`: the files that users have uploaded.
+
+Each is stored in the state as blocks of 1 MiB, and a JSON record that exists once the upload is complete. uploads.py
+fills them, and protocols/files.md has the format.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +16,7 @@ from .limits import Refusal
 from .state_files import _is_there, _read_file
 from .values import _to_json
 
-# A file lies in blocks, so that neither a range nor a further piece makes anybody read or hash all of it.
+# Blocks let a range be read, or a piece be appended, without reading or hashing the whole file.
 _BLOCK_BYTES = 1 << 20
 
 

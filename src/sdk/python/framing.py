@@ -1,4 +1,8 @@
-"""Cuts a user's input into messages, and encodes answers and events."""
+"""Splits a user's input into messages, and encodes answers and events.
+
+A message is either a plain line, or a frame: the byte 0x1E, an id, a kind, an escaped payload and a line end. The
+answer to a frame carries the same id. protocols/messages.md has the format.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,10 @@ _SWAP = bytes.maketrans(b"\\\x1e", b"\x1e\\")
 
 
 def _unescape(payload: bytes) -> bytes | None:
-    """Returns None for an unknown escape. Its time counts against the request before, so it makes no call for each escape."""
+    """Returns None for an unknown escape.
+
+    It avoids a call for each escape, because its time counts against the previous request's budget.
+    """
     if b"\\" not in payload:
         return payload
     # A frame has no byte 1E inside, so that byte and the backslash can stand for each other until the last step.

@@ -13,7 +13,7 @@ from .values import _BYTE_ORDER_MARK, _is_json
 class _KeyFiles:
     """The store of one file for each key, which release 0.2 wrote and which is handy as an initial state.
 
-    A file counts before the tree, until a ledger has moved it there.
+    Such a file takes precedence over the tree, until a ledger has moved its value there.
     """
 
     DIR = b"state/kv/"

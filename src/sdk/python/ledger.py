@@ -1,4 +1,8 @@
-"""One execution: its requests and their outputs."""
+"""The `Ledger` that a handler gets, which also runs the requests of one ledger or read for serving.py.
+
+Each request is atomic. If its handler raises an error, its changes to the key-value state, the database, the files, the
+outputs and the events are undone, the user gets an error, and the other requests go on.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The two ways in which a program talks to its node."""
+"""The two transports between a contract and its node.
+
+A program that is started for one ledger uses `_DescriptorLine` for the party line. A resident program, which stays
+alive for many ledgers, exchanges everything as frames over a `_Channel`.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""One connection of `sqlite3`, which serves request after request until one of them leaves a trace in it."""
+"""Wraps one connection of `sqlite3`, which requests share and a resident program keeps from ledger to ledger.
+
+Sharing must not be observable: a node whose program has just restarted must compute the same answers and the same file
+as any other. A request that changes the connection beyond what a rollback undoes makes it "dirty", and the next request
+gets a new one. SQLite's counters are reset between requests, and SQL that would reveal the connection's history is
+refused. protocols/key-value.md lists the conditions under "Keeping the connection".
+"""
 
 from __future__ import annotations
 
@@ -32,13 +38,13 @@ class _Link:
         """`use` is "ledger", "migration" or "read"."""
         self.db, self.use, self.run = db, use, db.cursor().execute
         # True if a request has left something behind that only closing the connection removes.
-        self.has_trace = False
+        self.is_dirty = False
         # True if the transaction holds changes of earlier requests.
         self.is_shared = False
-        # True if SQLite's counters tell of a request's changes.
+        # True if `changes()` and `last_insert_rowid()` must be reset before the next request.
         self.has_counted = False
         self._earlier_changes = self._guards = 0
-        # What the last ledger has left of the file, if the connection has stayed.
+        # Identifies the file as the last ledger left it, if the connection was kept.
         self.left_file: object = None
         self._now = ""
         db.create_function("current_date", 0, lambda: self._now[:10])
@@ -50,13 +56,13 @@ class _Link:
             db.executescript("PRAGMA temp_store = MEMORY; PRAGMA query_only = ON; PRAGMA temp.user_version")
         else:
             self.run(f"PRAGMA foreign_keys = {'ON' if use == 'ledger' else 'OFF'}")
-        # True if each request is committed by itself, so that it cannot take others with it.
+        # True if each request is committed separately, because it could otherwise roll back the earlier ones.
         self.commits_each = use == "ledger" and bool(self.ask(self.FIND_RISK))
         has_memory = use == "migration" or (use == "ledger" and self.ask(self.FIND_MEMORY))
         # True if the schema lets the connection serve several ledgers or reads.
         self.is_plain = not has_memory and not self.ask(self.FIND_LOOK_BACK)
         # False if the connection must not outlast its execution.
-        self.may_stay = self.is_plain
+        self.is_reusable = self.is_plain
         if use == "ledger":
             self.run("CREATE TEMP TABLE hp_counters(unused)")
             # A kept connection has this row too.
@@ -78,7 +84,7 @@ class _Link:
         if self.is_plain and plan.looks_back:
             reason = "because it tells how long this node's program has run"
             raise _sqlite_error("NotSupportedError", f"ledger.db cannot use {plan.looks_back} here, {reason}")
-        self.may_stay &= plan.is_routine
+        self.is_reusable &= plan.is_routine
         # `PRAGMA optimize` goes by all queries that the connection has seen.
         if self.is_plain and plan.name == "optimize":
             return "PRAGMA optimize(0)" if self.use == "read" else "ANALYZE main.sqlite_master"

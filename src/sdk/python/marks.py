@@ -1,4 +1,8 @@
-"""Tells the node which request runs, before it runs. protocols/retries.md of hp-p2p describes the marks."""
+"""Reports to the node which request is running, by writing a 12-byte "mark" before each one.
+
+If the program hangs or crashes, the last mark names the suspect. Once the validators have agreed on it, the ledger's
+inputs run again, and that request is listed in `stopped` and refused. protocols/retries.md has the format.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Agreement on a number."""
+"""The protocol behind `ledger.party.median`, as a state machine without I/O.
+
+It is a port of ../node/median.ts, whose opening comment explains the kinds of votes.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ def _finite_of(value: object) -> float | None:
 class _Median:
     """Byzantine agreement on a number that lies between the honest validators' numbers.
 
-    It has no clock and no line of its own. protocols/messages.md of hp-p2p has the rules and the argument.
+    The caller supplies the messages and the time. protocols/messages.md of hp-p2p has the rules and the proof.
     """
 
     KINDS = ("value", "low", "high", "propose", "echo", "ready", "commit", "leave", "done")
@@ -41,7 +44,7 @@ class _Median:
         return set(self._unl) - self._votes["value", 0].keys()
 
     def take(self, node: str, message: object) -> None:
-        """Takes whatever a validator has sent."""
+        """Records a validator's vote. The message is untrusted, and is ignored if it is malformed."""
         if not isinstance(message, list) or len(message) != 3:
             return
         kind, round_, value = message[0], _finite_of(message[1]), _finite_of(message[2])
@@ -113,7 +116,7 @@ class _Median:
         return next((value for value, count in Counter(self._votes[kind, round_].values()).items() if count >= least), None)
 
     def _offer(self, kind: str, round_: int, value: float | None) -> bool:
-        """Says the value, if there is one and this node has said no other."""
+        """Sends a vote, unless there is no value or this node has already voted in this kind and round."""
         if value is None or (kind, round_) in self._said:
             return False
         self._say(kind, round_, value)

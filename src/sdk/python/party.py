@@ -1,4 +1,8 @@
-"""`ledger.party`."""
+"""`ledger.party`, the "party line": a broadcast channel between the copies of a contract on different validators.
+
+A contract uses it to agree on data that differs between nodes, such as a fetched price. Each message is `<topic>
+<JSON>`. The topic numbers the request and the call within it, so that matching calls find each other.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,7 @@ class PartyLine:
     Every node must make the same calls in the same order. A call waits at most `timeout` seconds.
     """
 
-    # The timeout of a median holds this many of its shortest pauses.
+    # A median's shortest pause is its timeout divided by this number.
     _MEDIAN_UNITS = 50
 
     def __init__(self, line: _DescriptorLine | _Channel | None, unl: list[str], own: str, marks: _Marks | None = None) -> None:

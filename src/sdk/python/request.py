@@ -1,4 +1,4 @@
-"""A user's message."""
+"""The `Request` that a handler gets. It refuses messages that would be misread as text or JSON."""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Serves ledgers and reads, once or as a resident program."""
+"""`serve`, the library's entry point, which reads the JSON on standard input and chooses the interface.
+
+The process either serves one ledger or read and exits, or is resident and serves one after another. A ledger runs the
+pending migrations, then each user's messages in the agreed order, then `on_ledger`, and finally saves the state.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ from .tree import _Tree
 from .values import _refuse_coroutine
 
 
-# An execution that takes this many seconds logs where it is, since the node's time limit would end it without a word.
+# An execution that takes this many seconds logs its stack, because the node would kill it without any trace.
 _STUCK_SECONDS = 5
 
 
@@ -96,7 +100,8 @@ def _serve_resident(channel: _Channel, raw: bool, execute: Callable) -> None:
             else:
                 cache.link = link
         ledger = Ledger(facts, facts["users"], tree, None if is_read else channel, raw, cache)
-        # The node ends several reads long before they would count as stuck, and the watcher is a new thread each time.
+        # Queued reads go without the watchdog: it costs a new thread each time, and the node's limit for them comes
+        # first.
         execute(ledger, lambda user: inputs.get(user, b""), not (is_read and channel.has_more))
         sys.stdout.flush()
         frames: list[tuple[str, str, bytes | bytearray]] = [("output", user, output) for user, output in ledger._outputs.items()]
@@ -138,7 +143,7 @@ def serve(
         given = {}
 
     def execute(ledger: Ledger, input_of: Callable[[str], bytes], is_watched: bool = True) -> None:
-        # Each request that uses up its budget runs during one of the repetitions.
+        # The period is shorter than the budget, so a request that uses up its budget is always logged.
         budget = ledger._marks.budget_seconds
         if is_watched:
             faulthandler.dump_traceback_later(min(_STUCK_SECONDS, 0.75 * (budget or 60)), repeat=budget > 0, file=2)

@@ -1,4 +1,11 @@
-"""One request's use of the connection. Its own transactions become savepoints inside the ledger's transaction."""
+"""One request's use of the SQLite connection.
+
+A ledger is one transaction, and each request runs inside the savepoint `hp_0`, so that a failed request can be undone
+alone. The request's own transactions are emulated with the nested savepoints `hp_1`, `hp_2` and so on.
+
+No request may undo the changes of an earlier one. Before SQL that could roll back the whole transaction, the session
+therefore commits the earlier requests (`isolate`), or refuses the write if it is too late for that.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +51,7 @@ class _Session:
         # The schema's version before the request's first definition.
         self._old_schema: object = None
         # True if the request has defined or attached something that `_review_schemas` has not seen.
-        self._has_news = False
+        self._has_unreviewed_schema = False
 
     def track(self, resource: Any) -> Any:
         """Closes it when the request ends. A half-read cursor would keep SQLite from ending the request."""
@@ -62,40 +69,40 @@ class _Session:
         """Call this before SQLite runs a statement, and `after_error` if that fails."""
         link = self.link
         self.check_alive()
-        link.has_trace |= plan.leaves_trace
+        link.is_dirty |= plan.makes_dirty
         # The other database may have a rule with ROLLBACK.
         if plan.kind == "attach":
             self.isolate()
-            self._has_news = True
+            self._has_unreviewed_schema = True
         if plan.kind in ("query", "attach"):
             return
         if plan.defines_rollback:
             self.expect_rollback()
-        if plan.kind == "write" and self._has_news and link.is_shared:
+        if plan.kind == "write" and self._has_unreviewed_schema and link.is_shared:
             self._review_schemas()
         if self._may_roll_back and link.is_shared and plan.kind != "define":
             raise _sqlite_error("OperationalError", f"a request cannot write on after it has set up a rollback: {self.TOO_LATE}")
         if plan.kind == "define" and self._old_schema is None:
             self._old_schema = link.schema_version()
-        self._has_news |= plan.defines_sequence
+        self._has_unreviewed_schema |= plan.defines_sequence
         self.has_written = link.has_counted = True
 
     def _review_schemas(self) -> None:
         """Keeps a new sequence, or a rule of an attached database, from rolling back the changes of earlier requests."""
         link = self.link
         # `CREATE TABLE IF NOT EXISTS` mostly changes nothing.
-        if link.has_trace or self._old_schema != link.schema_version():
+        if link.is_dirty or self._old_schema != link.schema_version():
             for schema in link.schemas():
                 self._may_roll_back |= bool(link.ask(self.FIND_RULE.format(schema)))
                 link.guard_sequences(schema)
-        self._has_news = False
+        self._has_unreviewed_schema = False
 
     def after_definition(self) -> None:
         """A rollback restores the schema, but leaves the statements that were compiled for the other one."""
-        self.link.may_stay = self.link.may_stay and self._old_schema == self.link.schema_version()
+        self.link.is_reusable = self.link.is_reusable and self._old_schema == self.link.schema_version()
 
     def after_error(self, plan: _Plan, error: BaseException) -> None:
-        self.link.may_stay &= plan.kind != "define"
+        self.link.is_reusable &= plan.kind != "define"
         if not self.link.db.in_transaction:
             self.savepoints.clear()
         elif plan.or_rollback and self.savepoints and str(error).startswith(("UNIQUE con", "NOT NULL con", "CHECK con")):
@@ -179,7 +186,7 @@ class _Session:
         # Switching it off would forget the violations that SQLite has counted so far.
         if name == "defer_foreign_keys" and not plan.is_on:
             return
-        link.has_trace = True
+        link.is_dirty = True
         # The output of `.dump` writes virtual tables into the schema, which SQLite must then read again.
         link.ask("PRAGMA writable_schema = RESET" if name == "writable_schema" and not plan.is_on else plan.sql)
 
@@ -189,7 +196,7 @@ class _Session:
             return
         if self.has_written:
             raise _sqlite_error("OperationalError", f"it is too late for PRAGMA foreign_keys = OFF: {self.TOO_LATE}")
-        self.link.has_trace = self._checks_keys = True
+        self.link.is_dirty = self._checks_keys = True
         self._restart("PRAGMA foreign_keys = OFF")
 
     def expect_rollback(self) -> None:
@@ -217,9 +224,9 @@ class _Session:
             raise RuntimeError(self.POOL_UNDID)
         if self._checks_keys and (orphan := link.find_orphan()):
             raise RuntimeError(f"the request leaves {orphan}")
-        link.has_trace |= self._old_schema is not None and self._old_schema != link.schema_version()
+        link.is_dirty |= self._old_schema is not None and self._old_schema != link.schema_version()
         # A commit checks deferred keys. If it fails, the transaction and its savepoints stay.
-        if link.use == "ledger" and (link.commits_each or link.has_trace):
+        if link.use == "ledger" and (link.commits_each or link.is_dirty):
             link.commit_and_begin()
         else:
             link.run("RELEASE hp_0")
@@ -236,7 +243,7 @@ class _Session:
         else:
             for sql in ("ROLLBACK", "BEGIN") if link.commits_each else ("ROLLBACK TO hp_0", "RELEASE hp_0"):
                 link.run(sql)
-        if link.has_trace and link.use == "ledger":
+        if link.is_dirty and link.use == "ledger":
             link.commit_and_begin()
 
     def _clean_up(self) -> None:

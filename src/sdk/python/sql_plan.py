@@ -1,4 +1,8 @@
-"""Says what a statement would do to the connection, which the requests of a ledger share."""
+"""Classifies an SQL statement before SQLite runs it. The resulting `_Plan` is unrelated to a query plan.
+
+All requests of a ledger share one connection and one transaction, so no statement may end that transaction or affect a
+later request. For example, COMMIT is left to the session to emulate, and `INSERT OR ROLLBACK` becomes `OR ABORT`.
+"""
 
 from __future__ import annotations
 
@@ -34,20 +38,20 @@ class _Plan:
     )
 
     # These change the connection even in a query. SQLite registers the table of a pragma at its first use.
-    TRACE_NAMES = "fts3_tokenizer|hp_counters"
-    NOT_ROUTINE = f"pragma_|{TRACE_NAMES}"
+    DIRTYING_NAMES = "fts3_tokenizer|hp_counters"
+    NOT_ROUTINE = f"pragma_|{DIRTYING_NAMES}"
     LOOKS_BACK = r"\b(?:sqlite_stmt|pragma_optimize|pragma_data_version)\b"
     # A definition is routine only as long as it changes nothing, which the session checks.
     ROUTINE = r"(?:(?:explain query plan )?(?:select|values|with|insert|replace|update|delete)|create (?:\w+ ){1,2}if not exists)\b"
 
-    # It is known to leave nothing in the connection but its compiled form. Any other statement ends the connection's stay.
+    # It is known to leave only its compiled form in the connection. After any other, the connection is not kept.
     is_routine = False
     # A table in it that would show what the connection has done before.
     looks_back = ""
     # The name of a savepoint or a pragma, and whether the pragma is switched on.
     name, is_on = "", False
     # The statement leaves something in the connection that a rollback does not remove.
-    leaves_trace = False
+    makes_dirty = False
     # It defines a rule that rolls back the transaction.
     defines_rollback = False
     # It defines a table with AUTOINCREMENT.
@@ -58,7 +62,7 @@ class _Plan:
     def __init__(self, sql: str) -> None:
         self.sql = sql
         lower = sql.lower()
-        has_special = any(word in lower for word in ("rollback", "pragma_", "sqlite_stmt", *self.TRACE_NAMES.split("|")))
+        has_special = any(word in lower for word in ("rollback", "pragma_", "sqlite_stmt", *self.DIRTYING_NAMES.split("|")))
         if lower[:7] in ("select ", "insert ", "update ", "delete ") and not has_special:
             self.kind, self.is_routine = "query" if lower[:7] == "select " else "write", True
             return
@@ -75,7 +79,7 @@ class _Plan:
             self.is_routine = bool(re.match(self.ROUTINE, " ".join(words[:6])))
             if has_special:
                 self.is_routine &= not re.search(self.NOT_ROUTINE, lower)
-                self.leaves_trace |= bool(re.search(self.TRACE_NAMES, lower))
+                self.makes_dirty |= bool(re.search(self.DIRTYING_NAMES, lower))
                 self.looks_back = self._find_look_back(words)
         elif ";" in words:
             raise _sqlite_error("ProgrammingError", "You can only execute one statement at a time.")
@@ -87,7 +91,7 @@ class _Plan:
     def _read_ordinary(self, tokens: list[re.Match[str]], words: list[str]) -> None:
         verb = words[0]
         rollbacks = [at for at, word in enumerate(words) if word == "rollback"]
-        self.leaves_trace = verb in ("attach", "analyze")
+        self.makes_dirty = verb in ("attach", "analyze")
         if verb in ("create", "alter", "drop"):
             self.kind = "define"
             self.defines_rollback = any(words[at - 1] in ("conflict", "or", "(") for at in rollbacks)
@@ -135,7 +139,7 @@ class _Plan:
             self.sql = "SELECT 1 AS data_version"
         elif name in ("incremental_vacuum", "optimize") or (has_value and name in ("application_id", "user_version")):
             # The temporary database has these numbers too.
-            self.kind, self.leaves_trace = "write", name == "optimize" or (at == 3 and _unquote(words[1]) != "main")
+            self.kind, self.makes_dirty = "write", name == "optimize" or (at == 3 and _unquote(words[1]) != "main")
         elif has_value and re.fullmatch(self.SETTING_PRAGMAS, name):
             self.kind, self.is_on = "setting", bool(re.fullmatch(r"on|yes|true|\+|0*[1-9]\d*", value))
         elif has_value and not re.fullmatch(self.QUERY_PRAGMAS, name):

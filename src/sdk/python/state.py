@@ -1,4 +1,8 @@
-"""`ledger.state`."""
+"""`ledger.state`, the contract's key-value store, as one execution sees it.
+
+A lookup tries this execution's changes in memory, then the single files of key_files.py, then the tree on disk
+(tree.py). An undo log reverts a failed request. Nothing is written before the end of the ledger.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The transactions of a ledger's requests."""
+"""The lifecycle of `ledger.db` during one execution: opens or reuses a connection, and commits at the end.
+
+link.py wraps the connection, session.py gives each request its savepoint, connection.py and cursor.py are what the
+contract sees, and database_file.py keeps the file's bytes identical on all nodes.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ if TYPE_CHECKING:
 class _Transaction:
     """One transaction, with a savepoint for each request. It begins when the contract first asks for the database."""
 
-    # A connection that the program keeps serves later executions too.
+    # The current execution's transaction. A connection that the program kept from an earlier one is routed here.
     _latest: _Transaction
 
     def __init__(self, read_only: bool, seconds: int, check_in_time: Callable[[str], None], cache: _Cache | None) -> None:
@@ -65,7 +69,7 @@ class _Transaction:
 
         old = self._link
         # The steps of a migration may hand each other temporary tables.
-        if old is not None and (not old.has_trace or self._use == "migration"):
+        if old is not None and (not old.is_dirty or self._use == "migration"):
             return old
         if self._use != "read" and self._file is None:
             import sqlite3
@@ -115,17 +119,17 @@ class _Transaction:
     def commit(self, node_writes: bool) -> list[bytes | memoryview]:
         """Returns the pieces of a frame `write`, if the node accepts one and there is something to leave to it."""
         link, file, self._link, self._file = self._link, self._file, None, None
-        may_stay = self._cache is not None and link is not None and link.may_stay and not link.has_trace
+        is_reusable = self._cache is not None and link is not None and link.is_reusable and not link.is_dirty
         pieces: list[bytes | memoryview] = []
         if link is not None and file is not None:
             link.run("COMMIT")
-            pieces = file.end(link.db, node_writes, may_stay)
+            pieces = file.end(link.db, node_writes, is_reusable)
             link.left_file = file.left
-            may_stay = file.left is not None
-        elif link is not None and not may_stay:
+            is_reusable = file.left is not None
+        elif link is not None and not is_reusable:
             link.db.close()
         elif file is not None:
             file.abandon()
         if self._cache is not None and link is not None:
-            self._cache.link = link if may_stay else None
+            self._cache.link = link if is_reusable else None
         return pieces

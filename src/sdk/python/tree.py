@@ -1,4 +1,8 @@
-"""The files in which `ledger.state` keeps its keys."""
+"""The storage engine of `ledger.state`: a B-epsilon tree with one small text file for each tree node.
+
+The files are part of the hashed state, so this module must write the same bytes as ../node/tree.ts, which explains the
+design.
+"""
 
 from __future__ import annotations
 
@@ -69,7 +73,8 @@ class _Tree:
     # The library for Node.js begins the second format. A store keeps the one that it has.
     FORMATS = (b"kv1 ", b"kv2 ")
     BUFFER_BYTES, LEAF_BYTES, FANOUT = 65536, 131072, 16
-    # A deletion's mark has a tab for this many bytes of the value, so that marks move down soon where they free much.
+    # A tombstone ("mark") is padded with one tab for this many bytes of the deleted value, so that large deletions
+    # reach the leaves soon.
     BYTES_PER_MARK = 4
     CACHE_BYTES, LINE_OVERHEAD, LOADS_PER_SWEEP = 96 << 20, 48, 32
 
@@ -117,7 +122,7 @@ class _Tree:
         while len(nodes) > 1:
             nodes = self._split_inner(self._store(nodes, b"\t"), [])
         self._root = nodes[0] if nodes else ([], [])
-        # ext4 writes a file to the disk at once if it was emptied first, so the old text is overwritten instead.
+        # ext4 writes a file to the disk immediately if it was truncated to zero, so the old text is overwritten instead.
         with open(os.open(self.ROOT, os.O_WRONLY | os.O_CREAT, 0o644), "wb") as file:
             file.write(b"%s%d\n%s" % (self._store_format, self._next_name, self._format(self._root)))
             file.truncate()

@@ -1,4 +1,8 @@
-"""Takes the steps of uploads, as protocols/files.md of hp-p2p specifies them."""
+"""Receives files that users upload in the steps `begin`, `piece` (repeatedly) and `end`, or `cancel`.
+
+The contract's `may_upload` is asked at `begin` and at `end`, and its handler runs only at `end`. Unfinished uploads are
+listed in the state, where their number and size are bounded. protocols/files.md has the format.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ def _about_upload(upload: dict) -> dict:
 
 class _Uploads:
     UNFINISHED = "unfinished.json"
-    # An upload that has rested for this long gives its place to a new one.
+    # An upload that has been idle for this long may be evicted by a new one.
     RESTING_SECONDS = 60
 
     def __init__(self, disk: _FileDisk, files: Files, time: int) -> None:
@@ -89,7 +93,7 @@ class _Uploads:
         return upload["received"]
 
     def _make_room(self, kept: list[dict], user: str, size: int) -> list[dict]:
-        """Returns the uploads that stay. The list begins with those that have rested longest."""
+        """Returns the uploads that stay. The list begins with those that have been idle longest."""
         while True:
             own = [each for each in kept if each["user"] == user]
             is_own_full = len(own) >= Limits.user_uploads

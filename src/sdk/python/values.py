@@ -1,4 +1,7 @@
-"""Turns values into JSON and back."""
+"""Turns values into JSON and back, so that a value is either preserved exactly or refused.
+
+The limits on depth and digits are the same in all contract libraries, and in all versions of Python.
+"""
 
 from __future__ import annotations
 
@@ -16,9 +19,9 @@ def _to_json(value: object) -> bytes:
     return b"%d" % value if type(value) is int else _ENCODER.encode(value).encode(errors="backslashreplace")
 
 
-# Python reads no longer integer since 3.11, and the time to read one grows faster than its length.
+# Python refuses longer integers since 3.11, and the time to parse one grows faster than its length.
 _DIGITS_MAX = 4300
-# The careful ways are slow, so they are taken only where these traces show.
+# The exact checks are slow, so they run only on text that matches these patterns.
 _TRACE_OF_HUGE = re.compile(rb"\d[eE]\+?\d{3}|(?<!\d)\d{200}")
 _TRACE_OF_KEY = re.compile(rb'[{,]"(?:-?\d[\d.e+-]*|true|false|null)":')
 # People save files with this mark, and send such files.

@@ -1,4 +1,8 @@
-"""Batches of signed requests, and their tickets."""
+"""Helpers for signed requests.
+
+A batch is one or more messages under one signature and one expiry, and the network runs it at most once. A ticket is a
+signed batch in one word, with which any client can resend it to learn its outcome.
+"""
 
 from __future__ import annotations
 

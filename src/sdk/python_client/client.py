@@ -1,4 +1,9 @@
-"""Requests and reads, at whichever node answers."""
+"""The Python client's `Client`, which sends requests and reads over HTTP and fails over between nodes.
+
+A request is signed once, and the same bytes are resent until its outcome is known, so it never runs twice. If the
+outcome stays unknown, the request is "in doubt", and its error carries a ticket. A read names the newest ledger that
+the client has seen, and first waits for requests in doubt, so that it reflects the client's own writes.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 from .batches import _ALL, _BATCH_MESSAGES_MAX, _Batch, _CLOCK_LAG_MOST, _LIFE_MOST, _LIFE_USUAL, _encode, _expiry_of, _parse_ticket, _scan_batch, _ticket_of
 from .errors import ClientError, _MALFORMED, _NETWORK_ERRORS, _Retry, _Unsent
 from .key import Key
-from .node import _Node, _PROXY_REFUSALS, _Result, _is_passing
+from .node import _Node, _PROXY_REFUSALS, _Result, _is_transient
 from .replies import _Info, _KINDS, _decode, _or_raise, _parse_answers
 from .subscription import Subscription
 
@@ -21,7 +26,7 @@ if TYPE_CHECKING:
     import ssl
 
 # A read waits this long for the outcome of each of the newest requests that were left in doubt.
-_DOUBT_WAIT, _DOUBTS_KEPT = 10, 64
+_IN_DOUBT_WAIT, _IN_DOUBT_KEPT = 10, 64
 
 
 class Client:
@@ -64,7 +69,7 @@ class Client:
         self._first, self._count = 0, 0
         # Pairs of a network and a ledger. Threads can add to a set without a lock, which no fork or pickle would survive.
         self._seen: set[tuple[bytes, int]] = set()
-        self._doubts: list[_Batch] = []
+        self._in_doubt: list[_Batch] = []
 
     @property
     def seen_seq(self) -> int:
@@ -110,7 +115,7 @@ class Client:
         Any client of the network can ask, with any key.
         """
         batch, index = _parse_ticket(ticket)
-        results = self._carry(batch, None, index, receipt, self.timeout)
+        results = self._deliver(batch, None, index, receipt, self.timeout)
         return results if index == _ALL else _or_raise(results[index])
 
     def read(self, message: object, raw: bool = False, after: int = 0) -> Any:
@@ -121,7 +126,7 @@ class Client:
         if not isinstance(after, int) or after < 0:
             raise ValueError("after must be the number of a ledger, such as seen_seq gives")
         body = _encode(message)
-        self._settle_doubts()
+        self._resolve_in_doubt()
 
         def attempt(node: _Node, wait: float) -> Any:
             info = node.info(self.network, wait)
@@ -168,7 +173,7 @@ class Client:
             node.hang_up()
 
     def _seen_in(self, network: bytes) -> int:
-        """Another network at the same address, as after a restart of `dev`, numbers its ledgers anew."""
+        """Another network at the same address, as after a restart of `dev`, numbers its ledgers from the start."""
         return max((seq for seen_network, seq in self._seen.copy() if seen_network == network), default=0)
 
     def _see(self, network: bytes, number: object, outdated: Iterable[tuple[bytes, int]] = ()) -> None:
@@ -187,17 +192,17 @@ class Client:
     def _sign(self, data: bytes) -> dict[str, str | int]:
         return {"HP-User": self.key.public_key, "HP-Signature": self.key.sign(data).hex()}
 
-    def _settle_doubts(self) -> None:
+    def _resolve_in_doubt(self) -> None:
         """A read that did not wait for a request in doubt would look like proof that the request had no effect."""
-        for batch in self._doubts.copy():
+        for batch in self._in_doubt.copy():
             try:
-                self._carry(batch, None, 0, False, min(_DOUBT_WAIT, self.timeout))
+                self._deliver(batch, None, 0, False, min(_IN_DOUBT_WAIT, self.timeout))
             except ClientError as error:
                 if error.code == "timeout":
                     reason = "an earlier request of this client may still run, so a read could mislead"
                     raise ClientError("busy", f"{reason}: give the ticket of its error to outcome") from error
             with contextlib.suppress(ValueError):
-                self._doubts.remove(batch)
+                self._in_doubt.remove(batch)
 
     def _run(
         self,
@@ -228,11 +233,11 @@ class Client:
             return batch
 
         try:
-            return self._carry(None, sign, index, wants_receipts, self.timeout)
+            return self._deliver(None, sign, index, wants_receipts, self.timeout)
         except _Unsent as unsent:
             raise unsent.__cause__ from None
 
-    def _carry(
+    def _deliver(
         self,
         batch: _Batch | None,
         sign: Callable[[_Node, _Info], _Batch] | None,
@@ -273,10 +278,10 @@ class Client:
             if effect == "none" or code == "answers_dropped":
                 raise ClientError("no_effect" if effect == "none" else "answer_dropped", reason)
             may_run = could_run or effect != "refused"
-            if is_resumed and (code in ("forgotten", "answers_missing") or not _is_passing(reply.status)):
+            if is_resumed and (code in ("forgotten", "answers_missing") or not _is_transient(reply.status)):
                 dead_ends.add(node)
                 raise _Retry(ClientError("unknown_outcome", f"{node.url} cannot tell the outcome: {reason}"), False)
-            raise _Retry(ClientError("input_refused", reason), _is_passing(reply.status))
+            raise _Retry(ClientError("input_refused", reason), _is_transient(reply.status))
 
         try:
             return self._try_nodes(attempt, lambda: may_run and len(dead_ends) < len(self._nodes), timeout)
@@ -286,19 +291,22 @@ class Client:
                 if error.code != "timeout":
                     error.code = "unknown_outcome"
                 if not is_resumed:
-                    self._doubts.append(batch)
-                    del self._doubts[:-_DOUBTS_KEPT]
+                    self._in_doubt.append(batch)
+                    del self._in_doubt[:-_IN_DOUBT_KEPT]
             raise
 
     def _try_nodes(
         self, attempt: Callable[[_Node, float], _Result], may_run: Callable[[], bool], timeout: float | None = None
     ) -> _Result:
-        """Goes round the nodes until one gives a result. After a round, it goes on only if there is hope or doubt."""
+        """Tries the nodes in turn until one gives a result.
+
+        It begins another round only if a failure was transient, or if the request may have run.
+        """
         timeout = self.timeout if timeout is None else timeout
         end, turn = time.monotonic() + timeout, 0
         error: ClientError | None = None
         while True:
-            is_passing = False
+            is_transient = False
             first = self._first
             for index in (*range(first, len(self._nodes)), *range(first)):
                 node = self._nodes[index]
@@ -310,7 +318,7 @@ class Client:
                 try:
                     return attempt(node, wait)
                 except _Retry as retry:
-                    error, is_passing = retry.error, is_passing or retry.is_passing
+                    error, is_transient = retry.error, is_transient or retry.is_transient
                 except _NETWORK_ERRORS as cause:
                     error = ClientError("connect_failed", f"cannot reach {node.url}: {cause}")
                 except _MALFORMED as cause:
@@ -318,7 +326,7 @@ class Client:
                 node.forget()
                 if self._first == index:
                     self._first = (index + 1) % len(self._nodes)
-            if not is_passing and not may_run():
+            if not is_transient and not may_run():
                 assert error is not None
                 raise error
             time.sleep(max(0, min(0.1 * 2 ** min(turn, 4), end - time.monotonic())))

@@ -1,4 +1,6 @@
-"""Signing, with a package for it if one is installed."""
+"""Ed25519 signatures. It uses `cryptography` or PyNaCl if one is installed, and otherwise plain Python, so that the
+client needs no package.
+"""
 
 from __future__ import annotations
 

@@ -37,8 +37,8 @@ class _Unsent(Exception):
 
 
 class _Retry(Exception):
-    """This node gave no result. `is_passing` says whether it may do better a moment later."""
+    """This node gave no result. `is_transient` says whether it may do better a moment later."""
 
-    def __init__(self, error: ClientError, is_passing: bool = True) -> None:
+    def __init__(self, error: ClientError, is_transient: bool = True) -> None:
         super().__init__(error)
-        self.error, self.is_passing = error, is_passing
+        self.error, self.is_transient = error, is_transient

@@ -1,4 +1,6 @@
-"""The HTTP connections to one node."""
+"""The client's HTTP transport to one node: a pool of connections that is safe across threads and forks, the node's
+cached `/v1/info`, and the distinction between a node's errors and a proxy's.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,7 @@ if TYPE_CHECKING:
     import ssl
 
 _BODY_BYTES_MAX = 256 * 1024 * 1024
-# A node closes an idle connection after some seconds, and a request on it would leave a needless doubt.
+# A node closes an idle connection after some seconds, and a request on it would needlessly be in doubt.
 _IDLE_MOST = 2
 # A proxy gives these statuses in place of passing a call on. After any other, the node may have got the call.
 _PROXY_REFUSALS = (301, 302, 307, 308, 400, 401, 403, 404, 405, 407, 411, 413, 414, 415, 421, 426, 429, 431)
@@ -120,7 +122,7 @@ class _Node:
         if location is not None:
             words += f" to {location!a:.200}"
         message = f"{self.url} answered with HTTP status {words}: {advice}"
-        return _Retry(ClientError(code, message, status=status), _is_passing(status))
+        return _Retry(ClientError(code, message, status=status), _is_transient(status))
 
     def info(self, network: str | None, wait: float) -> _Info:
         info = self._info
@@ -130,7 +132,7 @@ class _Node:
                 advice = "it has no HTTP routes, so use a pubport of release 0.3 or later"
                 raise self._foreign(reply, "unsupported", advice)
             if reply.status != 200:
-                reason, is_busy = self.error_of(reply, "connect_failed")[2], _is_passing(reply.status)
+                reason, is_busy = self.error_of(reply, "connect_failed")[2], _is_transient(reply.status)
                 raise _Retry(ClientError("busy" if is_busy else "refused", f"{self.url} says: {reason}"), is_busy)
             info = self._info = self.parse(reply, _parse_info)
         # What a full id says of validators concerns only receipts.
@@ -140,7 +142,7 @@ class _Node:
         return info
 
 
-def _is_passing(status: int) -> bool:
+def _is_transient(status: int) -> bool:
     return status in (408, 429) or status >= 500
 
 

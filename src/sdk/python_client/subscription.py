@@ -1,4 +1,4 @@
-"""Follows a contract's events."""
+"""Follows a contract's events over server-sent events, and resumes at its cursor after a lost connection."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from .errors import ClientError, _MALFORMED, _NETWORK_ERRORS, _Retry
 from .node import _BODY_BYTES_MAX, _Node, _PROXY_REFUSALS, _Result
 from .replies import Event, _Reply, _parse_message
 
-# A node speaks at least every 15 s in a stream of events.
+# A node sends something at least every 15 s in a stream of events.
 _STREAM_SILENCE = 45
 
 

@@ -1,4 +1,6 @@
-"""Each validator's folder with the program and the state."""
+"""Gives the contract a real folder to run in. The harness keeps the state in memory, writes it into a temporary folder
+for each validator and execution, and reads it back.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The messages to a contract, and its answers."""
+"""The harness's errors, and a user's side of the framing of messages and answers (protocols/messages.md)."""
 
 from __future__ import annotations
 

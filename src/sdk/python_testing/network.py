@@ -1,4 +1,8 @@
-"""The network and its users."""
+"""The test harness's simulated network and its users.
+
+It has no consensus: for each ledger, it runs the contract once for each validator, and compares the honest validators'
+outputs and states. A difference fails the test as nondeterminism.
+"""
 
 from __future__ import annotations
 

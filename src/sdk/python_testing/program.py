@@ -1,4 +1,5 @@
-"""Loads a contract, and takes what it gives to `serve`."""
+"""Loads a contract into the test's process. It replaces the library's `serve`, to capture the handler and its options.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +31,7 @@ class _Program:
         self.has_on_ledger_failed = False
 
     def load(self, state: dict) -> None:
-        """Runs the contract's file anew, and takes what it gives to `serve`."""
+        """Runs the contract's file again, and captures what it gives to `serve`."""
         if str(self.path.parent) not in sys.path:
             sys.path.insert(0, str(self.path.parent))
         self.library = importlib.import_module("hp_contract")

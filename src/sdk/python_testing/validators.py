@@ -1,4 +1,8 @@
-"""The validators of one ledger, and their party line."""
+"""The test harness's scheduler for one ledger.
+
+Each validator has a thread and a `_Seat` with its inbox of party line messages. The `_Stage` lets one thread run at a
+time, until it finishes or waits. When all wait, a virtual clock jumps to the next timeout.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-// What a test sees of the harness.
+// The public types of the test harness. The manual's reference is generated from these comments.
 import type { Ledger } from '../node/api.js'
 
 /** The options of `startNetwork`. */

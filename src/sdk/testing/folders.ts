@@ -1,4 +1,7 @@
-/** A test's state lives in memory, and lies in a folder only while the contract runs. So no test has to clean up. */
+/**
+ * Gives the contract a real folder to run in. The test harness keeps the state in memory, writes it into a temporary
+ * folder for each validator and execution, and reads it back. So no test has to clean up.
+ */
 import {
   lstatSync,
   mkdirSync,
@@ -79,7 +82,8 @@ export async function inFolders<Value>(
   count: number,
   work: (folders: string[]) => Promise<Value>
 ): Promise<Value> {
-  const [cwd, argv] = [process.cwd(), process.argv]
+  const cwd = process.cwd()
+  const argv = process.argv
   const root = mkdtempSync(join(tmpdir(), 'hp-test-'))
   try {
     const folders = Array.from({ length: count }, (_, index) => join(root, `${index}`))

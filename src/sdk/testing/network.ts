@@ -1,3 +1,8 @@
+/**
+ * The test harness's simulated network. It has no consensus: for each ledger, it runs the contract's own copy of the
+ * library once for each validator, and compares the honest validators' outputs and states. A difference fails the test
+ * as nondeterminism.
+ */
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -28,7 +33,8 @@ interface Outcome {
 function describeDifference(one: Outcome, other: Outcome): string | null {
   const findIn = (a: Map<string, unknown>, b: Map<string, unknown>) =>
     [...a.keys(), ...b.keys()].find((key) => !isDeepStrictEqual(a.get(key), b.get(key)))
-  const [user, path] = [findIn(one.outputs, other.outputs), findIn(one.state, other.state)]
+  const user = findIn(one.outputs, other.outputs)
+  const path = findIn(one.state, other.state)
   if (user === undefined) return path === undefined ? null : `state/${path}`
   const shown = [one, other].map(({ outputs }) => JSON.stringify(outputs.get(user)?.slice(0, SHOWN_BYTES) ?? ''))
   return `${user === EVENTS ? 'the events' : 'an output'}: ${shown.join(' and ')}`

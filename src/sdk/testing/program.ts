@@ -1,3 +1,7 @@
+/**
+ * Imports a contract into the test's process. The contract's `serve` finds a global hook (../node/harness-hook.ts), and
+ * hands its handler to the harness instead of waiting for a node.
+ */
 import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -9,7 +13,7 @@ export interface Program extends Place {
   parts: Parts
 }
 
-/** A contract whose `serve` stands in a module that it imports calls it only once in a process. */
+/** Remembers each contract, because one that calls `serve` from an imported module does so only once in a process. */
 const served = new Map<string, Program>()
 let imports = 0
 
@@ -22,7 +26,7 @@ export function placeOf(contract: string | URL): Place {
   return { path, bin: /^.*\/bin(?=\/)/.exec(path)?.[0] ?? dirname(path) }
 }
 
-/** Imports the contract anew, and takes what it gives to `serve`. */
+/** Imports the contract again, and captures what it gives to `serve`. */
 export async function loadProgram(place: Place, state: Files): Promise<Program> {
   const globals = globalThis as HarnessGlobals
   globals.hpTestHarness = (execute, parts) => served.set(place.path, { ...place, execute, parts })

@@ -1,4 +1,10 @@
-/** Runs the validators of one ledger in turns, each until it waits on the party line. Its clock skips the waits. */
+/**
+ * The test harness's scheduler for one ledger. The validators share one process and one working directory, so they run
+ * in turns, each until it finishes or waits on the party line. Messages are then delivered, altered if their sender
+ * lies. When all validators wait, a virtual clock jumps to the next timeout.
+ *
+ * A `Part` is one validator's work, and its `Seat` holds its inbox and timers.
+ */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Line, Listener } from '../node/party.js'
 import type { TestValidator } from './api.js'

@@ -44,7 +44,7 @@ it.each<[string | Buffer, string]>([
   await expect(read(content)).rejects.toThrow(words)
 })
 
-it('names every mistake at once, each with the file', async () => {
+it('names all mistakes together, each with the file', async () => {
   const message = await read('{"sample": 1, "colour": 2}').catch((error: Error) => error.message)
   expect(String(message).split('\n')).toEqual(Array(3).fill(expect.stringMatching(/My Project\/contract\.json: /)))
 })

@@ -56,7 +56,7 @@ afterAll(async () => {
   await rm(base, { recursive: true })
 })
 
-it('a name is shown and accepted at once, and can be removed', async () => {
+it('a name is shown and accepted immediately, and can be removed', async () => {
   expect((await callCli(['peers', 'name', dir, '1a1a1a', 'paris'])).stdout).toBe(`${ONE} is named paris\n`)
   await loadConfig(dir, { checkFiles: false })
   expect((await callCli(['peers', dir])).stdout).toMatch(/^paris +validator/m)

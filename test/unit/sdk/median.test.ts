@@ -65,7 +65,7 @@ describe('the median of the party line', { timeout: IS_LONG ? 900_000 : 60_000 }
     expect(lastSaid.map(String)).toEqual(['value,0,1', 'ready,0,2'])
   })
 
-  it('gives up at once only when a quorum has no number', () => {
+  it('gives up immediately only when a quorum has no number', () => {
     const unl = ['a', 'b', 'c', 'd']
     const median = new Median(null, { unl, self: 'a', absent: new Set(), unitMs: 100, say: () => {} })
     const results = unl.slice(1).map((node) => {

@@ -1,4 +1,7 @@
-/** What the commands say about adapters. */
+/**
+ * The hints and remedies that commands print about adapters. An adapter runs an unmodified program, such as a filter or
+ * a web server, as a contract (src/adapters).
+ */
 
 import { existsSync } from 'node:fs'
 import { basename } from 'node:path'
@@ -13,7 +16,7 @@ export function adapterOf(settings: unknown): AdapterName | undefined {
   return ADAPTER_NAMES.find((name) => Array.isArray(settings) && settings.includes(`adapter=${name}`))
 }
 
-/** Only a program that was written for us can be resident, so that one needs no hint. */
+/** A resident program already speaks our protocol, itself or through an adapter, so it needs no hint. */
 export const mayNeedAdapter = (settings: unknown): boolean =>
   !(Array.isArray(settings) && settings.includes('resident=true'))
 
@@ -39,7 +42,10 @@ export function hintOnSilence(client: Listenable, settings: unknown, show: (text
 const IN_STATE = 'keep its data in the working directory, which is the state'
 const TIMING =
   "look for measured durations, threads that race, and generators that no agreed bytes reach, such as Go's math/rand and java.util.Random"
-/** The clock and random numbers differ only where the agreed world is missing. */
+/**
+ * The remedies that `check` suggests for each cause of nondeterminism. The clock and random numbers differ only on a
+ * machine where the adapter cannot replace them with agreed values.
+ */
 const REMEDIES: Record<AdapterName, Partial<Record<Cause, string>>> = {
   stdio: {
     clock: "use the variable HP_TIME instead of the clock, and of SQLite's CURRENT_TIMESTAMP and 'now'",

@@ -41,8 +41,10 @@ export function splitWords(text: string): string[] {
   let quote = ''
   for (const letter of `${text} `) {
     if (letter === quote) quote = ''
-    else if (quote === '' && /['"]/.test(letter)) [quote, word] = [letter, word ?? '']
-    else if (quote !== '' || /\S/.test(letter)) word = (word ?? '') + letter
+    else if (quote === '' && /['"]/.test(letter)) {
+      quote = letter
+      word ??= ''
+    } else if (quote !== '' || /\S/.test(letter)) word = (word ?? '') + letter
     else if (word !== null) {
       words.push(word)
       word = null

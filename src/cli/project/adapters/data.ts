@@ -1,4 +1,8 @@
-/** The key `data` of contract.json: the paths beside its code that an adapted program writes. */
+/**
+ * The key `data` of contract.json. Many existing programs write beside their code, but a contract's bin/ is read-only.
+ * `data` lists those paths, and the adapter keeps them in the replicated state. This file validates the list, and moves
+ * the files that the project has at those paths aside, to serve as the initial data.
+ */
 import { lstat, writeFile } from 'node:fs/promises'
 import { join, posix } from 'node:path'
 import { DATA_PATHS_MAX, FIRST_DATA, FOLDER_MARK, isDataPath } from '../../../adapters/data.js'
@@ -84,7 +88,8 @@ export async function withEmptyFolders(
   workDir: string
 ): Promise<Listing> {
   const paths = listing.files.map(({ path }) => path)
-  const [files, sources] = [[...listing.files], new Map(listing.sources)]
+  const files = [...listing.files]
+  const sources = new Map(listing.sources)
   for (const top of data.filter((path) => path.endsWith('/'))) {
     if ((await ifThere(lstat(join(root, withoutSlash(top)))))?.isDirectory() !== true) continue
     for (const name of (await listBelow(join(root, top))).folders) {

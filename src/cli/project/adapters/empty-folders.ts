@@ -1,4 +1,7 @@
-/** A program consists of files, so a node lacks the empty folder into which a server wants to put its uploads. */
+/**
+ * A note of `hp-p2p check`. A deployed program consists only of files, so a node lacks an empty folder into which a
+ * server expects to write, for example its uploads.
+ */
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ifThere } from '../../../base/files.js'

@@ -1,4 +1,7 @@
-/** An unmodified program that is named on the command line, without a project. */
+/**
+ * Works out the command and the files of an unmodified program that is named on the command line without a project, as
+ * in `--contract app.py --adapter http`.
+ */
 import { extname, resolve } from 'node:path'
 import { isFile } from '../../../base/files.js'
 import { findInPath } from '../../../config/index.js'
@@ -9,7 +12,7 @@ import { CliError } from '../../errors.js'
 import { checkProgram, findInstalledPath, OwnFiles, splitOption } from '../../operator/own-program.js'
 import { splitWords } from './choice.js'
 
-/** What starts a file that cannot start by itself. The adapter runs a WASI module. */
+/** The interpreter for each file extension. A WASI module needs none, because the adapter runs it. */
 export const RUNNERS: Record<string, string[]> = {
   '.jar': ['java', '-jar'],
   '.wasm': [],

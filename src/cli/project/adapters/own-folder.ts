@@ -1,4 +1,7 @@
-/** An existing application lies in a folder of its own, with its packages and templates, and has no contract.json. */
+/**
+ * Advice for a user who names an existing application that has no contract.json: how to turn its folder into a project,
+ * so that nodes also get its packages and templates.
+ */
 import { readdir } from 'node:fs/promises'
 import { basename, dirname, extname, join } from 'node:path'
 import type { AdapterName } from '../../../adapters/options.js'
@@ -32,7 +35,8 @@ export async function adviseOnFolder(adapter: AdapterName, folder: string): Prom
 
 /** Nodes get a file that is named alone without its neighbours, because every peer can fetch a program. */
 export async function adviseOnNeighbours(adapter: AdapterName, file: string): Promise<string[]> {
-  const [folder, main] = [dirname(file), basename(file)]
+  const folder = dirname(file)
+  const main = basename(file)
   const behind = (await namesIn(folder)).filter((name) => USUAL_PARTS[extname(main)]?.includes(name))
   if (behind.length === 0) return []
   const remedy = `${describeProject(adapter, folder, main)}, and name that folder instead`

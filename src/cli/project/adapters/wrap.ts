@@ -1,4 +1,8 @@
-/** Makes an adapter part of a program. The program's hash then covers it, so nodes of all releases run the same one. */
+/**
+ * Wraps an unmodified program in an adapter: adds the adapter's script to the program's files, and changes the command
+ * to `node <adapter> … <original command>`. The program's hash then covers the adapter, so nodes of all releases run
+ * the same one.
+ */
 import { realpath } from 'node:fs/promises'
 import { basename, delimiter, dirname, isAbsolute, join } from 'node:path'
 import { ADAPTER_FILE, type AdaptedCommand, parseArguments, toArguments } from '../../../adapters/options.js'
@@ -15,7 +19,7 @@ import { CliError } from '../../errors.js'
 import { withFirstData } from './data.js'
 
 const ADAPTER_SOURCE = join(PACKAGE_DIR, 'dist', 'program', basename(ADAPTER_FILE))
-/** No contract directory is made yet, so nothing lies in this one. */
+/** A placeholder for the contract directory, which does not exist yet. */
 const NO_DIR = '/nonexistent'
 
 export type Adapter = Omit<AdaptedCommand, 'words'>
@@ -47,7 +51,10 @@ async function findInstalled(binary: string): Promise<string> {
   return isKept ? path : await realpath(path)
 }
 
-/** The sandbox shows what the node starts. The adapter starts the program, so it asks for what that needs beyond the system. */
+/**
+ * Returns the paths outside the system's folders that the sandbox must expose. The node exposes the runtime of the
+ * command that it starts, but that is now the adapter, so the wrapped program's runtime must be requested.
+ */
 async function findPaths(binary: string, args: string[], { sources }: Listing): Promise<string[]> {
   const own = sources.get(binary.replace(/^\.\//, ''))
   if (own === undefined && !isAbsolute(binary)) return []

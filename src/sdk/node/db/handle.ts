@@ -1,8 +1,10 @@
 /**
- * What a contract gets as `ledger.db`. Each request gets a new handle, with the calls of the driver.
+ * The object that a contract gets as `ledger.db`. It imitates a database of better-sqlite3 or `node:sqlite`, so that
+ * query builders and ORMs work, but routes every statement through the current request's session (session.ts).
  *
- * A handle that the program keeps, as a pool does, serves later requests too. It then brings along its functions, and
- * the pragmas that came before its first use, so that a node behaves the same whether or not its process has just started.
+ * Each request gets a new handle. A handle that the program keeps, as a connection pool does, serves later requests
+ * too. It then applies its user-defined functions again, and the pragmas that were set before its first use, so that a
+ * node behaves the same whether or not its process has just started.
  */
 import type { Database } from '../api.js'
 import { FILE } from '../sqlite-driver.js'
@@ -13,7 +15,7 @@ import { callDriver, HandleStatement, type Owner } from './statement.js'
 import { type Callback, exactFunction, exactStep } from './values.js'
 
 /** Stands for a call of the driver that may write. */
-const FOREIGN_WRITE: Ordinary = { kind: 'write', sql: '', leavesTrace: true }
+const FOREIGN_WRITE: Ordinary = { kind: 'write', sql: '', makesDirty: true }
 
 type Options = Record<string, unknown>
 
@@ -60,14 +62,14 @@ export class Handle implements Database {
 
   #setInDriver(key: string, method: string, values: unknown[]): this {
     return this.#set(`${method} ${key}`, ({ link }) => {
-      link.hasTrace = true
+      link.isDirty = true
       callDriver(link.connection, method, values)
     })
   }
 
   #perform(plan: Control | Setting): void {
     if (plan.kind !== 'setting') this.#enter().control(plan)
-    // The three pragmas serve one change of the data, and are no habit of a connection.
+    // These three pragmas accompany one change of the data, so they are not applied again in later requests.
     else if (this.#isUsed || /^(defer_)?foreign_keys$|^writable_schema$/.test(plan.name)) this.#enter().set(plan)
     else this.#set(`pragma ${plan.name}`, (session) => session.set(plan))
   }
@@ -124,7 +126,8 @@ export class Handle implements Database {
     const enter = (): DbSession => this.#enter()
     function transact(this: unknown, ...values: unknown[]): unknown {
       const session = enter()
-      const [isNested, name] = [session.inTransaction, '\ttransaction']
+      const isNested = session.inTransaction
+      const name = '\ttransaction'
       session.control({ kind: isNested ? 'savepoint' : 'begin', name })
       try {
         const result = work.apply(this, values)
@@ -192,7 +195,7 @@ export class Handle implements Database {
     const ask: Callback = (action, ...names) => (action === 22 || action === 32 ? 0 : decide?.(action, ...names))
     this.#set('authorizer', ({ link, cleanups }) => {
       // A statement that was compiled before would escape it until it runs.
-      link.hasTrace = true
+      link.isDirty = true
       callDriver(link.connection, 'setAuthorizer', [decide && ask])
       cleanups.add(() => callDriver(link.connection, 'setAuthorizer', [null]))
     })
@@ -200,7 +203,7 @@ export class Handle implements Database {
 
   createSession(...values: unknown[]): unknown {
     const { link } = this.#enter()
-    link.hasTrace = true
+    link.isDirty = true
     return callDriver(link.connection, 'createSession', values)
   }
 

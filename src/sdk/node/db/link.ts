@@ -1,10 +1,23 @@
-/** One connection of the driver, which serves request after request until one of them leaves a trace in it. */
+/**
+ * Wraps one connection of the SQLite driver. Opening a connection is slow, so requests share one, and a resident
+ * program keeps it from ledger to ledger.
+ *
+ * The invariant is that sharing must not be observable. A node whose program has just restarted has a new connection,
+ * and must compute the same answers and the same file as a node with an old one. So:
+ *
+ * - A request that changes the connection beyond what a rollback undoes, for example by adding a function, makes it
+ *   "dirty". The next request then gets a new connection.
+ * - A connection outlives its execution only if its schema and all its statements are known to be harmless.
+ * - SQLite's counters are reset between requests, and SQL that would reveal the connection's history is refused.
+ *
+ * protocols/key-value.md lists the conditions under "Keeping the connection".
+ */
 import type { Connection, DriverStatement } from '../sqlite-driver.js'
 import { EARLIER_CHANGES, type Ordinary } from './plan.js'
 
 /** Such a schema lets a request roll back the transaction, or keep it from committing. */
 const FIND_RISK = "SELECT 1 FROM sqlite_master WHERE sql LIKE '%rollback%' OR sql LIKE '%deferred%'"
-/** A view or a trigger with these words may reach the connection's past, and no statement's text would show it. */
+/** A view or a trigger with these words may reveal the connection's history, and no statement's text would show it. */
 const FIND_LOOK_BACK = `SELECT 1 FROM sqlite_master WHERE sql LIKE '%pragma!_%' ESCAPE '!' OR sql LIKE '%sqlite_stmt%'
   OR sql LIKE '%fts3_tokenizer%' OR sql LIKE '%total_changes%' OR sql LIKE '%hp_earlier_changes%'`
 /** With these, the file's bytes would depend on what the connection has done before: protocols/key-value.md. */
@@ -22,21 +35,21 @@ export type Use = 'ledger' | 'migration' | 'read'
 export class Link {
   readonly connection: Connection
   readonly use: Use
-  /** True if each request is committed by itself, so that it cannot take others with it. */
+  /** True if each request is committed separately, because it could otherwise roll back the earlier ones. */
   readonly commitsEach: boolean
   /** True if the driver reads text only up to a zero, as that of Node.js 22 does. */
   readonly cutsText: boolean
   /** True if the schema lets the connection serve several ledgers or reads. */
   readonly isPlain: boolean
   /** False if the connection must not outlast its execution. */
-  mayStay: boolean
-  /** What the last ledger has left of the file, if the connection has stayed. */
+  isReusable: boolean
+  /** Identifies the file as the last ledger left it, if the connection was kept. See `DatabaseFile.found`. */
   leftFile: string | null = null
   /** True if a request has left something behind that only closing the connection removes. */
-  hasTrace = false
+  isDirty = false
   /** True if the transaction holds changes of earlier requests. */
   isShared = false
-  /** True if SQLite's counters tell of a request's changes. */
+  /** True if `changes()` and `last_insert_rowid()` must be reset before the next request. */
   hasCounted = false
   #earlierChanges = 0n
   #guards = 0
@@ -58,7 +71,7 @@ export class Link {
     this.commitsEach = use === 'ledger' && this.ask(FIND_RISK) !== undefined
     const hasMemory = use === 'migration' || (use === 'ledger' && this.ask(FIND_MEMORY) !== undefined)
     this.isPlain = !hasMemory && this.ask(FIND_LOOK_BACK) === undefined
-    this.mayStay = this.isPlain
+    this.isReusable = this.isPlain
     if (use === 'ledger') {
       // A kept connection has this row too.
       connection.exec('CREATE TEMP TABLE hp_counters(unused); INSERT INTO hp_counters(rowid) VALUES (0)')
@@ -84,12 +97,12 @@ export class Link {
         `ledger.db cannot use ${plan.looksBack} here, because it tells how long this node's program has run`
       )
     }
-    if (!plan.isRoutine) this.mayStay = false
+    if (!plan.isRoutine) this.isReusable = false
     // `PRAGMA optimize` goes by all queries that the connection has seen.
     return this.isPlain && plan.optimizes ? 'PRAGMA optimize(0)' : plan.sql
   }
 
-  /** Returns a statement that all requests use. Nobody may set it up, or leave it half read. */
+  /** Returns a cached statement that all requests use. Callers must not configure it, or leave it half read. */
   share(sql: string, compile: () => DriverStatement): DriverStatement {
     const known = this.#shared.get(sql)
     if (known !== undefined || sql.length > SHARED_LIMITS.length) return known ?? compile()
@@ -121,7 +134,7 @@ export class Link {
   get inTransaction(): boolean {
     const known = this.connection.inTransaction ?? this.connection.isTransaction
     if (known !== undefined) return known
-    // Node.js 22.15 does not tell.
+    // Node.js 22.15 has neither property.
     try {
       this.connection.exec('BEGIN; ROLLBACK')
       return false

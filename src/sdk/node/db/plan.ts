@@ -1,4 +1,13 @@
-/** Says what a statement would do to the connection, which the requests of a ledger share. */
+/**
+ * Classifies an SQL statement before SQLite runs it. All requests of a ledger share one connection and one transaction,
+ * so no statement may end that transaction or affect a later request.
+ *
+ * The resulting `Plan` is unrelated to a query plan. It is one of:
+ *
+ * - `Control`: BEGIN, COMMIT and the like, which the session emulates with savepoints.
+ * - `Setting`: a pragma that changes how statements behave, which the session applies.
+ * - `Ordinary`: anything that SQLite runs, perhaps rewritten. For example, `INSERT OR ROLLBACK` becomes `OR ABORT`.
+ */
 import { type Token, tokensOf, unquote } from './sql-text.js'
 import { checkSurrogates } from './values.js'
 
@@ -7,7 +16,7 @@ export interface Ordinary {
   kind: 'query' | 'write' | 'define' | 'attach'
   sql: string
   /** It leaves something in the connection that a rollback does not remove. */
-  leavesTrace?: boolean
+  makesDirty?: boolean
   /** It defines a rule that rolls back the transaction. */
   definesRollback?: boolean
   /** It defines a table with AUTOINCREMENT. */
@@ -18,7 +27,7 @@ export interface Ordinary {
   optimizes?: boolean
   /** It is a plain query or change, which compiling does not perform. */
   isPlain?: boolean
-  /** It is known to leave nothing in the connection but its compiled form. Any other statement ends the connection's stay. */
+  /** It is known to leave only its compiled form in the connection. After any other, the connection is not kept. */
   isRoutine?: boolean
   /** A table or function in it that would show what the connection has done before. */
   looksBack?: string | undefined
@@ -46,7 +55,7 @@ const SETTING_PRAGMAS = setOf(`analysis_limit auto_vacuum automatic_index case_s
 const PLAIN = /^\s*(?:(select)|insert|update|delete|replace)\s/i
 /** These change the connection even in a query. SQLite registers the table of a pragma at its first use. */
 const NOT_ROUTINE = /pragma_|fts3_tokenizer|hp_counters/i
-const LEAVES_TRACE = /fts3_tokenizer|hp_counters/i
+const MAKES_DIRTY = /fts3_tokenizer|hp_counters/i
 const LOOKS_BACK = /\b(?:sqlite_stmt|pragma_optimize|pragma_data_version|total_changes|hp_earlier_changes)\b/i
 const NOT_PLAIN = new RegExp(`rollback|${NOT_ROUTINE.source}|${LOOKS_BACK.source}`, 'i')
 /** A definition is routine only as long as it changes nothing, which the session checks. */
@@ -76,7 +85,7 @@ export function planOf(sql: string): Plan {
   if (verb !== 'pragma' && !CONTROL_WORDS.has(verb)) {
     const plan = planOrdinary(sql, tokens, words)
     plan.isRoutine = ROUTINE.test(words.slice(0, 6).join(' ')) && !NOT_ROUTINE.test(sql)
-    plan.leavesTrace ||= LEAVES_TRACE.test(sql)
+    plan.makesDirty ||= MAKES_DIRTY.test(sql)
     if (LOOKS_BACK.test(sql)) plan.looksBack = findLookBack(words, plan.kind === 'define')
     return plan
   }
@@ -124,7 +133,7 @@ function planPragma(sql: string, words: string[]): Ordinary | Setting {
     if (value === undefined && /^(application_id|user_version)$/.test(name)) return query(sql)
     const optimizes = name === 'optimize'
     // The temporary database has these numbers too.
-    return { kind: 'write', sql, leavesTrace: optimizes || (at === 3 && unquote(words[1] ?? '') !== 'main'), optimizes }
+    return { kind: 'write', sql, makesDirty: optimizes || (at === 3 && unquote(words[1] ?? '') !== 'main'), optimizes }
   }
   if (value === undefined || QUERY_PRAGMAS.has(name)) return query(sql)
   if (SETTING_PRAGMAS.has(name))
@@ -145,9 +154,9 @@ function planOrdinary(sql: string, tokens: Token[], words: string[]): Ordinary {
       definesSequence: words.includes('autoincrement')
     }
   }
-  if (verb === 'attach') return { kind: 'attach', sql, leavesTrace: true }
+  if (verb === 'attach') return { kind: 'attach', sql, makesDirty: true }
   const isQuery = /^(select|values|explain)$/.test(verb) || (verb === 'with' && !words.some(isChange))
-  const plan: Ordinary = { kind: isQuery ? 'query' : 'write', sql: '', leavesTrace: verb === 'analyze' }
+  const plan: Ordinary = { kind: isQuery ? 'query' : 'write', sql: '', makesDirty: verb === 'analyze' }
   let copied = 0
   const textAt = (index: number): string => tokens[index]?.text ?? ';'
   const replace = (first: number, last: number, text: string): void => {

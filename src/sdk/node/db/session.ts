@@ -1,4 +1,12 @@
-/** One request's use of the connection. Its own transactions become savepoints inside the ledger's transaction. */
+/**
+ * One request's use of the SQLite connection. A ledger is one transaction, and each request runs inside the savepoint
+ * `hp_0`, so that a failed request can be undone alone. The request's own BEGIN, COMMIT and savepoints are emulated
+ * with the nested savepoints `hp_1`, `hp_2` and so on.
+ *
+ * The invariant is that no request can undo the changes of an earlier one. Some SQL makes SQLite roll back the whole
+ * transaction, such as a constraint with ON CONFLICT ROLLBACK. Before such SQL, the session commits the earlier
+ * requests (`isolate`), or refuses the write if it is too late for that.
+ */
 import type { Link } from './link.js'
 import type { Control, Ordinary, Setting } from './plan.js'
 
@@ -25,7 +33,7 @@ export class DbSession {
   /** The schema's version before the request's first definition. */
   #oldSchema: string | undefined
   /** True if the request has defined or attached something that `#reviewSchemas` has not seen. */
-  #hasNews = false
+  #hasUnreviewedSchema = false
   #mayRollBack = false
   #checksKeys = false
   /** True once SQLite has rolled back the whole transaction. */
@@ -43,16 +51,16 @@ export class DbSession {
   /** Call this before a statement runs, and `afterError` if it throws. */
   before(plan: Ordinary): void {
     if (this.#isLost) throw new Error(LOST)
-    if (plan.leavesTrace) this.link.hasTrace = true
+    if (plan.makesDirty) this.link.isDirty = true
     // The other database may have a rule with ROLLBACK.
     if (plan.kind === 'attach') this.isolate()
-    this.#hasNews ||= plan.kind === 'attach' || plan.definesSequence === true
+    this.#hasUnreviewedSchema ||= plan.kind === 'attach' || plan.definesSequence === true
     if (plan.kind === 'query' || plan.kind === 'attach') return
     if (plan.definesRollback) {
       this.isolate()
       this.#mayRollBack = true
     }
-    if (plan.kind === 'write' && this.#hasNews && this.link.isShared) this.#reviewSchemas()
+    if (plan.kind === 'write' && this.#hasUnreviewedSchema && this.link.isShared) this.#reviewSchemas()
     if (this.#mayRollBack && this.link.isShared && plan.kind !== 'define') {
       throw new Error(`a request cannot write on after it has set up a rule with ROLLBACK: ${TOO_LATE}`)
     }
@@ -65,27 +73,27 @@ export class DbSession {
 
   /** False if a statement that was compiled before might be invalid now, or might be called from within itself. */
   get mayShare(): boolean {
-    return this.#oldSchema === undefined && !this.link.hasTrace
+    return this.#oldSchema === undefined && !this.link.isDirty
   }
 
   /** Keeps a new sequence, or a rule of an attached database, from rolling back the changes of earlier requests. */
   #reviewSchemas(): void {
     const { link } = this
     // `CREATE TABLE IF NOT EXISTS` mostly changes nothing.
-    for (const schema of link.hasTrace || this.#oldSchema !== link.schemaVersion ? link.schemas : []) {
+    for (const schema of link.isDirty || this.#oldSchema !== link.schemaVersion ? link.schemas : []) {
       this.#mayRollBack ||= link.ask(`SELECT 1 FROM ${schema}.sqlite_master WHERE sql LIKE '%rollback%'`) !== undefined
       link.guardSequences(schema)
     }
-    this.#hasNews = false
+    this.#hasUnreviewedSchema = false
   }
 
   /** A rollback restores the schema, but not all that the connection has made of it. */
   afterDefinition(): void {
-    this.link.mayStay &&= this.#oldSchema === this.link.schemaVersion
+    this.link.isReusable &&= this.#oldSchema === this.link.schemaVersion
   }
 
   afterError(plan: Ordinary, error: unknown): void {
-    if (plan.kind === 'define') this.link.mayStay = false
+    if (plan.kind === 'define') this.link.isReusable = false
     if (!this.link.inTransaction) {
       this.#isLost = true
       this.#savepoints.length = 0
@@ -138,7 +146,7 @@ export class DbSession {
     }
     // Switching it off would forget the violations that SQLite has counted so far.
     if (name === 'defer_foreign_keys' && !isOn) return
-    this.link.hasTrace = true
+    this.link.isDirty = true
     connection.exec(name === 'writable_schema' && !isOn ? 'PRAGMA writable_schema = RESET' : sql)
   }
 
@@ -146,7 +154,7 @@ export class DbSession {
   #suspendKeys(): void {
     if (this.link.use !== 'ledger' || this.inTransaction || this.#checksKeys) return
     if (this.#hasWritten) throw new Error(`it is too late for PRAGMA foreign_keys = OFF: ${TOO_LATE}`)
-    this.link.hasTrace = true
+    this.link.isDirty = true
     this.#restart('PRAGMA foreign_keys = OFF')
     this.#checksKeys = true
   }
@@ -168,9 +176,9 @@ export class DbSession {
     if (this.#isLost) throw new Error(LOST)
     if (this.#savepoints[0] === BEGUN) throw new Error(LEFT_OPEN)
     if (this.#checksKeys) checkForeignKeys(link, 'the request leaves')
-    if (this.#oldSchema !== undefined && this.#oldSchema !== link.schemaVersion) link.hasTrace = true
+    if (this.#oldSchema !== undefined && this.#oldSchema !== link.schemaVersion) link.isDirty = true
     // A commit checks deferred keys. If it fails, the transaction and its savepoints stay.
-    if (link.use === 'ledger' && (link.commitsEach || link.hasTrace)) link.commitAndBegin()
+    if (link.use === 'ledger' && (link.commitsEach || link.isDirty)) link.commitAndBegin()
     else {
       link.run('RELEASE hp_0')
       link.isShared ||= this.#hasWritten && link.use === 'ledger'
@@ -184,7 +192,7 @@ export class DbSession {
     if (!link.inTransaction && link.isShared) throw new Error(ALL_LOST)
     if (!link.inTransaction) link.connection.exec('BEGIN')
     else link.connection.exec(link.commitsEach ? 'ROLLBACK; BEGIN' : 'ROLLBACK TO hp_0; RELEASE hp_0')
-    if (link.hasTrace && link.use === 'ledger') link.commitAndBegin()
+    if (link.isDirty && link.use === 'ledger') link.commitAndBegin()
   }
 
   #cleanUp(): void {

@@ -30,11 +30,17 @@ const TRIGGER = /^(explain (query plan )?)?create (temp |temporary )?trigger /
 
 /** A semicolon ends a statement, except in a trigger, which ends with `; END;`. */
 export function* statementsOf(script: string): Generator<string> {
-  let [start, count, head, last, beforeLast] = [0, 0, '', '', '']
+  let start = 0
+  let count = 0
+  let head = ''
+  let last = ''
+  let beforeLast = ''
   for (const { text, end } of tokensOf(script)) {
     if (text === ';' && (!TRIGGER.test(head) || (last === 'end' && beforeLast === ';'))) {
       if (count > 0) yield script.slice(start, end)
-      ;[start, count, head] = [end, 0, '']
+      start = end
+      count = 0
+      head = ''
     } else if (++count <= 6) head += `${text} `
     beforeLast = last
     last = text

@@ -1,4 +1,8 @@
-/** What `ledger.db.prepare` returns: the driver's statement, compiled once for each connection on which it runs. */
+/**
+ * What `ledger.db.prepare` returns. It offers the methods of both drivers' statements, and runs each call through the
+ * current request's session. A contract may keep it longer than a connection lives, so it is compiled again for each
+ * connection on which it runs. Plain statements share the connection's cache of compiled statements.
+ */
 
 import type { Statement } from '../api.js'
 import { IS_EDITION_0_3 } from '../edition.js'
@@ -40,7 +44,7 @@ export class HandleStatement<Row> implements Statement<Row> {
   /** The calls that have set up the statement, in their order. */
   #setup: Map<string, unknown[]> | undefined
   #link: Link | undefined
-  /** Its own statement of the driver, once the shared one does not do. */
+  /** A private compiled statement, for cases in which the shared one cannot be used. */
   #compiled: DriverStatement | undefined
   /** The parameters of its last run on the shared statement. */
   #lastValues: unknown[] | undefined

@@ -1,4 +1,7 @@
-/** A value comes back from SQLite as it was stored, or is refused. The drivers alone would not see to that. */
+/**
+ * Converts values on their way into and out of SQLite, so that a value either comes back as it was stored or is
+ * refused. The drivers alone would silently store NULL for NaN, or round a large integer.
+ */
 import { IS_EDITION_0_3 } from '../edition.js'
 import { tokensOf } from './sql-text.js'
 
@@ -62,7 +65,10 @@ export function toParameters(sql: string, values: unknown[], link: Link): unknow
   return checked
 }
 
-/** Takes a value, a row or a list of rows. Turns the bigints that a number holds exactly into numbers, in place, or all if it `rounds`. */
+/**
+ * Turns the bigints in a value, a row or a list of rows into numbers, in place. A bigint that a number cannot hold
+ * exactly stays as it is, unless `rounds` is set.
+ */
 export function narrow(value: unknown, rounds = false): unknown {
   if (typeof value === 'bigint') return !rounds && (value > SAFE_MAX || value < -SAFE_MAX) ? value : Number(value)
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value
