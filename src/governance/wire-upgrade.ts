@@ -96,13 +96,14 @@ export class WireUpgrade implements LedgerListener, ApprovalSource {
       return `${abbreviate(key)} (${version === 0 ? 'not connected' : `speaks ${version}`})`
     })
     // The voting rules that keep ledgers closing need no new version, but every validator must follow them.
-    const hasOldRules = lagging.some((key) => this.#versionOf(key) > 0)
+    const hasOldRules = lagging.some((key) => this.#versionOf(key) > 0 && this.#versionOf(key) < WIRE.retries)
     const risk = hasOldRules ? '; one lying validator can halt a network in which older releases vote' : ''
     return `the network stays at wire version ${this.#version}, ${this.#describeLoss()}, until all validators speak ${next}: update, start or remove ${names.join(', ')}${risk}`
   }
 
   /** Says what the network lacks until its next version. */
   #describeLoss(): string {
+    if (this.#version >= WIRE.retries) return 'with the rules of release 0.4'
     if (this.#version >= WIRE.requestBatches) return 'with the rules of release 0.3'
     return this.#version < WIRE.programs ? 'without signed inputs and deploy' : 'without signed requests and events'
   }

@@ -8,7 +8,7 @@ import type { ConsensusConfig } from './index.js'
 /** The range of wire versions whose rules this release follows, and the version that brought each feature. */
 export const WIRE = {
   oldest: 2,
-  newest: 7,
+  newest: 8,
   /** A peer must support this version, that of release 0.3, even while an older one is in force. */
   oldestPeer: 6,
   attestations: 3,

@@ -13,7 +13,8 @@ const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 export const OLD_RELEASES = [
   { name: 'release 0.1', wire: 2, commit: 'e1ad5caa144ad207c66d5debda597e60ce2251b8' },
   { name: 'release 0.2', wire: 5, commit: 'b526a7df6444ee4557a9b9ca8b2feffd8e75f4b6' },
-  { name: 'release 0.3', wire: 6, commit: '070e5fb3f142ead030faaa788ea5856df35f27d9' }
+  { name: 'release 0.3', wire: 6, commit: '070e5fb3f142ead030faaa788ea5856df35f27d9' },
+  { name: 'release 0.4', wire: 7, commit: '691931059767151e1c90fb3cee9e18d9f9d0d14c' }
 ]
 
 export function hasCommit(commit: string): boolean {
@@ -30,7 +31,7 @@ export function checkOut(commit: string, paths: string[], dir: string): void {
 
 /** Bundles a commit's sources in `dir` with today's libraries, and returns the path of its program. */
 export function buildRelease(commit: string, dir: string): string {
-  checkOut(commit, ['src', 'scripts', 'package.json', 'tsconfig.json'], dir)
+  checkOut(commit, ['src', 'scripts', 'package.json', 'package-lock.json', 'tsconfig.json'], dir)
   // The list of licences cannot be made through a linked node_modules, and no test reads it.
   const script = join(dir, 'scripts/bundle.mjs')
   // Nor does any test read the types or the contract library, which need a run of the compiler.

@@ -21,63 +21,70 @@ const wireAt = async ({ dir }: NodeProcess) => wireOf((await adminRequest(dir, '
 const releaseOf = (wire: number) => OLD_RELEASES.find((each) => each.wire === wire) as (typeof OLD_RELEASES)[number]
 const lacking = (commit: string) => `this clone lacks commit ${commit}: \`git fetch --unshallow\` brings it`
 
-it('updates a network of release 0.3 node by node, while users send', { timeout: 600_000 }, async ({ skip }) => {
-  const { wire, commit } = releaseOf(WIRE.oldestPeer)
-  skip(!hasCommit(commit), lacking(commit))
-  const cluster = await Cluster.create({
-    contract: 'obedient.sh',
-    observers: 1,
-    config: { wireversion: undefined, roundtime: 5000 }
-  })
-  const old = buildRelease(commit, join(cluster.dir, 'release'))
-  for (const node of cluster.nodes) node.main = old
-  await cluster.startAll()
-  const [first, last, observer] = [cluster.node(0), cluster.node(3), cluster.node(4)]
+const UPDATED = OLD_RELEASES.filter(({ wire }) => (IS_LONG ? wire >= WIRE.oldestPeer : wire === WIRE.newest - 1))
 
-  /** Returns once the users of another node have had answers during the node's absence, and after `isDone`. */
-  const update = async (index: number, userAt: number, isDone = async () => true): Promise<void> => {
-    const connect = async (_: unknown, user: number) =>
-      new Talker(await cluster.connect(userAt), `during-${index}-${user}`, PAUSE_MS)
-    const talkers = await Promise.all(Array.from({ length: USERS }, connect))
-    const awaitAnswers = () =>
-      Promise.all(talkers.map(({ user, name, sent }) => user.waitForText(`noted ${name}-${sent.length}\n`)))
-    const node = cluster.node(index)
-    await node.stop()
-    await awaitAnswers()
-    node.main = MAIN
-    await node.start()
-    await node.waitFor('its return', ({ sync, quorum }) => sync === 'synced' && quorum.present === 4, 180_000)
-    await cluster.waitUntil('the end of the update', isDone)
-    await awaitAnswers()
-    await Promise.all(talkers.map((talker) => talker.stop()))
-    for (const { user, sent } of talkers) expect(user.text).toBe(sent.map((note) => `noted ${note}\n`).join(''))
-  }
-  await update(0, 1)
-  await update(1, 0)
-  await update(2, 4)
+it.for(UPDATED)(
+  'updates a network of $name node by node, while users send',
+  { timeout: 600_000 },
+  async ({ wire, commit }, { skip }) => {
+    skip(!hasCommit(commit), lacking(commit))
+    const cluster = await Cluster.create({
+      contract: 'obedient.sh',
+      observers: 1,
+      config: { wireversion: undefined, roundtime: 5000 }
+    })
+    const old = buildRelease(commit, join(cluster.dir, 'release'))
+    for (const node of cluster.nodes) node.main = old
+    await cluster.startAll()
+    const [first, last, observer] = [cluster.node(0), cluster.node(3), cluster.node(4)]
 
-  expect(await wireAt(first)).toBe(wire)
-  const lagging = `${last.publicKey.slice(0, 16)}… (speaks ${wire})`
-  await first.waitFor('the old validator’s name', ({ warnings }) => warnings.join().includes(lagging))
-  // A message that the peer cannot read costs 25 points. A busy peer may lose a few to rate limits.
-  for (const node of cluster.nodes) expect((await node.peers()).filter(({ score }) => score < -10)).toEqual([])
+    /** Returns once the users of another node have had answers during the node's absence, and after `isDone`. */
+    const update = async (index: number, userAt: number, isDone = async () => true): Promise<void> => {
+      const connect = async (_: unknown, user: number) =>
+        new Talker(await cluster.connect(userAt), `during-${index}-${user}`, PAUSE_MS)
+      const talkers = await Promise.all(Array.from({ length: USERS }, connect))
+      const awaitAnswers = () =>
+        Promise.all(talkers.map(({ user, name, sent }) => user.waitForText(`noted ${name}-${sent.length}\n`)))
+      const node = cluster.node(index)
+      await node.stop()
+      await awaitAnswers()
+      node.main = MAIN
+      await node.start()
+      await node.waitFor('its return', ({ sync, quorum }) => sync === 'synced' && quorum.present === 4, 180_000)
+      await cluster.waitUntil('the end of the update', isDone)
+      await awaitAnswers()
+      await Promise.all(talkers.map((talker) => talker.stop()))
+      for (const { user, sent } of talkers) expect(user.text).toBe(sent.map((note) => `noted ${note}\n`).join(''))
+    }
+    await update(0, 1)
+    await update(1, 0)
+    await update(2, 4)
 
-  await update(3, 2, async () => (await wireAt(first)) === WIRE.newest)
-  const advice = `your protocol version ${wire} is too old for this network, which needs ${WIRE.newest}: update hp-p2p`
-  await cluster.waitUntil('advice for the observer', () => observer.warnings().some(({ msg }) => msg.includes(advice)))
-  const joining = [old, 'join', join(cluster.dir, 'late'), `${HOST}:${first.ports.peerport}`, '--no-start']
-  await expect(runOld(joining)).rejects.toThrow(advice)
+    expect(await wireAt(first)).toBe(wire)
+    const lagging = `${last.publicKey.slice(0, 16)}… (speaks ${wire})`
+    await first.waitFor('the old validator’s name', ({ warnings }) => warnings.join().includes(lagging))
+    // A message that the peer cannot read costs 25 points. A busy peer may lose a few to rate limits.
+    for (const node of cluster.nodes) expect((await node.peers()).filter(({ score }) => score < -10)).toEqual([])
 
-  if (IS_LONG) await update(4, 3)
-  await cluster.stopAll()
-  // Going back is refused before a repair could take the new ledgers for damage.
-  for (const words of [['run'], ['ledger', 'verify'], ['forget-votes']]) {
-    await expect(runOld([old, ...words, first.dir])).rejects.toThrow(
-      /has layout 4, .* Run the newer hp-p2p|has storage format 4, .* install the newer hp-p2p/
+    await update(3, 2, async () => (await wireAt(first)) === WIRE.newest)
+    const advice = `your protocol version ${wire} is too old for this network, which needs ${WIRE.newest}: update hp-p2p`
+    await cluster.waitUntil('advice for the observer', () =>
+      observer.warnings().some(({ msg }) => msg.includes(advice))
     )
+    const joining = [old, 'join', join(cluster.dir, 'late'), `${HOST}:${first.ports.peerport}`, '--no-start']
+    await expect(runOld(joining)).rejects.toThrow(advice)
+
+    if (IS_LONG) await update(4, 3)
+    await cluster.stopAll()
+    // Going back is refused before a repair could take the new ledgers for damage.
+    for (const words of [['run'], ['ledger', 'verify'], ['forget-votes']]) {
+      await expect(runOld([old, ...words, first.dir])).rejects.toThrow(
+        /has layout 5, .* Run the newer hp-p2p|has storage format 5, .* install the newer hp-p2p/
+      )
+    }
+    await checkOneChain(cluster.nodes.slice(0, IS_LONG ? 5 : 4), { isStateSettled: false })
   }
-  await checkOneChain(cluster.nodes.slice(0, IS_LONG ? 5 : 4), { isStateSettled: false })
-})
+)
 
 it.runIf(IS_LONG)(
   'updates 0.3 at wire version 2, and sends a node of 0.2 through 0.3',

@@ -106,7 +106,7 @@ export const RULE_MUTANTS: Mutant[] = [
     firstSeed: 1,
     seedsMax: 1500,
     expected: ['result'],
-    needs: ({ n, quorum, byzantine, config }) => config.wireVersion === 7 && byzantine === n - quorum
+    needs: ({ n, quorum, byzantine, config }) => (config.wireVersion ?? 0) >= 7 && byzantine === n - quorum
   },
   {
     name: 'proposal with another result than the attested one',

@@ -7,7 +7,7 @@ type Override = Partial<WholeProfile>
 const SHORT: Override = { ...QUIET, isHotPocket: false, inputEveryMs: 100, faultMs: 3000 }
 const DEPLOYING: Override = { ...SHORT, deployEveryMs: 300, requestLossRate: 0 }
 const CRASHING: Override = { ...DEPLOYING, crashEveryMs: 300, crashOnIoRate: 0.01, downMs: 10, powerShare: 1 }
-const FROM_LAST: Override = { ...SHORT, firstWire: WIRE.newest - 1, updateEveryMs: 300 }
+const FROM_LAST: Override = { ...SHORT, firstWire: WIRE.oldestPeer, updateEveryMs: 300 }
 const FROM_OLDEST: Override = { ...FROM_LAST, firstWire: WIRE.oldest }
 
 const STORE = 'governance/deploy/store.ts'
