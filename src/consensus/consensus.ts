@@ -27,6 +27,7 @@ import {
   type Timeouts,
   type Timer
 } from './events.js'
+import { Invariants } from './invariants.js'
 import { ProposalScheduler } from './proposal-scheduler.js'
 import { quorumOf } from './quorum.js'
 import { ResultTally } from './result-tally.js'
@@ -51,9 +52,13 @@ export class Consensus {
   readonly #abstention: Abstention
   readonly #scheduler: ProposalScheduler
   readonly #emit = (effect: ConsensusEffect): void => {
+    this.#invariants.check(effect)
     this.#effects.push(effect)
   }
   #effects: ConsensusEffect[] = []
+  /** Every effect passes these checks before it is returned. They are replaced together with `#decision`. */
+  #invariants!: Invariants
+  /** It advances only to its own successor, and only with a certificate. */
   #tip: LedgerTip
   /** The config in force for the ledger being decided. The fields below derive from it. */
   #config: ConsensusConfig
@@ -160,14 +165,18 @@ export class Consensus {
     return this.#timeouts.graceMs
   }
 
-  /** Returns the core's first effects. Call this once. */
+  /** Returns the core's first effects. Call this once. @throws InvariantError as `step` does */
   start(): ConsensusEffect[] {
     this.#scheduler.setTimers(this.#timers)
     this.#progress()
     return this.#take()
   }
 
-  /** Returns the effects of `event`. Stale events, duplicates and events from outside the UNL are ignored. */
+  /**
+   * Returns the effects of `event`. Stale events, duplicates and events from outside the UNL are ignored.
+   *
+   * @throws InvariantError if the core is faulty. The caller must stop, and must not use this core again.
+   */
   step(event: ConsensusEvent): ConsensusEffect[] {
     this.#apply(event)
     this.#progress()
@@ -226,8 +235,11 @@ export class Consensus {
       this.#decision.skipRounds()
       this.#tryPropose()
       const closed = this.#decision.decide()
-      if (closed !== null) this.#close(closed.ledger, closed.certificate, this.#decision.rollCall.finish())
-      else isSettled = !this.#decision.leaveLostRound()
+      if (closed === null) isSettled = !this.#decision.leaveLostRound()
+      else {
+        this.#invariants.checkClosed(closed)
+        this.#close(closed.ledger, closed.certificate, this.#decision.rollCall.finish())
+      }
     }
     if (!this.#timers.isSet('tick') && this.#findLate().length > 0) this.#timers.set('tick', this.#timeouts.tickMs)
   }
@@ -379,6 +391,15 @@ export class Consensus {
     const journaled = this.#journaled?.seq === this.seq ? this.#journaled : null
     if (journaled !== null && journaled.proposal !== null) this.#scheduler.noteProposal()
     if (journaled?.attested !== undefined) this.#scheduler.noteAttested(journaled.attested)
+    this.#invariants = new Invariants({
+      self: this.#self,
+      tip: this.#tip,
+      config: this.#config,
+      wire: this.wire,
+      journaled,
+      isAbstaining: () => this.abstention !== null,
+      releaseEvidence: (round) => this.#decision.releaseEvidence(round)
+    })
     return new Decision({
       self: this.#self,
       config: this.#config,

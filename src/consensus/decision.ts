@@ -20,6 +20,7 @@ import { ContentFinder } from './content-finder.js'
 import { Coordination } from './coordination.js'
 import { Dissent } from './dissent.js'
 import type { ConsensusEffect, Journaled, Lock, Timeouts, TimerKind } from './events.js'
+import type { ReleaseEvidence } from './invariants.js'
 import { type Content, ProposalBook } from './proposal-book.js'
 import { RollCall } from './roll-call.js'
 import type { RoundTimeouts } from './round-timeouts.js'
@@ -69,13 +70,21 @@ export class Decision {
   readonly #votes = new VoteBook()
   readonly #coordination: Coordination
   readonly #closing: Closing
-  /** Own votes of this round, and after a restart those of earlier ones. */
+  /** Own votes of this round, and after a restart those of earlier ones. A round has at most one vote of each kind. */
   readonly #voted = new Map<string, Hash | null>()
   readonly #dissent: Dissent
+  /** It never falls, and after a restart it resumes at the round of the last journaled vote. */
   #round = 0
+  /** Within a round it only advances: 'propose', then 'prevote', then 'precommit'. It names the last vote cast. */
   #step: Step = 'propose'
+  /**
+   * The ledger of the last precommit that was not nil, or else the pledge. This validator prevotes for no other ledger,
+   * unless a candidate shows a quorum of prevotes for it that is no older than the lock. Only a pledge is ever cleared.
+   */
   #lock: Lock | null = null
+  /** The valid value. It has a quorum of prevotes from this round or an earlier one, and its content is held. */
   #valid: Lock | null = null
+  /** A process signs at most one candidate in a round. */
   #candidateMade = false
 
   constructor(options: DecisionOptions) {
@@ -121,6 +130,11 @@ export class Decision {
 
   needsProposal(hash: Hash): boolean {
     return this.#proposals.needs(hash)
+  }
+
+  /** Lets `Invariants` verify a prevote that goes against the lock or the pledge. */
+  releaseEvidence(round: number): ReleaseEvidence {
+    return { prevotes: this.#candidates.at(round)?.prevotes ?? null, dissenters: this.#dissent.dissenters }
   }
 
   // Messages for this seq, signed by members of the UNL

@@ -16,6 +16,11 @@ export class Dissent {
     this.#liarsMax = safeFaults(validators, quorum)
   }
 
+  /** The set only grows, so a released pledge stays released. */
+  get dissenters(): ReadonlySet<PublicKey> {
+    return this.#dissenters
+  }
+
   /** True once an honest validator must be among the dissenters. */
   releases(pledged: Hash, votes: VoteBook, currentRound: number, equivocators: ReadonlySet<PublicKey>): boolean {
     for (const round of votes.rounds()) {

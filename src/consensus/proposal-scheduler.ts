@@ -20,8 +20,10 @@ export class ProposalScheduler {
   #config: ConsensusConfig
   /** The last ledger's result, or null until it is executed. */
   #result: ExecutionResult | null = null
+  /** It is set at most once for a ledger, also across restarts, and the proposal then carries this result. */
   #attested: ExecutionResult | null = null
   #lastInputCount: number
+  /** Once it is true, this validator neither proposes nor attests for this ledger, also after a restart. */
   #hasProposed = false
   #inputsWaiting = false
   readonly #expired = new Set<SchedulerTimerKind>()

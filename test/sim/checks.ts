@@ -33,6 +33,8 @@ export type ViolationKind =
   | 'limit'
   | 'chain'
   | 'no-progress'
+  /** The core has stopped itself. */
+  | 'invariant'
   | 'crash'
 
 /** An invariant that does not hold. */

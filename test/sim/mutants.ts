@@ -318,13 +318,20 @@ export const MUTANTS: Mutant[] = [...FIRST_MUTANTS, ...RULE_MUTANTS, ...PLEDGE_M
 const CONSENSUS = join(ROOT, 'src/consensus')
 const ENTRY = "export { Consensus } from './consensus.js'; export { closeLedger, tipOf } from './close-ledger.js'"
 
+const NO_INVARIANTS: Replacement[] = [
+  { file: 'consensus.ts', from: 'this.#invariants.check(effect)', to: '' },
+  { file: 'consensus.ts', from: 'this.#invariants.checkClosed(closed)', to: '' }
+]
+
 /**
- * Bundles and loads the core with the replacements made, each exactly once.
+ * Bundles and loads the core with the replacements made, each exactly once. By default the core's own invariants are
+ * off. They would stop many mutants first, and so hide whether the simulator's checks can fail.
  *
  * @throws Error when a text to replace is not there: the mutant must then be brought up to date
  */
-export async function loadMutant(mutant: Pick<Mutant, 'replacements'>): Promise<Core> {
-  const mutated = applyReplacements('src/consensus', mutant.replacements)
+export async function loadMutant(mutant: Pick<Mutant, 'replacements'>, { hasInvariants = false } = {}): Promise<Core> {
+  const replacements = hasInvariants ? mutant.replacements : [...mutant.replacements, ...NO_INVARIANTS]
+  const mutated = applyReplacements('src/consensus', replacements)
   const mutate: Plugin = {
     name: 'mutate',
     setup: ({ onLoad }) =>

@@ -254,11 +254,7 @@ export class World {
       this.#runUntil(faultMs, () => this.checks.ledgers >= faultLedgers)
       if (this.#healing) healingMs = this.#heal()
     } catch (error) {
-      const message = error instanceof Error ? error.message : String(error)
-      violation =
-        error instanceof Violation
-          ? { kind: error.kind, message }
-          : { kind: 'crash', message: error instanceof Error ? (error.stack ?? message) : message }
+      violation = violationOf(error)
     }
     return {
       seed: this.#seed,
@@ -440,4 +436,11 @@ export class World {
 /** Runs one seed. */
 export function simulate(core: Core, seed: number, options: RunOptions = {}): Outcome {
   return new World(core, seed, options).run()
+}
+
+function violationOf(error: unknown): NonNullable<Outcome['violation']> {
+  if (error instanceof Violation) return { kind: error.kind, message: error.message }
+  if (!(error instanceof Error)) return { kind: 'crash', message: String(error) }
+  // A mutant has its own copy of the class, so only the name tells.
+  return { kind: error.name === 'InvariantError' ? 'invariant' : 'crash', message: error.stack ?? error.message }
 }

@@ -180,7 +180,7 @@ export class ConsensusDriver {
 
   start(): void {
     this.#isStarted = true
-    void this.#run(this.#core.start())
+    void this.#run(() => this.#core.start())
     // The gossip intake ignores proposals that the pool already holds, so those restored from the journal must be fed
     // to the core here.
     this.#pushHeld()
@@ -259,14 +259,18 @@ export class ConsensusDriver {
     if (this.#working) return
     // The work is deferred, because the sender of a message must not be charged for the time that its effects take.
     this.#working = true
-    void Promise.resolve().then(() => this.#run([]))
+    void Promise.resolve().then(() => this.#run(() => []))
   }
 
-  /** Carries out `effects`, then steps through the queue until it is empty. */
-  async #run(effects: ConsensusEffect[]): Promise<void> {
+  /**
+   * Performs the effects that `begin` returns, then steps through the queue until it is empty. The core runs only in
+   * here, so its errors, such as a broken invariant, stop the node and never reach a peer's message handler.
+   */
+  async #run(begin: () => ConsensusEffect[]): Promise<void> {
     const { pool } = this.#options
     this.#working = true
     try {
+      const effects = begin()
       if (effects.length > 0) await this.#effects.perform(effects)
       while (this.#queue.length > 0 && !this.#stopped) {
         const events = this.abstentionEndedBy === null ? [this.#clock(), ...this.#queue] : this.#queue

@@ -4,6 +4,7 @@ import { backupTargets } from './backup.js'
 import { callTargets } from './calls.js'
 import { codecTargets } from './codec.js'
 import { configTargets } from './config.js'
+import { consensusTargets } from './consensus.js'
 import { contractTargets } from './contract.js'
 import { differenceTargets } from './differences.js'
 import { eventTargets } from './events.js'
@@ -24,6 +25,7 @@ import { userTargets } from './users.js'
 export const TARGETS: readonly TargetEntry[] = [
   ...codecTargets,
   ...requestBatchTargets,
+  ...consensusTargets,
   ...nodeTargets,
   ...differenceTargets,
   ...rolloutTargets,
