@@ -21,7 +21,7 @@ const PROGRAMS = {
   python: `
 import os, shutil, sqlite3
 from hp_contract import Refusal, serve
-kept = []
+kept, second = [], []
 def step(word, ledger):
     if word == "open?":
         return any(os.path.realpath("/proc/self/fd/" + fd).endswith("db.sqlite") for fd in os.listdir("/proc/self/fd"))
@@ -32,6 +32,9 @@ def step(word, ledger):
         other = sqlite3.connect("state/db.sqlite")
         other.executescript(word[6:])
         return other.close()
+    if word.startswith("second "):
+        second[:] = second or [sqlite3.connect("state/db.sqlite")]
+        return second[0].execute(word[7:]).fetchall()
     if word == "refuse":
         raise Refusal("no")
     if word == "function":
@@ -53,6 +56,8 @@ import { createRequire } from 'node:module'
 import { Refusal, serve } from './hp-contract.mjs'
 const require = createRequire(import.meta.url)
 const kept = []
+const connect = () => new (process.env.NODE_PATH ? require('better-sqlite3') : require('node:sqlite').DatabaseSync)('state/db.sqlite')
+let second
 const leadsToFile = (fd) => fs.existsSync(fd) && fs.readlinkSync(fd).endsWith('db.sqlite')
 function step(word, ledger) {
   if (word === 'open?') return fs.readdirSync('/proc/self/fd').some((fd) => leadsToFile('/proc/self/fd/' + fd))
@@ -61,10 +66,11 @@ function step(word, ledger) {
     return fs.renameSync('state/copy', 'state/db.sqlite')
   }
   if (word.startsWith('aside ')) {
-    const other = new (process.env.NODE_PATH ? require('better-sqlite3') : require('node:sqlite').DatabaseSync)('state/db.sqlite')
+    const other = connect()
     other.exec(word.slice(6))
     return void other.close()
   }
+  if (word.startsWith('second ')) return (second ??= connect()).prepare(word.slice(7)).all().map(Object.values)
   if (word === 'refuse') throw new Refusal('no')
   if (word === 'function') return void ledger.db.function('abs', (_) => 7)
   if (word === 'half') return kept[kept.push(ledger.db.prepare('select id from t').iterate()) - 1].next().value?.id
@@ -234,6 +240,36 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS) {
         expect(await isOpen(), define).toBe('[false]\n')
         await compare([[drop]], false)
       }
+    })
+
+    it("leaves no stale pages in the contract's own connection, however often a ledger commits", async () => {
+      const { compare } = await startPair(false)
+      const set = (value: number) => `update t set note = ${value} where id = 1`
+      const look = 'second select note from t where id = 1'
+      // A request that adds a function is committed by itself.
+      await compare(
+        [
+          [set(1), 'function'],
+          [set(2), 'function'],
+          ['select 1', look]
+        ],
+        false
+      )
+      await compare([[set(3)]], false)
+      expect(await compare([[look]], true)).toBe('[[[3]]]\n')
+    })
+
+    it('leaves no stale pages of an undone ledger, although the change counter repeats', async () => {
+      const { run, file } = start()
+      await run([[...SCHEMA, addRows(1, 1)]])
+      const before = fs.readFileSync(file)
+      const looks = [['select note from t', 'second select note from t']]
+      await run([['update t set note = 1']])
+      expect(await run(looks)).toBe('[[[1]],[[1]]]\n')
+      // The node restores the files, and tells the runner that the next execution does not continue the last one.
+      fs.writeFileSync(file, before)
+      await run([['update t set note = 2']], false)
+      expect(await run(looks)).toBe('[[[2]],[[2]]]\n')
     })
 
     const sizes = IS_LONG ? ['small', 'large'] : ['large']

@@ -13,6 +13,12 @@ import { beginLog, discardLog, encodeWrites, type Part, readHeader, readLog, rem
 
 /** The header counts the file's changes in both places. */
 const COUNTER_OFFSETS = [24, 92] as const
+/**
+ * Without a write-ahead log, SQLite raises the counter with each commit, and another connection may see any of those
+ * values. It would keep stale pages if it met one again, so a ledger steps past them all. The step is fixed, because
+ * the number of commits can differ between nodes, and odd, so that the counter takes every value before it repeats.
+ */
+const COUNTER_STEP = 65_537
 const SCHEMA_VERSION_OFFSET = 40
 /** SQLite writes its own version into the header here. */
 const VERSION_OFFSET = 96
@@ -53,11 +59,17 @@ export class DatabaseFile {
     const exists = isThere(FILE)
     this.#header = exists ? readHeader(FILE) : Buffer.alloc(100)
     this.#hasLog = beginLog(FILE) !== null
-    this.found = exists ? this.#identify(0) : ''
+    this.found = exists ? this.#identify(false) : ''
   }
 
-  #identify(changes: number): string {
-    const counter = this.#header.readUInt32BE(COUNTER_OFFSETS[0]) + changes
+  /** The file change counter that the execution leaves. */
+  #finalCounter(hasChanged: boolean): number {
+    const step = this.#hasLog ? 1 : COUNTER_STEP
+    return (this.#header.readUInt32BE(COUNTER_OFFSETS[0]) + (hasChanged ? step : 0)) >>> 0
+  }
+
+  #identify(hasChanged: boolean): string {
+    const counter = this.#finalCounter(hasChanged)
     return `${fs.statSync(FILE, { bigint: true }).ino} ${counter} ${this.#header.readUInt32BE(SCHEMA_VERSION_OFFSET)} ${this.#hasLog}`
   }
 
@@ -92,10 +104,11 @@ export class DatabaseFile {
     if (!stays) connection.close()
     if (hasLog) removeLog(FILE)
     if (hasLog && !stays) checkUnused()
-    if (hasChanged && pages === null) writeParts(stampsOf(header))
+    const stamps = stampsOf(this.#finalCounter(hasChanged))
+    if (hasChanged && pages === null) writeParts(stamps)
     else if (hasChanged && pages !== null)
-      leaveToNode?.(encodeWrites(NAME, { size: pages.size, parts: [...pages.parts, ...stampsOf(header)] }))
-    return stays ? this.#identify(Number(hasChanged)) : null
+      leaveToNode?.(encodeWrites(NAME, { size: pages.size, parts: [...pages.parts, ...stamps] }))
+    return stays ? this.#identify(hasChanged) : null
   }
 }
 
@@ -144,8 +157,8 @@ function encodeNumber(value: number): Buffer {
  * Returns the header fields to overwrite after a change. Readers rely on the change counter to drop their caches, but
  * SQLite would count each commit, or none if it uses a log.
  */
-function stampsOf(oldHeader: Buffer): Part[] {
-  const counter = encodeNumber(oldHeader.readUInt32BE(COUNTER_OFFSETS[0]) + 1)
+function stampsOf(changeCounter: number): Part[] {
+  const counter = encodeNumber(changeCounter)
   return [...COUNTER_OFFSETS.map((offset): Part => [offset, counter]), [VERSION_OFFSET, encodeNumber(FIXED_VERSION)]]
 }
 

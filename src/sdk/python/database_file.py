@@ -140,6 +140,10 @@ class _DatabaseFile:
     )
     # SQLite writes its own version into the header here.
     VERSION_OFFSET, FIXED_VERSION = 96, (3000000).to_bytes(4, "big")
+    # Without a write-ahead log, SQLite raises the change counter with each commit, and another connection may see any of
+    # those values. It would keep stale pages if it met one again, so a ledger steps past them all. The step is fixed, because
+    # the number of commits can differ between nodes, and odd, so that the counter takes every value before it repeats.
+    COUNTER_STEP = 65537
     STILL_OPEN = "another connection to ledger.db is still open: close it before the ledger ends"
 
     def __init__(self) -> None:
@@ -244,7 +248,8 @@ class _DatabaseFile:
 
     def _stamps(self) -> list[tuple[int, bytes]]:
         """Readers rely on the count of changes to drop their caches. SQLite would count each commit, or with a log none."""
-        counter = ((int.from_bytes(self._header[24:28], "big") + 1) % 2**32).to_bytes(4, "big")
+        step = 1 if self._log else self.COUNTER_STEP
+        counter = ((int.from_bytes(self._header[24:28], "big") + step) % 2**32).to_bytes(4, "big")
         return [(24, counter), (92, counter), (self.VERSION_OFFSET, self.FIXED_VERSION)]
 
     def _stamp(self) -> None:
