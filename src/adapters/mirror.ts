@@ -30,6 +30,16 @@ function readLink(place: string): string {
   }
 }
 
+/**
+ * SQLite reopens its rollback journal for each transaction, and refuses a link there. So a journal is in use for as long
+ * as its database is.
+ *
+ * @param held the paths that the program has open or mapped, or null if they are unknown
+ */
+function isInUse(path: string, held: string[] | null): boolean {
+  return held === null || held.includes(path) || held.includes(path.replace(/-journal$/, ''))
+}
+
 /** Lists what pip has installed into a folder. */
 function findPipPackages(folder: string, names: string[]): string[] {
   return names.flatMap((name) => {
@@ -232,9 +242,12 @@ export class Mirror {
     const read = (place: string) => (fs.existsSync(place) ? fs.readFileSync(place) : null)
     for (const [path, content] of paths.map((each) => [each, read(this.#placeOf(each))] as const)) {
       const [place, target] = [this.#placeOf(path), join(this.#stateDir, path)]
-      if (content !== null && read(target)?.equals(content) !== true) fs.writeFileSync(target, content)
-      const isFile = fs.lstatSync(place).isFile()
-      if (!isFile || held?.includes(fs.realpathSync(place)) === false) this.#link(path)
+      if (content !== null && read(target)?.equals(content) !== true) {
+        // The program has replaced the file, so a descriptor or a mapping of the old one must keep the old content.
+        if (fs.existsSync(target) && held?.includes(fs.realpathSync(target))) fs.rmSync(target)
+        fs.writeFileSync(target, content)
+      }
+      if (!fs.lstatSync(place).isFile() || !isInUse(fs.realpathSync(place), held)) this.#link(path)
     }
   }
 

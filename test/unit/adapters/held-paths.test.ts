@@ -1,11 +1,14 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
+import { closeSync, lstatSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { listHeldPaths, listOpenFiles } from '../../../src/adapters/http/machine.js'
+import { Mirror } from '../../../src/adapters/mirror.js'
+import { DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { NEEDS_LINUX, NEEDS_PYTHON } from '../../helpers/needs.js'
+import { writeTree } from '../../helpers/trees.js'
 
 /** Python's mmap keeps a duplicate of the descriptor, so this closes them all. */
 const MAPS_AND_CLOSES = `
@@ -29,3 +32,40 @@ it(
     expect(listHeldPaths(pids)).toContain(file)
   }
 )
+
+describe('a data file that the program has replaced by a rename', NEEDS_LINUX, () => {
+  /** This process plays the program. */
+  async function attach() {
+    const dir = writeTree(await makeTempDir(), { 'bin/app.js': '', 'state/db': 'old' })
+    const mirror = new Mirror({ ...DEFAULT_OPTIONS, data: ['bin/db'] }, join(dir, 'state'), 'mirror')
+    mirror.attach(join(dir, 'state'))
+    const file = `${mirror.bin}/db`
+    function hold(): number {
+      const fd = openSync(file, 'r')
+      onTestFinished(() => closeSync(fd))
+      return fd
+    }
+    function replace(): void {
+      writeFileSync(`${file}.new`, 'new')
+      renameSync(`${file}.new`, file)
+    }
+    return { file, saved: join(dir, 'state/db'), hold, replace, collect: () => mirror.collect(() => [process.pid]) }
+  }
+
+  it('keeps its old content for whoever still has it open', async () => {
+    const { saved, hold, replace, collect } = await attach()
+    const old = hold()
+    replace()
+    expect(collect()).toBeNull()
+    expect([readFileSync(old, 'utf8'), readFileSync(saved, 'utf8')]).toEqual(['old', 'new'])
+  })
+
+  it('keeps a real journal beside it while it is open, because SQLite follows no link to a journal', async () => {
+    const { file, saved, hold, replace, collect } = await attach()
+    replace()
+    hold()
+    writeFileSync(`${file}-journal`, 'journal')
+    expect(collect()).toBeNull()
+    expect([lstatSync(`${file}-journal`).isFile(), readFileSync(`${saved}-journal`, 'utf8')]).toEqual([true, 'journal'])
+  })
+})
