@@ -9,9 +9,10 @@ import { describeStray, Mirror } from './mirror.js'
 import type { AdapterOptions } from './options.js'
 import { failLedger, NOT_FOUND, signalQuietly, startProgram, warnOperator } from './program.js'
 import { awaitEnd, endProcesses, Quiet } from './quiet.js'
+import { removeSpentJournal } from './rollback-journal.js'
 import { saveSurvey } from './survey.js'
 import { CANNOT_UNDO, retries } from './undo-request.js'
-import { checkpoint, findLogged } from './wal.js'
+import { checkpoint, findDatabases } from './wal.js'
 import { world } from './world.js'
 
 const ERROR_BYTES_MAX = 4096
@@ -74,7 +75,7 @@ export class StdioAdapter {
     if (!readOnly) this.#budget ??= new LedgerBudget(this.#options.requests)
     const refusal = this.#budget?.admit(user) ?? null
     if (refusal !== null) throw new Refusal(refusal)
-    if (followsRun) findLogged(this.#stateDir).forEach(checkpoint)
+    if (followsRun) findDatabases(this.#stateDir).logged.forEach(checkpoint)
     const number = String(this.#budget?.requests ?? 0)
     this.#mirror ??= new Mirror(this.#options, this.#stateDir, readOnly ? 'adapter-read-program' : 'adapter-program')
     this.#mirror.attach(this.#stateDir, readOnly)
@@ -114,7 +115,9 @@ export class StdioAdapter {
     if (this.#budget === null) return
     this.#budget = null
     this.#hasFailure = false
-    findLogged(this.#stateDir).forEach(checkpoint)
+    const { logged, journaled } = findDatabases(this.#stateDir)
+    for (const database of logged) checkpoint(database)
+    for (const database of journaled) removeSpentJournal(database)
     if (this.#options.survey) saveSurvey(this.#stateDir, { beside: this.#mirror?.survey() ?? [] })
   }
 

@@ -22,6 +22,11 @@ const WRITE_VERSION_AT = 18
 const PAGE_SIZE_AT = 16
 /** The file change counter, and its copy, which says that the page count in the header is valid. */
 export const CHANGE_COUNTER_AT = [24, 92] as const
+/**
+ * The file change counter of every database in WAL mode. It is far from the values that SQLite counts up from zero. A
+ * connection that last saw the database before its switch to WAL mode notices the switch only by a different counter.
+ */
+const WAL_CHANGE_COUNTER = 0x8000_0000
 const HEADER_BYTES = 100
 /** Each process that has the index mapped holds a shared lock on this byte of it. Transactions lock the bytes before it. */
 const PRESENCE_LOCK = 'READ 128 128'
@@ -94,17 +99,27 @@ function shapeOf(database: string): DatabaseShape {
   return { pageBytes, pageCount: pageBytes === 0 ? 0 : Math.ceil(fs.statSync(database).size / pageBytes) }
 }
 
-/** Lists the databases below `root` that have a log beside them. It reads only names, since it may run for each request. */
-export function findLogged(root: string): string[] {
-  const [folders, logged] = [[root], [] as string[]]
+/**
+ * Lists the databases below `root` that have a write-ahead log, and those that have a rollback journal that is not
+ * empty. It opens no other files, since it may run for each request.
+ */
+export function findDatabases(root: string): { logged: string[]; journaled: string[] } {
+  const folders = [root]
+  const logged: string[] = []
+  const journaled: string[] = []
   for (const folder of folders) {
     for (const entry of fs.readdirSync(folder, { withFileTypes: true })) {
       const path = `${folder}/${entry.name}`
       if (entry.isDirectory()) folders.push(path)
       else if (entry.isFile() && path.endsWith('-wal')) logged.push(path.slice(0, -'-wal'.length))
+      else if (entry.isFile() && path.endsWith('-journal') && sizeOf(path))
+        journaled.push(path.slice(0, -'-journal'.length))
     }
   }
-  return logged.filter((database) => journalModeOf(database) === 'wal')
+  return {
+    logged: logged.filter((database) => journalModeOf(database) === 'wal'),
+    journaled: journaled.filter((database) => journalModeOf(database) !== null)
+  }
 }
 
 /**
@@ -142,7 +157,7 @@ export function readGeneration(database: string): number | null {
   return decodeGeneration(fs.readFileSync(`${database}-shm`), shapeOf(database))
 }
 
-function locksOn(open: OpenFile[], realPath: string): string[] {
+export function locksOn(open: OpenFile[], realPath: string): string[] {
   return open.flatMap(({ path, locks }) => (path === realPath ? locks() : []))
 }
 
@@ -189,8 +204,8 @@ function resetChangeCounter(database: string): void {
   const header = readHeader(database)
   if (header === null) return
   const [counter, validFor] = CHANGE_COUNTER_AT.map((offset) => header.readUInt32BE(offset))
-  if (counter === 1 || counter !== validFor) return
-  for (const offset of CHANGE_COUNTER_AT) header.writeUInt32BE(1, offset)
+  if (counter === WAL_CHANGE_COUNTER || counter !== validFor) return
+  for (const offset of CHANGE_COUNTER_AT) header.writeUInt32BE(WAL_CHANGE_COUNTER, offset)
   fs.writeFileSync(database, header, { flag: 'r+' })
 }
 

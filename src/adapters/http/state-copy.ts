@@ -6,6 +6,7 @@ import * as fs from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { isMadeByReading } from '../changes.js'
 import { type Entries, findWritten, listEntries, roomIn } from '../files.js'
+import { hasHotJournal } from '../rollback-journal.js'
 import { CHANGE_COUNTER_AT, canCheckpoint, checkpointInPlace, isLocked, journalModeOf, resetLog } from '../wal.js'
 import type { OpenFile } from './machine.js'
 
@@ -145,6 +146,8 @@ export class StateCopy {
     const isKept = (path: string) => {
       const mode = journalModeOf(`${this.#stateDir}/${path}`)
       if (mode === null) return false
+      // A database and its hot journal are only consistent together, so both must be copied afresh.
+      if (hasHotJournal(`${this.#stateDir}/${path}`)) return false
       // The node replaces a file of its replica by another one at times, which an open database would not notice.
       if (isLinked(path)) return this.#linkedInodes.get(path) === this.#agreed.get(path)?.ino
       const growth = Number((this.#agreed.get(path)?.size ?? 0n) - (this.#copied.get(path)?.size ?? 0n))
@@ -160,6 +163,8 @@ export class StateCopy {
    */
   refresh(databases: string[], open: OpenFile[]): boolean {
     if (databases.some((path) => isLocked(open, `${this.dir}/${path}`))) return false
+    // A worker that died in a transaction has left a journal, which SQLite would play back over the new content.
+    if (databases.some((path) => hasHotJournal(`${this.dir}/${path}`))) return false
     this.#generation++
     for (const path of databases.filter((each) => this.#ways.get(each) !== 'link')) {
       const [agreed, copy] = [`${this.#stateDir}/${path}`, `${this.dir}/${path}`]

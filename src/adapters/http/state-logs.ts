@@ -8,15 +8,19 @@
  * - The index is part of the agreed state, so it must be equal on a node that has kept its server and on one that has
  *   just started it.
  * - No open connection may see a generation twice. Only a checkpoint without a running server repeats one.
+ *
+ * Spent rollback journals hold random bytes too, and are removed at the same time (see rollback-journal.ts).
  */
 import { whileStopped } from '../quiet.js'
-import { canCheckpoint, checkpointInPlace, findLogged, journalModeOf, readGeneration } from '../wal.js'
+import { holdsSpentJournal, removeSpentJournal } from '../rollback-journal.js'
+import { canCheckpoint, checkpointInPlace, findDatabases, journalModeOf, readGeneration } from '../wal.js'
 import { GENERATION_BYTES } from '../wal-index.js'
-import { listOpenFiles } from './machine.js'
+import { listOpenFiles, type OpenFile } from './machine.js'
 
 export class StateLogs {
   /** SQLite removes a log with the last connection. Whether that has happened differs between nodes, so we put it back. */
   #databases: string[] = []
+  #journaled: string[] = []
   #generation = 0
 
   constructor(private readonly stateDir: string) {}
@@ -29,23 +33,25 @@ export class StateLogs {
   /** Checkpoints all logs. No server may run. */
   checkpoint(): void {
     this.#findDatabases()
-    this.#checkpointAll()
+    this.#checkpointAll([])
   }
 
   /** Checkpoints all logs while these processes stand still. Returns false, and changes nothing, if their locks forbid it. */
   async checkpointUnder(pids: () => number[]): Promise<boolean> {
     this.#findDatabases()
-    if (this.#databases.length === 0) return true
+    if (this.#databases.length === 0 && this.#journaled.length === 0) return true
     const stopped = pids()
     return await whileStopped(stopped, () => {
       const open = listOpenFiles(stopped)
       if (open === null || !this.#databases.every((database) => canCheckpoint(open, database))) return false
-      this.#checkpointAll()
+      if (this.#journaled.some((database) => holdsSpentJournal(open, database))) return false
+      this.#checkpointAll(open)
       return true
     })
   }
 
-  #checkpointAll(): void {
+  #checkpointAll(open: OpenFile[]): void {
+    for (const database of this.#journaled) removeSpentJournal(database, open)
     for (const database of this.#databases) {
       if (readGeneration(database) !== this.#generation) checkpointInPlace(database, this.#generation)
     }
@@ -53,6 +59,8 @@ export class StateLogs {
 
   #findDatabases(): void {
     const known = this.#databases.filter((database) => journalModeOf(database) === 'wal')
-    this.#databases = [...new Set([...known, ...findLogged(this.stateDir)])]
+    const { logged, journaled } = findDatabases(this.stateDir)
+    this.#databases = [...new Set([...known, ...logged])]
+    this.#journaled = journaled
   }
 }

@@ -1,7 +1,7 @@
 // Slow: starts web servers.
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { mkdirSync, readFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { LedgerBudget } from '../../../src/adapters/budget.js'
@@ -72,8 +72,8 @@ async function open(journalMode: string) {
     writer = new LedgerServer(words, options, state, own)
   }
 
-  const files = () => ['db', 'db-wal', 'db-shm'].map((name) => readFileSync(join(state, name)))
-  return { ledger, read, replaceAdapter, files }
+  const files = () => Object.fromEntries(readdirSync(state).map((name) => [name, readFileSync(join(state, name))]))
+  return { ledger, read, replaceAdapter, files, copy: join(dir, 'copy/state') }
 }
 
 beforeEach(() => {
@@ -86,7 +86,7 @@ afterEach(() => void vi.restoreAllMocks())
 const ALL = 'SELECT a FROM t'
 const insert = (value: number) => `INSERT INTO t VALUES (${value})`
 
-describe.each(['WAL', 'DELETE'])('a pool of connections in the journal mode %s', (mode) => {
+describe.each(['WAL', 'DELETE', 'PERSIST'])('a pool of connections in the journal mode %s', (mode) => {
   it('loses no write, although its server keeps running', NEEDS, async () => {
     const { ledger } = await open(mode)
     for (let row = 1; row <= 8; row++) await ledger([row % 2, ALL], [(row + 1) % 2, insert(row)])
@@ -122,7 +122,63 @@ describe.each(['WAL', 'DELETE'])('a pool of connections in the journal mode %s',
   })
 })
 
+describe('a database with a rollback journal', () => {
+  it.each(['journal_mode=PERSIST', 'locking_mode=EXCLUSIVE'])(
+    'has the same files whether or not the adapter restarts, with %s',
+    NEEDS,
+    async (pragma) => {
+      const [kept, restarted] = [await open('DELETE'), await open('DELETE')]
+      for (const row of [1, 2]) {
+        for (const node of [kept, restarted]) await node.ledger([1, `PRAGMA ${pragma}`], [1, insert(row)])
+        await restarted.replaceAdapter()
+        expect(restarted.files()).toEqual(kept.files())
+      }
+      expect(await restarted.ledger([0, ALL])).toEqual(['1 1,2'])
+    }
+  )
+
+  it('keeps the journal of an open transaction, whose pages no read sees', NEEDS, async () => {
+    const { ledger, read, replaceAdapter } = await open('PERSIST')
+    const sum = 'SELECT sum(unicode(a)) FROM t'
+    const fill = "WITH n(i) AS (SELECT 1 UNION SELECT i + 1 FROM n WHERE i < 50) SELECT printf('%.3000c', 'A') FROM n"
+    await ledger([0, `INSERT INTO t ${fill}`])
+    expect(await read(0, sum)).toBe('1 3250')
+    // With so small a cache, SQLite writes uncommitted pages into the database.
+    await ledger([0, 'PRAGMA cache_size=2'], [0, 'BEGIN'], [0, 'UPDATE t SET a = lower(a)'])
+    expect(await read(0, sum)).toBe('1 3250')
+    await replaceAdapter()
+    expect(await ledger([0, sum])).toEqual(['1 3250'])
+  })
+
+  it('restarts a server for reads whose worker has died in a transaction', NEEDS, async () => {
+    const { ledger, read, copy } = await open('DELETE')
+    await ledger([0, insert(1)])
+    await read(0, ALL)
+    const dies = `import os, sqlite3
+db = sqlite3.connect("db")
+db.executescript("PRAGMA synchronous=OFF; BEGIN; DELETE FROM t")
+os._exit(0)`
+    execFileSync(PYTHON, ['-c', dies], { cwd: copy })
+    await ledger([0, insert(2)])
+    expect(await read(0, ALL)).toBe('1 1,2')
+  })
+
+  it('keeps the journal of an open transaction that has yet to write its header', NEEDS, async () => {
+    const { ledger, files } = await open('PERSIST')
+    await ledger([0, 'PRAGMA synchronous=FULL'], [0, 'BEGIN'], [0, insert(1)])
+    expect(files()['db-journal']?.[0]).toBe(0)
+    expect(await ledger([0, 'COMMIT'], [1, ALL])).toEqual(['4 ', '5 1'])
+    expect(Object.keys(files())).toEqual(['db'])
+  })
+})
+
 describe('a database in WAL mode', () => {
+  it('is not read from the cache of a connection that last saw it in another journal mode', NEEDS, async () => {
+    const { ledger } = await open('DELETE')
+    await ledger([0, ALL], [1, 'PRAGMA journal_mode=WAL'], [1, insert(1)])
+    expect(await ledger([0, insert(2)], [0, ALL], [1, ALL])).toEqual(['4 ', '5 1,2', '6 1,2'])
+  })
+
   it('is not read from a cache after the server has truncated the log itself', NEEDS, async () => {
     const { ledger } = await open('WAL')
     await ledger([0, insert(1)])

@@ -7,7 +7,7 @@ import { parseRequest, parseResponse } from '../../../src/adapters/http/message.
 import { LedgerServer } from '../../../src/adapters/http/writer.js'
 import { DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
 import { StdioAdapter } from '../../../src/adapters/stdio.js'
-import { checkpoint, findLogged, readCommitted, UnreadableLog } from '../../../src/adapters/wal.js'
+import { checkpoint, findDatabases, readCommitted, UnreadableLog } from '../../../src/adapters/wal.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { NEEDS_PYTHON } from '../../helpers/needs.js'
 
@@ -45,7 +45,7 @@ describe('a write-ahead log', NEEDS_PYTHON, () => {
     const log = readFileSync(join(dir, 'left-wal'))
     expect(readCommitted(log)).not.toBeNull()
     for (const at of [1, 100]) expect(() => readCommitted(Buffer.from(log).fill(7, at, at + 1))).toThrow(UnreadableLog)
-    findLogged(dir).forEach(checkpoint)
+    findDatabases(dir).logged.forEach(checkpoint)
     expect(readdirSync(dir).sort()).toEqual(['closed', 'left', 'notes-wal'])
     expect(readFileSync(join(dir, 'left')).equals(readFileSync(join(dir, 'closed')))).toBe(true)
   })
@@ -54,7 +54,7 @@ describe('a write-ahead log', NEEDS_PYTHON, () => {
     const dir = await makeTempDir()
     execFileSync('/usr/bin/python3', ['-c', SPILLING], { cwd: dir })
     const [log, index] = [readFileSync(join(dir, 'left-wal')), readFileSync(join(dir, 'left-shm'))]
-    findLogged(dir).forEach(checkpoint)
+    findDatabases(dir).logged.forEach(checkpoint)
     expect(readFileSync(join(dir, 'left')).equals(readFileSync(join(dir, 'closed')))).toBe(true)
     // A newer SQLite writes the salt, so it is removed here.
     const end = 32 + index.readUInt32LE(16) * (24 + 4096)
@@ -86,6 +86,16 @@ class Handler(http.server.BaseHTTPRequestHandler):
         body = answer(self.path[1:]); self.send_response(200); self.end_headers(); self.wfile.write(body)
     def log_message(*_): pass
 http.server.HTTPServer(("", 1), Handler).serve_forever()`
+
+it('a command leaves no spent rollback journal in the state', NEEDS_PYTHON, async () => {
+  const state = await makeTempDir()
+  const script = 'import sqlite3; sqlite3.connect("db").executescript("PRAGMA journal_mode=PERSIST; CREATE TABLE t(a)")'
+  const adapter = new StdioAdapter(['/usr/bin/python3', '-c', script], { ...DEFAULT_OPTIONS, timeout: 600 }, state)
+  await adapter.handle({ user: 'ann', bytes: Buffer.alloc(0), readOnly: false }, { time: 1, hash: 'a' })
+  expect(readdirSync(state)).toEqual(['db', 'db-journal'])
+  await adapter.endLedger()
+  expect(readdirSync(state)).toEqual(['db'])
+})
 
 // A new process would let SQLite recover the log by its checksums, which drops such a commit.
 describe('an answered commit without checksums', NEEDS_PYTHON, () => {
