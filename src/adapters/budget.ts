@@ -1,19 +1,26 @@
+/**
+ * Limits how many requests an adapter runs in one ledger, and how large their answers may be together. Without it, one
+ * user could make a ledger exceed the node's limits on time or output, which would fail everybody's requests.
+ */
 import { isUtf8 } from 'node:buffer'
 import { limits } from '../sdk/contract.js'
 
 /** The most that a program may answer to one request. */
 export const ANSWER_BYTES_MAX = 4 * 1024 * 1024
-/** After this many requests have run out of time, the rest of the ledger is refused, before it runs out of time too. */
+/** After this many requests have timed out, the remaining ones are refused, so that the ledger does not time out. */
 const TIMEOUTS_MAX = 3
-/** One message can hold thousands of requests, so this share of a ledger is kept for users who have had none. */
+/** One message can hold thousands of requests, so this share of a ledger is reserved for each user's first request. */
 const FIRST_REQUESTS_SHARE = 1 / 4
-/** The library refuses answers beyond 7/8 of the limits, but would leave the program's writes in place. */
+/**
+ * The share of the output limits that answers may use. The contract library refuses answers beyond 7/8 of the limits,
+ * but would keep the program's writes, so the adapter must refuse earlier.
+ */
 const OUTPUT_SHARE = 3 / 4
 const FRAME_HEAD_BYTES = 128
-/** A frame spends two bytes on each LF, RS and backslash. */
+/** The output frame escapes LF, RS and backslash, so each of them takes two bytes. */
 const ESCAPED = [0x0a, 0x1e, 0x5c]
 
-/** Shares one ledger among its requests. It counts and reads no clock, so that all nodes refuse the same requests. */
+/** The budget of one ledger. It only counts, and reads no clock, so that all nodes refuse the same requests. */
 export class LedgerBudget {
   readonly #requestsMax: number
   readonly #outputBytes = new Map<string, number>()
@@ -35,8 +42,8 @@ export class LedgerBudget {
   admit(user: string): string | null {
     if (this.#timedOut.has(user))
       return 'not run, because an earlier request of yours in this ledger took too long: send it as a new request'
-    const kept = this.#served.has(user) ? Math.floor(FIRST_REQUESTS_SHARE * this.#requestsMax) : 0
-    if (this.#timedOut.size >= TIMEOUTS_MAX || this.#requests >= this.#requestsMax - kept)
+    const reserved = this.#served.has(user) ? Math.floor(FIRST_REQUESTS_SHARE * this.#requestsMax) : 0
+    if (this.#timedOut.size >= TIMEOUTS_MAX || this.#requests >= this.#requestsMax - reserved)
       return 'not run, because this ledger has no time left: send it as a new request'
     this.#served.add(user)
     this.#requests++
@@ -47,11 +54,12 @@ export class LedgerBudget {
     this.#timedOut.add(user)
   }
 
-  /** Books an answer, and returns false if the ledger has no room for it. */
+  /** Charges an answer to the budget. Returns false if the ledger has no room for it. */
   book(user: string, answer: Buffer): boolean {
     let bytes = FRAME_HEAD_BYTES + answer.length
     for (const byte of answer) if (ESCAPED.includes(byte)) bytes++
-    const [own, total] = [(this.#outputBytes.get(user) ?? 0) + bytes, this.#totalBytes + bytes]
+    const own = (this.#outputBytes.get(user) ?? 0) + bytes
+    const total = this.#totalBytes + bytes
     if (own > OUTPUT_SHARE * limits.userOutputBytes || total > OUTPUT_SHARE * limits.outputBytes) return false
     this.#outputBytes.set(user, own)
     this.#totalBytes = total
@@ -61,5 +69,5 @@ export class LedgerBudget {
 
 export const NO_ROOM = 'the answers of this ledger are too large together: send it as a new request'
 
-/** Users get text where the bytes are text. */
+/** Returns valid UTF-8 as a string, so that the user receives it as text. */
 export const toAnswer = (bytes: Buffer): string | Buffer => (isUtf8(bytes) ? bytes.toString() : bytes)

@@ -1,4 +1,8 @@
-/** Tells by the times of files whether a program has written to the state. It needs no copy, and no look beforehand. */
+/**
+ * Detects whether the adapted program has written to the state since a given time, by the files' change times (ctime).
+ * That needs neither a copy of the state nor an earlier listing. The adapters use it to decide whether a failed
+ * request must be undone, and to notice writes that come after a response.
+ */
 import * as fs from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 
@@ -8,7 +12,7 @@ const STEP_POLLS_MAX = 20
 
 let probe: number | undefined
 
-/** The present time by the clock that dates files, which lags behind the usual one. */
+/** Reads the coarse clock with which the kernel stamps files, by touching a file. It lags behind the system clock. */
 export function fileClock(): bigint {
   if (probe === undefined) {
     const folder = fs.mkdtempSync('/tmp/hp-clock-')
@@ -26,12 +30,12 @@ export async function nextFileTime(): Promise<bigint> {
   return fileClock()
 }
 
-/** SQLite changes these files even to read a database in WAL mode. */
+/** True for the files that SQLite changes even when it only reads a database in WAL mode. */
 export const isMadeByReading = (path: string, size: bigint | undefined): boolean =>
   path.endsWith('-shm') || (path.endsWith('-wal') && (size ?? 0n) === 0n)
 
 export class FileChanges {
-  /** A program mostly writes where it has written before, which spares the walk. */
+  /** The path that was found last. A program mostly writes the same file again, so checking it first saves the walk. */
   #last = ''
 
   constructor(private readonly root: string) {}

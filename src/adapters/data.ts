@@ -1,12 +1,16 @@
-/** The paths beside the code that contract.json names as `data`. `bin/X` is kept as `X` in the state. */
+/**
+ * Handles the paths that contract.json lists under `data`: files and folders in bin/ that the program writes to. Since
+ * bin/ is not replicated state, `bin/X` is stored as `X` in the state, and mirror.ts links to it. This file validates
+ * such paths, and copies their initial content from the program into the state, once.
+ */
 import * as fs from 'node:fs'
 import { basename, dirname } from 'node:path'
 
-/** In this folder of bin/, a program brings what its build has left at the paths of its data. */
+/** The folder of bin/ that holds the initial content of the data paths, as the build left it. */
 export const FIRST_DATA = 'hp-first-data'
-/** This file of the state lists the paths that have got their first content, so that deleted data does not come back. */
+/** A file in the state that lists the paths already initialised, so that deleted data does not come back. */
 const RECORD = '.hp-first-data'
-/** A program lists only files, so this one stands for a folder that has none. */
+/** A program's manifest lists only files, so an empty folder is represented by a file of this name. */
 export const FOLDER_MARK = '.hp-folder'
 export const DATA_PATHS_MAX = 64
 
@@ -17,7 +21,7 @@ export function isDataPath(path: string): boolean {
   return top === 'bin' && names.length > 0 && names.every(isName) && !/^\.?hp-/.test(names[0] ?? '')
 }
 
-/** The path as it is spelled both below bin/ and below the state. */
+/** Strips `bin/` and a trailing slash. The result is relative both to bin/ and to the state. */
 export const innerPathOf = (path: string): string => path.slice('bin/'.length).replace(/\/$/, '')
 
 export const isThere = (path: string): boolean => fs.lstatSync(path, { throwIfNoEntry: false }) !== undefined
@@ -34,7 +38,7 @@ export function findFirstContent(inner: string, bin: string, stateDir: string): 
   return isDue ? first : null
 }
 
-/** Gives the state what it lacks of a data path. The result depends only on the program and the state. */
+/** Creates a data path in the state if it is missing. The result depends only on the program and the state. */
 export function provideData(path: string, bin: string, stateDir: string): void {
   const inner = innerPathOf(path)
   const place = `${stateDir}/${inner}`

@@ -1,9 +1,13 @@
+/**
+ * File system helpers for the mirror of bin/ and for a read server's copy of the state: recursive listings, and the
+ * comparison of two listings.
+ */
 import { accessSync, type BigIntStats, constants, lstatSync, opendirSync, readdirSync, statfsSync } from 'node:fs'
 
 /** A folder's entries by their paths in it. A folder comes before its content. */
 export type Entries = Map<string, BigIntStats>
 
-/** Lists all below `root`, without following links. */
+/** Lists everything below `root`, without following links. */
 export function listEntries(root: string): Entries {
   const entries: Entries = new Map()
   const folders = ['']
@@ -27,7 +31,8 @@ export function listEntries(root: string): Entries {
 
 /** Lists the symbolic links below `root`. It reads only names, since it may run for each request. */
 export function listLinks(root: string): string[] {
-  const [folders, links] = [[root], [] as string[]]
+  const folders = [root]
+  const links: string[] = []
   for (const folder of folders) {
     for (const entry of readdirSync(folder, { withFileTypes: true })) {
       if (entry.isDirectory()) folders.push(`${folder}/${entry.name}`)

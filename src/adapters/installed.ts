@@ -1,4 +1,7 @@
-/** Finds out whether a program can be started, without running it. A run without a request could do anything. */
+/**
+ * Checks that a command and its script interpreter are installed, without running it. The stdio adapter uses this in
+ * the trial ledger of a deploy, because running the command without a request could have any effect.
+ */
 import * as fs from 'node:fs'
 import { basename, resolve } from 'node:path'
 import { findBin, findCommand } from './program.js'

@@ -1,4 +1,11 @@
-// The adapters: contracts that run a program which was never written for Hot Pocket. docs/adapters.md is the manual.
+/**
+ * The entry point of hp-adapter.mjs. An adapter is a contract that runs an unmodified program on the contract's
+ * behalf: a command for each message (stdio.ts), or a web server that stays (http/adapter.ts). The node starts this
+ * file as a resident contract. The stdio and http adapters start it again, with the argument `wasi`, to run a WASI
+ * module.
+ *
+ * docs/adapters.md is the manual, and protocols/adapters.md the specification.
+ */
 import { Refusal, serve } from '../sdk/contract.js'
 import { marks } from '../sdk/node/marks.js'
 import { HttpAdapter } from './http/adapter.js'
@@ -17,10 +24,11 @@ const Adapter = command.name === 'http' ? HttpAdapter : StdioAdapter
 const options = { ...DEFAULT_OPTIONS, ...command.options }
 if (options.world === false) world.leave()
 const adapter = new Adapter(command.words, options)
-// The adapter's own timeout comes first, because it spares the network a retry.
+// Ask the node for more time per request than the adapter allows. The adapter's timeout then fires first, and spares
+// the network a retry.
 marks.proposedMs = 1500 * options.timeout + 500
 
-/** After a fault of the adapter itself, as on a full disk, nobody knows what the state holds. */
+/** An error in the adapter itself, such as a full disk, leaves the state unknown, so it fails the whole ledger. */
 function fail(error: unknown): never {
   if (error instanceof Refusal) throw error
   failLedger(error instanceof Error ? String(error.stack) : String(error))

@@ -1,6 +1,19 @@
 /**
- * A program that keeps data beside its code runs from a private mirror of bin/, in which the data's paths are links into
- * the state. The code is copied, because runtimes resolve links before they tell a program where it lies.
+ * Lets a program keep data beside its code, although bin/ is read-only and only the state is replicated.
+ *
+ * The program runs from a mirror: a private copy of bin/ in which each path that contract.json lists under `data` is a
+ * symbolic link into the state. The code is copied and not linked, because runtimes resolve links before they tell a
+ * program its own location. Ordinary writes pass through the links. But a program can also replace, remove or move a
+ * link itself, so `collect` carries such changes into the state whenever the program is quiet.
+ *
+ * For example, a program saves bin/db.json by writing db.json.tmp and renaming it. That replaces the link by a file.
+ * `collect` copies the file into the state, and restores the link.
+ *
+ * - A companion is a file whose name contains that of a data file, such as db.json.bak. It is kept like data.
+ * - A foreign entry is one in a writable folder of the mirror that is not code.
+ * - A stray is a foreign entry that is neither data nor a companion. It would be lost, so it fails the request.
+ *
+ * Invariant: a file that the program has open or mapped is never replaced by a link.
  */
 import * as fs from 'node:fs'
 import { basename, dirname, extname, join, resolve } from 'node:path'
@@ -9,10 +22,13 @@ import { findWritten, isWritable, listEntries, listLinks, roomIn } from './files
 import { IS_SANDBOXED, listHeldPaths } from './http/machine.js'
 import type { AdapterOptions } from './options.js'
 
-/** All of the mirror has this time, so it looks the same on all nodes, and any change of a folder shows. */
+/** The modification time of everything in the mirror. It is the same on all nodes, and any change of a folder shows. */
 const LONG_AGO = new Date('2000-01-01T00:00:00Z')
 const BLOCK_BYTES = 4096
-/** This in the place of a slash tells the mirror's links from those that a program has made. */
+/**
+ * The mirror's links have this in the place of one slash, which distinguishes them from links that the program has
+ * made.
+ */
 const OWN_LINK = '/./'
 const PYTHON_CACHE = '__pycache__'
 /** Programs do without these if they cannot write them. */
@@ -76,7 +92,10 @@ export class Mirror {
     return this.#bin
   }
 
-  /** Lets the data's paths lead into this state, and gives it their first contents if it can be written. No program may run. */
+  /**
+   * Links the data paths into this state, and initialises them there unless it is read-only. The program must not be
+   * running.
+   */
   attach(stateDir: string, isReadOnly = false): void {
     if (this.#data.length === 0 && !this.#isSurvey) return
     this.#bin ??= this.#build()
@@ -154,7 +173,7 @@ export class Mirror {
     const isData = (path: string) =>
       this.#isCompanion(parentOf(path), basename(path)) || this.#data.some((each) => innerPathOf(each) === path)
     const code = [...this.#surveyed.keys()].filter((path) => CODE.test(path))
-    // Where one new file has come, others will, as with uploads.
+    // A new file in a folder without code, such as an upload, will not be the last. So report the whole folder.
     const widen = (path: string, folder = `${parentOf(path)}/`) =>
       folder === '/' || this.#surveyed.has(path) || code.some((each) => each.startsWith(folder)) ? path : folder
     return findWritten(this.#surveyed, now)
@@ -171,14 +190,17 @@ export class Mirror {
     return own.map((path) => ({ name: basename(path), isFolder: path.endsWith('/') }))
   }
 
-  /** A backup, a journal or a temporary file has the name of its file in its own. */
+  /** Backups, journals and temporary files have the name of their data file within their own. */
   #isCompanion(folder: string, other: string): boolean {
     return this.#listNamed(folder).some(
       ({ name, isFolder }) => !isFolder && other.includes(basename(name, extname(name)))
     )
   }
 
-  /** SQLite follows the link to its database, and keeps its own files in the state. */
+  /**
+   * Lists the companions in the state that need a link. SQLite's own files need none, because SQLite resolves the link
+   * to the database and puts them beside its target.
+   */
   #listCompanions(folder: string): string[] {
     const place = join(this.#stateDir, folder)
     if (this.#listNamed(folder).every(({ isFolder }) => isFolder) || !isThere(place)) return []
@@ -199,7 +221,7 @@ export class Mirror {
     return fs.statSync(this.#placeOf(path), { throwIfNoEntry: false })?.isDirectory() === true
   }
 
-  /** An empty folder beside a file is its lock. */
+  /** True for data and companions. A folder counts only if it is empty, as one that serves as a lock is. */
   #mayKeep(folder: string, name: string): boolean {
     const path = join(folder, name)
     return (
@@ -220,11 +242,15 @@ export class Mirror {
     return readLink(this.#placeOf(path)) === this.#targetOf(path)
   }
 
-  /** A program may remove a data folder, and make it anew. One in which it holds a file open cannot be moved. */
+  /**
+   * Saves the data folders that the program has removed and created again. One that holds an open file cannot be moved
+   * yet.
+   */
   #saveFolders(parent: string, pids: () => number[]): void {
     for (const { name } of this.#listNamed(parent).filter(({ isFolder }) => isFolder)) {
       const path = join(parent, name)
-      const [place, target] = [this.#placeOf(path), join(this.#stateDir, path)]
+      const place = this.#placeOf(path)
+      const target = join(this.#stateDir, path)
       if (fs.lstatSync(place, { throwIfNoEntry: false })?.isDirectory() !== true) continue
       if (listHeldPaths(pids())?.some((held) => held.startsWith(`${fs.realpathSync(place)}/`))) continue
       fs.rmSync(target, { recursive: true, force: true })
@@ -234,14 +260,18 @@ export class Mirror {
     }
   }
 
-  /** A file that the program holds open or mapped must stay where it is, and is saved again each time. */
+  /**
+   * Copies these files into the state, and restores their links. A file that is in use stays, and is saved again each
+   * time.
+   */
   #save(paths: string[], pids: () => number[]): void {
     if (paths.length === 0) return
     const held = listHeldPaths(pids())
     // All are read first, because a link that was renamed to a backup still leads to the file that is saved next.
     const read = (place: string) => (fs.existsSync(place) ? fs.readFileSync(place) : null)
     for (const [path, content] of paths.map((each) => [each, read(this.#placeOf(each))] as const)) {
-      const [place, target] = [this.#placeOf(path), join(this.#stateDir, path)]
+      const place = this.#placeOf(path)
+      const target = join(this.#stateDir, path)
       if (content !== null && read(target)?.equals(content) !== true) {
         // The program has replaced the file, so a descriptor or a mapping of the old one must keep the old content.
         if (fs.existsSync(target) && held?.includes(fs.realpathSync(target))) fs.rmSync(target)
@@ -279,7 +309,8 @@ export class Mirror {
   }
 
   #copy(path: string, kind: Kind): void {
-    const [from, to] = [join(this.#source, path), this.#placeOf(path)]
+    const from = join(this.#source, path)
+    const to = this.#placeOf(path)
     if (kind === 'folder') fs.mkdirSync(to)
     else if (kind === 'shared') fs.symlinkSync(from, to)
     else if (kind === 'link') fs.symlinkSync(fs.readlinkSync(from).replace(`${FIRST_DATA}/`, ''), to)
@@ -290,7 +321,10 @@ export class Mirror {
     }
   }
 
-  /** Packages that hold no data are most of a program, and are shared with bin/. A folder comes before its content. */
+  /**
+   * Lists what the mirror needs, each folder before its content. Installed packages are most of a program, so those
+   * that hold no data are `shared`: linked to bin/ instead of copied.
+   */
   #listCode(): { path: string; kind: Kind; size: number }[] {
     const inner = this.#data.map(innerPathOf)
     const entries: { path: string; kind: Kind; size: number }[] = []
@@ -306,7 +340,7 @@ export class Mirror {
         if (inner.includes(path) || path === FIRST_DATA) continue
         const stats = toData.includes(name) ? null : fs.lstatSync(join(this.#source, path))
         const isShared = stats !== null && !this.#isSurvey && (name === 'node_modules' || packages.includes(name))
-        const kind = isShared ? 'shared' : stats?.isSymbolicLink() ? 'link' : stats?.isFile() ? 'file' : 'folder'
+        const kind = isShared ? 'shared' : kindOf(stats)
         entries.push({ path, kind, size: kind === 'file' ? Number(stats?.size) : 0 })
         if (kind === 'folder') folders.push(path)
       }
@@ -316,6 +350,12 @@ export class Mirror {
 }
 
 type Kind = 'folder' | 'file' | 'link' | 'shared'
+
+/** @param stats null for a folder on the way to a data path, which bin/ may lack */
+function kindOf(stats: fs.Stats | null): Kind {
+  if (stats?.isSymbolicLink()) return 'link'
+  return stats?.isFile() ? 'file' : 'folder'
+}
 
 export const describeStray = (path: string): string =>
   `the program wrote ${path}, which contract.json does not name in "data"`

@@ -1,6 +1,10 @@
-/** The adapter's command line: `hp-adapter.mjs <name> [key=value...] -- <program> [argument...]`. */
+/**
+ * The adapter's options and its command line: `hp-adapter.mjs <name> [key=value...] -- <program> [argument...]`. The
+ * hp-p2p commands validate the options of contract.json here and encode them as arguments, and main.ts parses them
+ * again.
+ */
 import { DATA_PATHS_MAX, isDataPath } from './data.js'
-import { findPatternDoubt, isPathPattern, WRITING_PATHS_MAX } from './http/writing-paths.js'
+import { checkPatternIntent, isPathPattern, WRITING_PATHS_MAX } from './http/writing-paths.js'
 
 export const ADAPTER_NAMES = ['stdio', 'http'] as const
 export type AdapterName = (typeof ADAPTER_NAMES)[number]
@@ -15,11 +19,11 @@ export interface AdapterOptions {
   requests: number
   /** stdio: standard error is part of answers and refusals. */
   stderr: boolean
-  /** http: a reader starts its server anew for each state, also if only SQLite databases have changed. */
+  /** http: the read server restarts whenever the state changes, even if only SQLite databases have changed. */
   restart: boolean
   /** The milliseconds to wait for a program that saves by a timer. Without it, the adapter guesses. */
   linger?: number
-  /** http: the server is stopped in order after each ledger with requests. */
+  /** http: the server is shut down gracefully after each ledger that had requests. */
   shutdown?: boolean
   /** With false, the program sees each machine's own clock and random bytes. */
   world?: boolean
@@ -83,11 +87,11 @@ export function describeIdleOptions(name: AdapterName | null, options: Partial<A
   const ignored = keys
     .filter((key) => (READ_ONLY_BY[key] ?? name) !== name)
     .map((key) => `"${key}" in "adapteroptions" has no effect with the ${name} adapter: remove it`)
-  const doubts = (options.writes ?? []).flatMap((pattern) => {
-    const doubt = findPatternDoubt(pattern)
-    return doubt === null ? [] : `${JSON.stringify(pattern)} in "writes" may never match, because ${doubt}`
+  const unlikely = (options.writes ?? []).flatMap((pattern) => {
+    const reason = checkPatternIntent(pattern)
+    return reason === null ? [] : `${JSON.stringify(pattern)} in "writes" may never match, because ${reason}`
   })
-  return [...ignored, ...doubts]
+  return [...ignored, ...unlikely]
 }
 
 export function toArguments({
@@ -100,7 +104,7 @@ export function toArguments({
   return [name, ...lists, ...pairs.sort(), '--', ...words]
 }
 
-/** The reverse of `toArguments`. Returns null for anything that it cannot have made. */
+/** The inverse of `toArguments`. Returns null for arguments that it cannot have produced. */
 export function parseArguments([given, ...rest]: readonly string[]): AdaptedCommand | null {
   const name = ADAPTER_NAMES.find((each) => each === given)
   const end = rest.indexOf('--')

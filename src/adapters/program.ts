@@ -1,4 +1,8 @@
-/** Starts the adapted program. It works in the state, so the files that it makes by relative names are replicated. */
+/**
+ * Spawns the adapted program for both adapters, with its resource limits and environment. Its working directory is the
+ * state, so the files that it creates under relative names are replicated. This file also has the adapters' two ways
+ * to report trouble: failing the ledger, and warning the operator.
+ */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { basename, isAbsolute, join, resolve } from 'node:path'
@@ -6,7 +10,10 @@ import { ADAPTER_FILE } from './options.js'
 import { wasiVariables } from './wasi.js'
 import { world } from './world.js'
 
-/** The adapter's own share of the memory limit. A program that wants the rest too then fails alone. */
+/**
+ * The part of the memory limit that is reserved for the adapter, so that a greedy program fails without taking the
+ * adapter with it.
+ */
 const OWN_KIB = 192 * 1024
 
 export interface Start extends Pick<SpawnOptions, 'stdio' | 'detached'> {
@@ -15,7 +22,7 @@ export interface Start extends Pick<SpawnOptions, 'stdio' | 'detached'> {
   /** The mirror of bin/, if the program has data beside its code. */
   bin?: string | undefined
   env: Record<string, string>
-  /** Set for a run that serves one request, and ends. */
+  /** A limit on CPU time. It is set only for a run that serves one request and exits. */
   cpuSeconds?: number
 }
 
@@ -25,13 +32,19 @@ function findMemoryKib(): number | null {
   return kib >= 3 * OWN_KIB ? Math.floor(kib - OWN_KIB) : null
 }
 
-/** A relative path is the same on all nodes, should the program print it. It fails only where the state is a link. */
+/**
+ * Returns the path of bin/ as seen from the state. A relative path is preferred, because it is the same on all nodes if
+ * the program prints it. It does not work where the state is a symbolic link.
+ */
 export function findBin(stateDir: string): string {
   const beside = `${stateDir}/../bin`
   return existsSync(beside) && realpathSync.native(beside) === realpathSync.native('bin') ? '../bin' : resolve('bin')
 }
 
-/** Spells a path of the contract directory as it is seen from the state. The path may follow the `=` of an option or a setting. */
+/**
+ * Rewrites an argument that begins with `bin/` or `state/` so that it works from within the state. The path may follow
+ * the `=` of an option or a setting.
+ */
 export function relocate(word: string, bin: string): string {
   return word.replace(/^([\w.-]+=)?(?:\.\/)?(bin|state)(?=\/)/, (_, option = '', folder) =>
     folder === 'bin' ? option + bin : `${option}.`
@@ -75,11 +88,11 @@ export function signalQuietly(pid: number, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal)
   } catch {
-    // It has ended by itself.
+    // The process has already exited.
   }
 }
 
-/** Ends the execution without a result, so that the node undoes the whole ledger. */
+/** Exits without a result, so that the node undoes the whole ledger. */
 export function failLedger(reason: string): never {
   console.error(`[adapter] The ledger fails: ${reason}`)
   process.exit(1)
@@ -87,7 +100,10 @@ export function failLedger(reason: string): never {
 
 const warnings = new Set<string>()
 
-/** The node copies such lines into its own log. It reads only the end of what was printed, so they wait for `flushWarnings`. */
+/**
+ * Queues a warning, which the node copies into its own log. The node reads only the tail of standard error, so warnings
+ * are printed last, by `flushWarnings`.
+ */
 export function warnOperator(text: string): void {
   warnings.add(text)
 }

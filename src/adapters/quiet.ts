@@ -1,10 +1,18 @@
-/** Finds out when a program has done all that a request has set off, whatever its language. */
+/**
+ * Waits for the adapted program's processes to become idle, to exit, or to pause.
+ *
+ * A program may go on working after it has responded, and its writes must be complete before the ledger ends. So the
+ * adapter polls the scheduler's state of its threads, which works for any language. The program is quiet when two
+ * successive polls show every thread asleep, and none has run in between.
+ */
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises'
 import { isAlive, listThreads, type Thread } from './http/machine.js'
 import { signalQuietly } from './program.js'
 
-/** Most programs are quiet within microseconds, and a timer takes a millisecond. */
-const QUICK_LOOKS = 3
+/**
+ * The first polls use no timer, because most programs are quiet within microseconds and a timer takes a millisecond.
+ */
+const QUICK_POLLS = 3
 /** The JVM compiles in the background for many seconds after its start. */
 const NEVER_WRITES = /CompilerThre/
 
@@ -16,32 +24,32 @@ export class Quiet {
   constructor(private readonly pids: () => number[]) {}
 
   /**
-   * Waits until all threads sleep, and none has run between two looks. No work is then on its way from one thread to
+   * Waits until all threads sleep, and none has run between two polls. No work is then on its way from one thread to
    * another. Returns false if that has not happened in time.
    *
-   * @param holdMs lies between the two looks, for work that waits for a very short timer
+   * @param holdMs the pause between the first two polls, which catches work that waits for a very short timer
    */
   async wait(limitMs: number, holdMs = 0): Promise<boolean> {
     const endMs = performance.now() + limitMs
-    const busyLooks = new Map<string, number>()
-    let before = this.#look()
-    for (let look = 1; ; look++) {
-      if (holdMs > 0 || look > QUICK_LOOKS) await delay(Math.max(1, holdMs))
+    const busyPolls = new Map<string, number>()
+    let before = this.#sample()
+    for (let poll = 1; ; poll++) {
+      if (holdMs > 0 || poll > QUICK_POLLS) await delay(Math.max(1, holdMs))
       else await nextTurn()
-      const now = this.#look()
+      const now = this.#sample()
       const busy = [...now].filter(([id, { isBusy, runs }]) => isBusy || before.get(id)?.runs !== runs)
       if (busy.length === 0 && now.size === before.size) return true
-      for (const [id] of busy) busyLooks.set(id, (busyLooks.get(id) ?? 0) + 1)
+      for (const [id] of busy) busyPolls.set(id, (busyPolls.get(id) ?? 0) + 1)
       before = now
       // A thread that wakes often, as a runtime's monitor does, would never sleep through the hold.
       holdMs = 0
       if (performance.now() < endMs) continue
-      for (const [id, count] of busyLooks) if (look > QUICK_LOOKS && count > look / 2) this.#restless.add(id)
+      for (const [id, count] of busyPolls) if (poll > QUICK_POLLS && count > poll / 2) this.#restless.add(id)
       return false
     }
   }
 
-  #look(): Map<string, Thread> {
+  #sample(): Map<string, Thread> {
     const threads = listThreads(this.pids()).filter(
       ({ id, name }) => !this.#restless.has(id) && !NEVER_WRITES.test(name)
     )
@@ -60,7 +68,7 @@ export async function awaitEnd(pids: () => number[], limitMs: number): Promise<b
 }
 
 /**
- * Ends processes, and waits until they can write no more. With a grace they get SIGTERM first, so that they can save.
+ * Kills processes, and waits until they are gone. With a grace period they get SIGTERM first, so that they can save.
  * Returns false if one had to be killed.
  */
 export async function endProcesses(pids: () => number[], graceMs: number): Promise<boolean> {
@@ -73,12 +81,12 @@ export async function endProcesses(pids: () => number[], graceMs: number): Promi
   return false
 }
 
-/** Runs `work` while the processes stand still. */
+/** Pauses the processes with SIGSTOP, runs `work`, and lets them continue. */
 export async function whileStopped<Result>(pids: number[], work: () => Result): Promise<Result> {
   for (const pid of pids) signalQuietly(pid, 'SIGSTOP')
   try {
-    for (let look = 0; !listThreads(pids).every(({ isStopped }) => isStopped); look++) {
-      await (look < QUICK_LOOKS ? nextTurn() : delay(1))
+    for (let poll = 0; !listThreads(pids).every(({ isStopped }) => isStopped); poll++) {
+      await (poll < QUICK_POLLS ? nextTurn() : delay(1))
       // The node continues all processes when an execution begins.
       for (const pid of pids) signalQuietly(pid, 'SIGSTOP')
     }

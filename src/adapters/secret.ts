@@ -1,4 +1,4 @@
-/** Seeds that all nodes agree on and no user can foresee. protocols/adapters.md specifies them. */
+/** Seeds that all nodes agree on and no user can foresee. protocols/agreed-world.md specifies them. */
 import { createHmac } from 'node:crypto'
 
 /** Derives 32 bytes from a ledger's secret. They reveal neither the secret nor the seed of another label. */

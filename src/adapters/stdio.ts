@@ -1,4 +1,8 @@
-/** The stdio adapter: one run of the program for each message. */
+/**
+ * The stdio adapter runs the program once for each message, in the manner of CGI. The message is its standard input,
+ * and its standard output is the answer. A run that fails or times out becomes a refusal, and whatever it has written
+ * is undone (see undo-request.ts).
+ */
 import { isUtf8 } from 'node:buffer'
 import { type Ledger, Refusal, type Request } from '../sdk/contract.js'
 import { ANSWER_BYTES_MAX, LedgerBudget, NO_ROOM, toAnswer } from './budget.js'
@@ -17,7 +21,7 @@ import { world } from './world.js'
 
 const ERROR_BYTES_MAX = 4096
 const LF = 0x0a
-/** A run that has lost its adapter ends at this multiple of its timeout, in CPU time. */
+/** The limit on CPU time, as a multiple of the timeout. It kills a run whose adapter has died. */
 const ORPHAN_FACTOR = 16
 /** Without the option `linger`, a request waits this long for the processes that its program has left behind. */
 const LEFTOVERS_MS = 1000
@@ -33,7 +37,7 @@ interface Run {
   stderr: Buffer
   /** Null if the program has exited with 0. */
   failure: string | null
-  /** Set if the adapter has ended the program, at a moment that differs between nodes. */
+  /** Why the adapter has killed the program, if it has. The output up to that moment differs between nodes. */
   cut: 'time' | 'size' | null
 }
 
@@ -49,7 +53,9 @@ const withoutLineEnd = (bytes: Buffer): Buffer => (bytes.at(-1) === LF && isUtf8
 const withLineEnd = (bytes: Buffer): Buffer =>
   bytes.at(-1) !== LF && isUtf8(bytes) ? Buffer.concat([bytes, Buffer.of(LF)]) : bytes
 
-/** A daemon leaves its process group. Only a sandbox shows where it has gone. */
+/**
+ * Lists the processes that a run has left behind. A daemon leaves its process group, and is found only in a sandbox.
+ */
 const listLeftovers = (group: number): number[] => (IS_SANDBOXED ? listSandboxed().filter(isAlive) : listGroup(group))
 
 export class StdioAdapter {
@@ -58,7 +64,10 @@ export class StdioAdapter {
   readonly #stateDir: string
   #mirror: Mirror | undefined
   #budget: LedgerBudget | null = null
-  /** Once a request of the ledger has failed, it pays to wait a moment before each, to tell its writes from earlier ones. */
+  /**
+   * True once a request of this ledger has failed. Each later one then waits for a tick of the file clock, so that its
+   * writes can be told from earlier ones.
+   */
   #hasFailure = false
   /** The node starts the adapter of a newly deployed program with this variable. */
   #isOnTrial = process.env.HP_TRIAL === '1'
@@ -139,7 +148,7 @@ export class StdioAdapter {
     )
   }
 
-  /** The program leads a process group, which ends with it. */
+  /** Runs the program as the leader of a new process group, and leaves no process of that group behind. */
   #run(input: Buffer, env: Record<string, string>): Promise<Run> {
     const { timeout } = this.#options
     const cpuSeconds = ORPHAN_FACTOR * timeout
@@ -154,7 +163,8 @@ export class StdioAdapter {
     const endMs = performance.now() + timeout * 1000
     const killGroup = (): unknown => child.pid !== undefined && signalQuietly(-child.pid, 'SIGKILL')
     const stdout: Buffer[] = []
-    let [stdoutBytes, stderr] = [0, Buffer.alloc(0)]
+    let stdoutBytes = 0
+    let stderr = Buffer.alloc(0)
     let cut: Pick<Run, 'cut' | 'failure'> | null = null
     const stop = (why: Run['cut'], failure: string): void => {
       cut ??= { cut: why, failure }

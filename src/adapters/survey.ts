@@ -1,4 +1,7 @@
-/** What an adapter finds out for `check`, in a run in which the program may write beside its code. */
+/**
+ * The result of a survey: a run for `hp-p2p check` in which the adapter lets the program write beside its code, and
+ * records where and when it writes. `check` derives its advice on `data`, `linger` and `shutdown` from it.
+ */
 import { writeFileSync } from 'node:fs'
 
 export interface Survey {

@@ -1,4 +1,9 @@
-/** Has the node take back what a failed request has written. protocols/retries.md specifies it. */
+/**
+ * Undoes the writes of one failed request, with the node's help. The adapter cannot roll files back itself. It sends
+ * the node an `undo` frame with a note that describes the failure. The node kills the contract, restores the state and
+ * executes the ledger again. In that run the adapter finds its note, and answers with the failure instead of running
+ * the request. protocols/retries.md is the specification.
+ */
 import { writeFileSync } from 'node:fs'
 import { marks } from '../sdk/node/marks.js'
 import { flushWarnings } from './program.js'
@@ -8,7 +13,7 @@ const TO_NODE = 4
 
 export const CANNOT_UNDO = 'and nodes before wire version 7 cannot undo its writes alone'
 
-/** The adapters' way to the node's retries. */
+/** The adapters' interface to this mechanism. */
 export const retries = {
   /** False in a network that is below wire version 7. */
   get areOffered(): boolean {
@@ -22,7 +27,7 @@ export const retries = {
     return found && (JSON.parse(Buffer.from(found.note, 'base64').toString()) as Note)
   },
 
-  /** The node ends all processes, rolls the state back, and runs the execution again. */
+  /** Asks the node to undo the current request. It never resolves, because the node kills this process. */
   undo(note: object): Promise<never> {
     // A late write of an earlier ledger is taken back too, and the operator must hear of it.
     flushWarnings()

@@ -21,7 +21,7 @@ import { INDEX_HEAD_BYTES, INDEX_VERSION } from '../sdk/node/committed-pages.js'
 export const INDEX_BYTES = 32_768
 
 const OFFSET = { isInit: 12, pageSize: 14, pageCount: 20, salts: 32, checksum: 40, readMarks: 100 }
-/** Of the eight bytes of the two salts. */
+/** A generation takes this many of the eight bytes of the two salts. */
 export const GENERATION_BYTES = 6
 const READ_MARKS = 5
 const READ_MARK_NOT_USED = 0xffff_ffff

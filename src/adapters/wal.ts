@@ -1,6 +1,13 @@
 /**
- * Moves SQLite's write-ahead logs into their databases. A log holds random salts, so it differs on each node, and the pages
- * in it do not. The format is that of sqlite.org/fileformat2.html, section 4.
+ * Checkpoints SQLite's write-ahead logs (the `-wal` files) without SQLite. A log holds random salts, so its bytes
+ * differ between nodes although its pages are equal. The adapters therefore move the committed pages into the database
+ * before the node hashes the state.
+ *
+ * There are two ways. `checkpoint` needs the database to be closed, and removes the log. `checkpointInPlace` works
+ * under a paused server whose locks allow it, and leaves an index that makes every connection drop its page cache (see
+ * wal-index.ts).
+ *
+ * The log's format is that of sqlite.org/fileformat2.html, section 4.
  */
 import * as fs from 'node:fs'
 import {
@@ -37,13 +44,15 @@ export class UnreadableLog extends Error {}
 /** Counts the frames that SQLite would recover after a crash. `isAll` is false if a commit follows that it would drop. */
 function countValidFrames(log: Buffer): { frames: number; isAll: boolean } {
   if (log.length <= LOG_HEAD_BYTES) return { frames: 0, isAll: true }
-  const [magic, pageBytes] = [log.readUInt32BE(0), pageBytesOf(log)]
+  const magic = log.readUInt32BE(0)
+  const pageBytes = pageBytesOf(log)
   const isBigEndian = magic % 2 === 1
   let sum = updateChecksum([0, 0], log.subarray(0, 24), isBigEndian)
   const isSumAt = (at: number) => sum[0] === log.readUInt32BE(at) && sum[1] === log.readUInt32BE(at + 4)
   if (magic >>> 1 !== MAGIC >>> 1 || pageBytes === null || !isSumAt(24)) return { frames: 0, isAll: false }
   const step = FRAME_HEAD_BYTES + pageBytes
-  let [frames, isSound] = [0, true]
+  let frames = 0
+  let isSound = true
   for (let at = LOG_HEAD_BYTES, count = 1; at + step <= log.length; at += step, count++) {
     const salt = log.readBigUInt64BE(at + 8)
     // Frames with other salts are left from an earlier use of the file.
@@ -65,9 +74,10 @@ function countValidFrames(log: Buffer): { frames: number; isAll: boolean } {
  * @throws UnreadableLog
  */
 export function readCommitted(log: Buffer, index: Buffer = Buffer.alloc(0)): Committed | null {
-  const [summed, indexed] = [countValidFrames(log), countIndexedFrames(log, index) ?? 0]
-  if (indexed > 0 && indexed >= summed.frames) return collectPages(log, indexed)
-  if (summed.isAll) return collectPages(log, summed.frames)
+  const valid = countValidFrames(log)
+  const indexed = countIndexedFrames(log, index) ?? 0
+  if (indexed > 0 && indexed >= valid.frames) return collectPages(log, indexed)
+  if (valid.isAll) return collectPages(log, valid.frames)
   throw new UnreadableLog(
     'a write-ahead log of SQLite has commits with wrong checksums: use SQLite 3.50.2 or later, or no exclusive locking mode'
   )
@@ -184,7 +194,10 @@ export function canCheckpoint(open: OpenFile[], database: string): boolean {
   return locksOn(open, `${real}-shm`).length > 0 && sizeOf(`${real}-shm`) === INDEX_BYTES
 }
 
-/** Drops the log's content, and begins a generation of its index. Both files stay the ones that a server has open. */
+/**
+ * Empties the log, and writes an index with this generation. Both files keep their inodes, since a server may have them
+ * open.
+ */
 export function resetLog(database: string, generation: number): void {
   fs.writeFileSync(`${database}-wal`, '')
   const fd = fs.openSync(`${database}-shm`, fs.constants.O_RDWR | fs.constants.O_CREAT)
@@ -209,7 +222,10 @@ function resetChangeCounter(database: string): void {
   fs.writeFileSync(database, header, { flag: 'r+' })
 }
 
-/** Does what `PRAGMA wal_checkpoint(TRUNCATE)` does. A server may have the database open, if it stands still and `canCheckpoint`. */
+/**
+ * Does what `PRAGMA wal_checkpoint(TRUNCATE)` does. A server may have the database open, if it is paused and
+ * `canCheckpoint` is true.
+ */
 export function checkpointInPlace(database: string, generation: number): void {
   if (sizeOf(`${database}-wal`) !== undefined) applyLog(database)
   resetChangeCounter(database)

@@ -13,8 +13,9 @@ declare const WebAssembly: {
   ): Promise<{ instance: { exports: { memory: { buffer: ArrayBuffer } } } }>
 }
 
-const [SUCCESS, REALTIME] = [0, 0]
-/** Each look at a clock advances it, so that a module that waits for time to pass still ends. */
+const SUCCESS = 0
+const REALTIME = 0
+/** Each reading of a clock advances it by this much, so that a module that waits for time to pass still finishes. */
 const TICK_NS = 1000n
 
 /** The variables of the process that runs a module. The module itself sees only those that begin with HP_. */
@@ -28,7 +29,8 @@ export async function runWasi([file = '', ...args]: string[]): Promise<number> {
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => name.startsWith('HP_')))
   const wasi = new WASI({ version: 'preview1', args: [basename(file), ...args], env, preopens: { '/': '.' } })
   const view = (): DataView => new DataView(instance.exports.memory.buffer)
-  let [passedNs, draws] = [0n, 0]
+  let passedNs = 0n
+  let draws = 0
   // This is empty below wire version 7. Users can then foresee the bytes, but nothing else would agree.
   const secret = env.HP_READONLY === '1' ? randomBytes(32) : Buffer.from(process.env.WASI_SEED ?? '', 'hex')
 

@@ -1,21 +1,28 @@
 /**
- * The agreed world: the time and the random bytes that the program sees on all nodes. The node runs an adapter under a
- * tracer, and this tells the tracer of each moment. protocols/agreed-world.md specifies it.
+ * Gives the adapted program a deterministic clock and deterministic random bytes, which we call the agreed world.
+ *
+ * The node runs the adapter under a ptrace tracer (src/native/tracer), which answers the program's system calls for
+ * time and randomness. Before each request and each start of a server, this file sends the tracer a "moment": a time
+ * and a seed, both derived from the ledger and therefore equal on all nodes. protocols/agreed-world.md is the
+ * specification.
  */
 import { readdirSync, readlinkSync, writeSync } from 'node:fs'
 import { running } from '../sdk/node/ledger-secrets.js'
 import { deriveSeed } from './secret.js'
 
-/** A write at this offset is the order BEGIN_MOMENT of src/native/tracer/calls.h. */
+/** The tracer takes a write at this offset as the command BEGIN_MOMENT of src/native/tracer/calls.h. */
 const BEGIN_MOMENT = 0x1f6870 * 2 ** 32
 /** Only the agreed world has process ids above this. */
 export const PID_BASE = 5_000_000
 const TRACER_LINK = '/memfd:hp-tracer (deleted)'
-/** A request that waits for the wall clock sees it step after this long. */
+/** If a request waits for the wall clock to advance, the tracer steps the clock after this much real time. */
 const PATIENCE_MS = 1000
-/** A server's threads may poll while it starts, and a start takes seconds. */
+/** The same for a server's start, which takes seconds, and whose threads may poll the clock meanwhile. */
 const START_PATIENCE_MS = 10_000
-/** A server's start comes just before its first request, which thus has the same time whether a start was needed or not. */
+/**
+ * A server's start is dated this long before its first request. That request thus has the same time whether or not a
+ * start was needed.
+ */
 const START_LEAD_NS = 1000n
 const VARIABLES = {
   TZ: 'UTC',
@@ -45,7 +52,7 @@ class TracedWorld {
   /** How many requests the program has got in this ledger. */
   #requests = 0
 
-  /** Lets every program run outside the world. */
+  /** Turns the agreed world off, for the option `world: false`. */
   leave(): void {
     this.#tracer = null
   }
@@ -69,9 +76,12 @@ class TracedWorld {
   #begin(isStart: boolean, isRequest: boolean): boolean {
     const { facts } = running
     if (this.#tracer === null || facts?.secret === undefined || facts.timems === undefined) return false
-    if (facts !== this.#facts) [this.#facts, this.#requests] = [facts, 0]
+    if (facts !== this.#facts) {
+      this.#facts = facts
+      this.#requests = 0
+    }
     const number = isRequest ? this.#requests++ : this.#requests
-    // Programs seed generators and make names of the microseconds, which a ledger's time lacks.
+    // A ledger's time has no microseconds, but programs use them to seed generators and to make unique names.
     const microseconds = deriveSeed(facts.secret, `time ${number}`).readUInt32BE() % 1000
     const timeNs = toNs(facts.timems + number) + (isRequest ? BigInt(1000 * microseconds) : -START_LEAD_NS)
     const numbers = BigInt64Array.of(timeNs, toNs(isRequest ? PATIENCE_MS : START_PATIENCE_MS), BigInt(isStart))

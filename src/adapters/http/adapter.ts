@@ -1,4 +1,8 @@
-/** The http adapter: a resident web server gets each message as a request. */
+/**
+ * The http adapter runs an unmodified web server as a contract. Each message is an HTTP request, and its answer is the
+ * server's response. This file parses the message, adds the ledger's headers, and routes it. Requests in a ledger go
+ * to a server that works on the state (writer.ts), and reads go to one that works on a copy (reader.ts).
+ */
 import { rmSync } from 'node:fs'
 import { type Ledger, Refusal, type Request } from '../../sdk/contract.js'
 import { running } from '../../sdk/node/ledger-secrets.js'
@@ -31,7 +35,10 @@ function readRequest(bytes: Buffer): HttpRequest {
   }
 }
 
-/** Without a sandbox, a reader works in its replica's folder, which the node removes with all that is in it. */
+/**
+ * Chooses the folder for a read server's copy of the state. Without a sandbox, that is inside the working directory,
+ * which the node cleans up.
+ */
 const placeCopy = (folder: string): string => (isWritable('.') ? 'adapter-copy' : `${folder}/copy`)
 
 export class HttpAdapter {

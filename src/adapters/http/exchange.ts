@@ -1,3 +1,7 @@
+/**
+ * The adapter's HTTP client: sends one request to the adapted server, and collects the whole response within limits on
+ * time and size.
+ */
 import { request as sendRequest } from 'node:http'
 import { connect, type NetConnectOpts } from 'node:net'
 import { HEAD_BYTES_MAX, type HttpRequest, type HttpResponse, pairUp, RESPONSE_BYTES_MAX } from './message.js'
@@ -5,7 +9,10 @@ import { HEAD_BYTES_MAX, type HttpRequest, type HttpResponse, pairUp, RESPONSE_B
 /** Why there is no response: the server broke off, or took too long, or sent too much. */
 export type Miss = 'broken' | 'time' | 'size'
 
-/** A server closes the connection when its handler has ended, which may be a little after the response. */
+/**
+ * How long to wait after the response for the server to close the connection, which shows that its handler has
+ * returned.
+ */
 const CLOSE_WAIT_MS = 100
 
 /** Sends one request on a connection of its own, so that no byte of one exchange can become part of another. */

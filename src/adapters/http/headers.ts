@@ -1,18 +1,26 @@
-/** What the server may learn of a request, and what the nodes can agree on in its response. */
+/**
+ * Filters the headers that pass between callers and the adapted server. A request loses those by which a caller could
+ * forge its identity or origin. A response loses those that differ between nodes, such as Date, because the nodes must
+ * agree on its bytes.
+ */
 import { type Header, isOfConnection } from './message.js'
 
 /**
- * Only the adapter says who calls, and no caller says where from. WSGI and CGI read an underscore as a hyphen, and PHP a
- * dot too, so a name may have neither. Compressed bytes differ between versions of zlib.
+ * Callers may not set the headers that state their identity or address. WSGI and CGI read an underscore as a hyphen,
+ * and PHP a dot too, so a name may have neither. Accept-Encoding is dropped because compressed bytes differ between
+ * versions of zlib.
  */
 const NOT_FROM_CALLERS = /^(hp-|x-forwarded-)|^(forwarded|x-real-ip|proxy|accept-encoding)$|[^a-z0-9-]/
-/** Proxies add these. They differ between the attempts of one request, which would then run again, or name its caller. */
+/**
+ * Proxies add these. Some differ between the attempts of one request, which would then run twice, and some reveal the
+ * caller.
+ */
 const OF_PROXIES =
   /^(cf-|x-envoy-|x-b3-)|^(via|cdn-loop|x-request-id|traceparent|tracestate|x-amzn-trace-id|x-cloud-trace-context|true-client-ip|x-client-ip|x-original-forwarded-for)$/
-/** These tell of one node's clock or software. */
+/** These response headers depend on one node's clock or software. */
 const OF_ONE_NODE =
   /^(date|server|last-modified|age|server-timing|x-runtime|x-response-time|x-process-time|x-request-id|hp-adapter)$/
-/** A tag of SHA-1's length or more. Shorter ones are often hashes of a file's time. */
+/** An ETag that is long enough to be a hash of the content. Shorter ones are often derived from a file's time. */
 const DIGEST = /^"[0-9a-f]{40,}"$/i
 
 /** The node adds this for a caller who came over TLS. Like `Host`, it is the sender's word, and proves nothing. */
@@ -32,14 +40,20 @@ export function headersForServer(given: Header[], agreed: Header[]): Header[] {
   return [['host', hostOf(given)], ...kept, ...scheme, ...agreed]
 }
 
-/** Browsers prefer Max-Age, and frameworks add Expires from their own clock. */
+/**
+ * Drops a cookie's Expires if it also has Max-Age. Browsers prefer Max-Age, and Expires comes from the node's own
+ * clock.
+ */
 function withoutExpiry(cookie: string): string {
   const [pair = '', ...attributes] = cookie.split(';')
   if (!attributes.some((each) => /^\s*max-age=/i.test(each))) return cookie
   return [pair, ...attributes.filter((each) => !/^\s*expires=/i.test(each))].join(';')
 }
 
-/** Many servers do not heed that their caller came over TLS. A path that begins with two slashes names a host. */
+/**
+ * Turns a redirect to `http://host/path` into `/path`, because many servers ignore that their caller came over TLS. A
+ * path that begins with two slashes would name a host, and is left alone.
+ */
 function toRelative(location: string, host: string): string {
   const origin = `http://${host}`
   return location.startsWith(origin) && /^\/(?![/\\\t])/.test(location.slice(origin.length))

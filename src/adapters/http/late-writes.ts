@@ -1,4 +1,12 @@
-/** Waits for what a server saves by a timer, after it has responded and gone quiet. */
+/**
+ * Handles late writes: data that a server saves by a timer, after it has responded and gone quiet. Such a write must
+ * happen before the ledger ends, or it can be lost or differ between nodes.
+ *
+ * The option `linger` sets a fixed wait. Without it, the adapter guesses. A request is traceless if it has an unsafe
+ * method and succeeds, but has written nothing. After such a request, the end of the ledger waits for a second. If two
+ * such waits on a route see no write, the adapter stops waiting on that route until it restarts. Once it has seen a
+ * late write, it waits in every ledger that has a successful unsafe request.
+ */
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileClock } from '../changes.js'
 import type { AdapterOptions } from '../options.js'
@@ -7,7 +15,7 @@ import { type HttpRequest, isSafe } from './message.js'
 
 /** Without the option `linger`, a ledger waits this long if a request was acknowledged and has written nothing. */
 const GUESS_MS = 1000
-/** Searches and queries write nothing either. So the adapter waits in vain only this often, for one route and for all. */
+/** Searches by POST write nothing either. These are the limits on fruitless waits, for one route and in total. */
 const IN_VAIN_MAX = { route: 2, all: 16 }
 /** `check` waits this long, to find the timers that the guess would miss. */
 const SURVEY_MS = 5000
@@ -46,7 +54,7 @@ export class LateWrites {
     return this.#traceless.size > 0
   }
 
-  /** Hears of a response, once the server is quiet. */
+  /** Records a response. Call it once the server is quiet. */
   noteResponse({ method, target }: HttpRequest, status: number, beganNs: bigint): void {
     if (isSafe(method) || status >= 400) return
     this.#hasAcknowledged = true
@@ -82,7 +90,7 @@ export class LateWrites {
     this.#traceless.clear()
   }
 
-  /** Tells of a write that has come after its ledger was over. */
+  /** Warns of a write that came after its ledger had ended. */
   noteOverdue(path: string, when: string): void {
     this.#savesLate = true
     warnOperator(`the server wrote ${path} ${when}. Such a write can be lost, or make the nodes differ: ${REMEDY}`)
@@ -90,11 +98,13 @@ export class LateWrites {
 
   async #watch(waitMs: number): Promise<LateWrite | null> {
     const startMs = performance.now()
-    let [sinceNs, late] = [fileClock() + 1n, null as LateWrite | null]
+    let sinceNs = fileClock() + 1n
+    let late: LateWrite | null = null
     while (performance.now() - startMs < waitMs) {
       await delay(POLL_MS)
       await this.writes.collect()
-      const [nowNs, path] = [fileClock(), this.writes.findSince(sinceNs)]
+      const nowNs = fileClock()
+      const path = this.writes.findSince(sinceNs)
       if (path !== null) late = { path, afterMs: Math.round(performance.now() - startMs) }
       sinceNs = nowNs
     }

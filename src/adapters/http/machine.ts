@@ -1,4 +1,8 @@
-/** What the adapter finds out about its surroundings and its server's processes. */
+/**
+ * Inspects the operating system for both adapters: whether they run in the node's sandbox, and the program's
+ * processes, threads, open files, locks and listening ports. It reads /proc, and falls back on `ps` where there is
+ * none.
+ */
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 
@@ -10,7 +14,7 @@ const FIXED_FOLDER = '/tmp/hp-adapter'
 const HAS_PROC = fs.existsSync('/proc/self/stat')
 const HAS_CHILDREN = fs.existsSync('/proc/thread-self/children')
 
-/** Processes end, and take their files with them, at any time. */
+/** Returns the fallback if reading fails, since a process and its entries in /proc can vanish at any time. */
 function orElse<T>(read: () => T, fallback: T): T {
   try {
     return read()
@@ -25,7 +29,10 @@ const listNames = (path: string): string[] => orElse(() => fs.readdirSync(path),
 /** True if nobody outside this contract can connect to its loopback. */
 export const hasOwnNetwork = (): boolean => readText('/etc/hosts') === OWN_HOSTS
 
-/** The sandbox has this link and this name. Its /tmp and its processes are new for each start of the adapter. */
+/**
+ * The sandbox is recognised by this link and this host name. Each start of the adapter gets a new /tmp and process
+ * table there.
+ */
 export const IS_SANDBOXED =
   orElse(() => fs.readlinkSync('/dev/shm'), '') === '/tmp' && readText('/proc/sys/kernel/hostname') === 'contract\n'
 
@@ -35,12 +42,12 @@ function statOf(pid: number | string): string[] {
   return text.slice(text.lastIndexOf(')') + 2).split(' ')
 }
 
-/** A zombie counts as ended, since it holds no file any more. */
+/** A zombie counts as dead, since it no longer holds any file. */
 export function isAlive(pid: number): boolean {
   return HAS_PROC ? !['', 'Z', 'X'].includes(statOf(pid)[0] ?? '') : orElse(() => process.kill(pid, 0), false)
 }
 
-/** Tells a process from a later one with the same id. */
+/** The start time of a process, which distinguishes it from a later one with the same id. */
 export const birthOf = (pid: number): string => statOf(pid)[19] ?? ''
 
 function listParents(): number[][] {
@@ -62,7 +69,8 @@ function listChildren(pid: number): number[] {
 
 /** Lists these processes and all that descend from them. */
 export function withDescendants(pids: number[]): number[] {
-  const [family, parents] = [new Set(pids), HAS_CHILDREN ? [] : listParents()]
+  const family = new Set(pids)
+  const parents = HAS_CHILDREN ? [] : listParents()
   for (const member of family) {
     for (const pid of HAS_CHILDREN ? listChildren(member) : []) family.add(pid)
     for (const [pid = 0, parent] of parents) if (parent === member) family.add(pid)
@@ -122,7 +130,7 @@ export interface OpenFile {
   locks(): string[]
 }
 
-/** Returns null where the system does not tell. */
+/** Lists the open descriptors of these processes. Returns null on a system without /proc. */
 export function listOpenFiles(pids: number[]): OpenFile[] | null {
   if (!HAS_PROC && pids.length > 0) return null
   return pids.flatMap((pid) =>
@@ -138,7 +146,7 @@ export function listOpenFiles(pids: number[]): OpenFile[] | null {
 
 /**
  * Lists the paths that these processes can still write through: open files, and shared mappings, which outlive their
- * descriptors. Returns null where the system does not tell.
+ * descriptors. Returns null on a system without /proc.
  */
 export function listHeldPaths(pids: number[]): string[] | null {
   const open = listOpenFiles(pids)
@@ -155,7 +163,7 @@ export interface TcpListener {
   port: number
 }
 
-/** Lists where these processes listen, the lowest port first. Only Linux tells. */
+/** Lists the TCP ports on which these processes listen, the lowest first. It finds none without /proc. */
 export function findTcpListeners(pids: number[]): TcpListener[] {
   const held = new Set(listOpenFiles(pids)?.map(({ path }) => path))
   return `${readText('/proc/net/tcp')}${readText('/proc/net/tcp6')}`
@@ -170,14 +178,15 @@ export function findTcpListeners(pids: number[]): TcpListener[] {
 }
 
 /**
- * Makes a folder that only this user can enter. Its path is short enough for a socket. The node ends an adapter with
- * SIGKILL, so without a sandbox each adapter removes the folders of ended ones.
+ * Makes a folder that only this user can enter. Its path is short enough for a socket. The node kills an adapter with
+ * SIGKILL, so without a sandbox each adapter removes the folders of dead ones.
  */
 export function makePrivateFolder(): string {
   // The program sees this path, so it is the same on all nodes where it can be.
   if (IS_SANDBOXED) return fs.mkdirSync(FIXED_FOLDER, { recursive: true, mode: 0o700 }) ?? FIXED_FOLDER
   for (const name of listNames('/tmp')) {
-    const [path, pid] = [`/tmp/${name}`, FOLDER.exec(name)?.[1]]
+    const path = `/tmp/${name}`
+    const pid = FOLDER.exec(name)?.[1]
     const isOwn = pid !== undefined && orElse(() => fs.lstatSync(path).uid === process.getuid?.(), false)
     if (isOwn && !isAlive(Number(pid))) orElse(() => fs.rmSync(path, { recursive: true }), undefined)
   }

@@ -26,12 +26,14 @@ export class HttpMessageError extends Error {
 
 /** This leaves room beside the largest head that the node's port takes. */
 export const HEAD_BYTES_MAX = 48 * 1024
-/** What a new node takes as an upload can be fetched again. */
+/** Large enough that an upload of the size that a new node accepts can be downloaded again. */
 export const RESPONSE_BYTES_MAX = 6 * 1024 * 1024
 const HEADERS_MAX = 100
-/** With this header, a reader asks to be asked again. */
+/** The read server sets this response header while it is starting. The node then repeats the read. */
 export const STARTING: Header = ['hp-adapter', 'starting']
-/** With this one, it asks that the read be sent through a ledger. */
+/**
+ * The read server sets this one for a path of the option `writes`. The node then sends the request through a ledger.
+ */
 export const WRITES: Header = ['hp-adapter', 'writes']
 
 /** The methods that IANA's registry marks as safe. They are reads, and all others go through a ledger. */
@@ -66,7 +68,8 @@ function lineAt(bytes: Buffer, start: number): { line: string; next: number } {
 /** Unlike `trim`, this leaves the byte A0, which ends letters of UTF-8. */
 function trimBlanks(text: string): string {
   const isBlank = (at: number) => text[at] === ' ' || text[at] === '\t'
-  let [start, end] = [0, text.length]
+  let start = 0
+  let end = text.length
   while (start < end && isBlank(start)) start++
   while (end > start && isBlank(end - 1)) end--
   return text.slice(start, end)
@@ -87,7 +90,7 @@ function readRest(bytes: Buffer, start: number): { headers: Header[]; body: Buff
   return { headers, body: bytes.subarray(at) }
 }
 
-/** A line that a person types has no headers, so its body's look decides its type. */
+/** The short form of a request has no headers, so the content type is guessed from the first byte of the body. */
 function guessType(body: Buffer): Header[] {
   if (body.length === 0) return []
   const isJson = body[0] === 0x7b || body[0] === 0x5b

@@ -1,10 +1,13 @@
+/**
+ * Source code that preloads.ts injects into a Node.js server, to make its random numbers equal on all nodes.
+ *
+ * In the agreed world (see ../world.ts), the system's random bytes are deterministic. But OpenSSL mixes memory
+ * addresses into its generator, and V8 is seeded from that, so their output agrees only between identical builds of
+ * Node.js. This code makes `node:crypto` and `Math.random` read /dev/urandom directly. Each original function of
+ * `node:crypto` still runs first, to check its arguments.
+ */
 import { PID_BASE } from '../world.js'
 
-/**
- * OpenSSL mixes addresses into its generator, and V8 is seeded from that, so their bytes agree only between equal builds. The
- * nodes of a network run different releases of Node.js. In the agreed world, a server therefore gets the system's bytes
- * directly. Each function of Node.js still runs first, and checks its arguments.
- */
 export const NODE_GENERATORS = `
 if (process.pid > ${PID_BASE}) {
   const crypto = require('node:crypto')

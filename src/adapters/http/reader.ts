@@ -1,3 +1,11 @@
+/**
+ * Serves reads, such as GET requests, outside of any ledger. The server runs on a private copy of the state
+ * (state-copy.ts), so whatever it writes is discarded.
+ *
+ * Before each read, the copy is brought up to date. If only SQLite databases have changed, they are refreshed while
+ * the server is paused, because SQLite notices such a change. After any other change the server restarts, because it
+ * may have cached the file.
+ */
 import { marks } from '../../sdk/node/marks.js'
 import { nextFileTime } from '../changes.js'
 import { Mirror } from '../mirror.js'
@@ -10,14 +18,16 @@ import { describeMiss, ownResponse, toMessage } from './responses.js'
 import { StartFailure, WebServer } from './server.js'
 import { StateCopy } from './state-copy.js'
 
-/** The node ends a slow read with all its processes. A slow server would never get through its start in one read. */
+/**
+ * How long one read waits for the server to start. The node kills a slow read with all its processes, so a slow start
+ * must be spread over several reads.
+ */
 const START_WAIT_MS = 3000
 /** The copy of a large state is made over several reads, for the same reason. */
 const COPY_WAIT_MS = 1500
 const SETTLE_MS = 500
 const KEEP = 'To keep such writes, add the path of its URL to "writes" in "adapteroptions" of contract.json.'
 
-/** Serves reads, from a server that works on a private copy of the state. */
 export class ReadServer {
   readonly #copy: StateCopy
   readonly #mirror: Mirror
@@ -63,22 +73,19 @@ export class ReadServer {
     return typeof result === 'string' ? ownResponse(...describeMiss(result, timeout)) : result
   }
 
-  /** Nothing that a reader's server would save is kept, so it gets no time for that. */
+  /** Kills the server without a grace period, since nothing that it would save is kept. */
   async stop(): Promise<void> {
     await this.#server?.kill()
     this.#server = null
   }
 
-  /**
-   * Takes back what the last read has written, and follows the state. A server may remember any file, so it starts anew
-   * when one changes. Only SQLite itself notices a changed database.
-   */
+  /** Discards what the last read has written and catches up with the state, by a refresh or by stopping the server. */
   async #follow(version: string): Promise<void> {
     if (this.#version !== version) this.#copy.look()
     this.#version = version
     const server = this.#server
     if (server === null) return
-    // A slow server would never get through its start if each write to a database began that anew.
+    // A server that is still starting is not restarted for a changed database, or a slow one might never finish.
     if (server.address === null) return this.#copy.findDatabases([]) === null ? await this.stop() : undefined
     await server.settle(SETTLE_MS)
     const writes = [...this.#copy.findWrites(), ...(this.#mirror.isChanged() ? ['its data'] : [])]
@@ -86,7 +93,7 @@ export class ReadServer {
     if (writes.length === 0 && !this.#copy.isBehind) return
     const databases = this.options.restart ? null : this.#copy.findDatabases(writes)
     if (databases === null || !(await this.#refresh(server.pids(), databases))) await this.stop()
-    // A further write must have another time than those that the copy has seen.
+    // Wait for a tick of the file clock, so that the next write gets a time that the copy has not seen.
     await nextFileTime()
   }
 

@@ -1,3 +1,7 @@
+/**
+ * Builds the answer to an HTTP message: either the server's response with its headers filtered, or the adapter's own
+ * error response.
+ */
 import type { Miss } from './exchange.js'
 import { agreeableHeaders, hostOf } from './headers.js'
 import {
@@ -21,7 +25,10 @@ export function describeMiss(miss: Miss, timeout: number): [status: number, text
   return [502, 'the server ended, or gave no valid response']
 }
 
-/** The response as all nodes can agree on it. One that the node's route would refuse is a miss already here. */
+/**
+ * Encodes the server's response in the form that all nodes can agree on. One that the node could not parse counts as
+ * `broken`.
+ */
 export function toMessage(response: HttpResponse | Miss, request: HttpRequest): Buffer | Miss {
   if (typeof response === 'string') return response
   const isRead = request.headers.some(([name]) => name === 'hp-readonly')

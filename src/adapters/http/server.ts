@@ -1,3 +1,7 @@
+/**
+ * Manages the processes of one run of the adapted web server: spawns it, finds out where it listens, waits until it is
+ * ready or quiet, and stops it. Both writer.ts and reader.ts use it.
+ */
 import type { ChildProcess } from 'node:child_process'
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { connect, type NetConnectOpts, type Socket } from 'node:net'
@@ -18,7 +22,9 @@ import { HEAD_BYTES_MAX } from './message.js'
 import { PRELOADS } from './preloads.js'
 
 const POLL_MS = 10
-/** A look at all processes costs more than a try of the socket. */
+/**
+ * Scanning the processes for TCP listeners costs more than checking for the socket, so only every fourth poll does it.
+ */
 const POLLS_PER_SEARCH = 4
 /** A request that has used up its time still gets this long to go quiet. */
 const SETTLE_MS_MIN = 500
@@ -31,13 +37,19 @@ const SHARED_NETWORK =
 /** The server will not serve. The message is the same on all nodes, and meant for users. */
 export class StartFailure extends Error {}
 
-/** One start of the web server. It stays in the contract's process group, so the node stops and ends it with the adapter. */
+/**
+ * One run of the web server. It stays in the contract's process group, so the node pauses and kills it with the
+ * adapter.
+ */
 export class WebServer {
   /** Null until it takes connections. */
   address: NetConnectOpts | null = null
   readonly #child: ChildProcess
   readonly #socketPath: string
-  /** Workers are remembered with their births, because a crash of their parent hides them. */
+  /**
+   * The start time of each known process of the server. Workers must be remembered, since they cannot be found once
+   * their parent has crashed.
+   */
   readonly #family = new Map<number, string>()
   readonly #quiet = new Quiet(() => this.pids())
   #exit: string | null = null
@@ -81,7 +93,7 @@ export class WebServer {
         throw new StartFailure(`the server ${this.#exit} before it listened: see the contract's log`)
       if (performance.now() >= endMs) return false
       if (this.#probe === null) this.#search(poll % POLLS_PER_SEARCH === 1)
-      // A start has a limit of its own, and is not the doing of the request that happens to come first.
+      // A start has its own time limit, and is not charged to the request that happens to come first.
       await marks.uncounted(delay(POLL_MS))
     }
     return true
@@ -120,7 +132,7 @@ export class WebServer {
     )
   }
 
-  /** Lets the server save and end by itself, and kills what is left after this time. Returns false if anything was. */
+  /** Sends SIGTERM, and kills what is left after the grace period. Returns false if a process had to be killed. */
   stop(graceMs: number): Promise<boolean> {
     return endProcesses(() => this.pids(), graceMs)
   }

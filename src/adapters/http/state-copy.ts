@@ -1,6 +1,17 @@
 /**
- * A reader's private view of the state. Many servers write when they start or open a database, so it is a copy. What has
- * no room is a link to the state itself, which cannot be written.
+ * A private, writable copy of the state for the server that serves reads (reader.ts). The state itself is read-only
+ * there, but many servers write when they start or open a database.
+ *
+ * The copy has limited room. `plan` fills it with databases first, and then with the smallest files. Everything else
+ * becomes a symbolic link to the state, and cannot be written.
+ *
+ * The copy goes out of date when a ledger changes the state, or when the server writes to the copy. There are two ways
+ * to repair it. `rebuild` copies the affected files again, and needs the server to be stopped. `refresh` overwrites
+ * SQLite databases in place under a paused server, which saves a restart after each ledger.
+ *
+ * Invariant: a refresh must look to SQLite like a commit by another process. So no connection may be in a transaction,
+ * each file keeps its inode, and the change counter or WAL-index and the schema cookie get values that no connection
+ * has seen.
  */
 import * as fs from 'node:fs'
 import { dirname, resolve } from 'node:path'
@@ -25,14 +36,18 @@ const parentOf = (path: string): string => (path.includes('/') ? dirname(path) :
 
 /** Chooses what is copied: databases first, then the smallest. A folder comes before its content. */
 function plan(entries: Entries, room: number, isDatabase: (path: string) => boolean): Map<string, Way> {
-  const [children, costs, first] = [new Map<string, string[]>(), new Map<string, number>(), new Set<string>()]
+  const children = new Map<string, string[]>()
+  /** The bytes that each path takes, with all that is below it. */
+  const costs = new Map<string, number>()
+  /** The databases and the folders that lead to them, if not everything fits. */
+  const first = new Set<string>()
   for (const [path, stats] of [...entries].reverse()) {
-    const [parent, cost] = [
-      parentOf(path),
-      (costs.get(path) ?? 0) + BLOCK_BYTES + (stats.isFile() ? Number(stats.size) : 0)
-    ]
+    const parent = parentOf(path)
+    const cost = (costs.get(path) ?? 0) + BLOCK_BYTES + (stats.isFile() ? Number(stats.size) : 0)
     costs.set(path, cost).set(parent, (costs.get(parent) ?? 0) + cost)
-    if (!children.get(parent)?.push(path)) children.set(parent, [path])
+    const siblings = children.get(parent) ?? []
+    siblings.push(path)
+    children.set(parent, siblings)
   }
   for (const path of (costs.get('') ?? 0) > room ? entries.keys() : []) {
     if (isDatabase(path)) for (let each = path; each !== ''; each = parentOf(each)) first.add(each)
@@ -44,7 +59,8 @@ function plan(entries: Entries, room: number, isDatabase: (path: string) => bool
     for (const path of inner.sort((a, b) => Number(first.has(b)) - Number(first.has(a)) || costOf(a) - costOf(b))) {
       const isFolder = entries.get(path)?.isDirectory() === true
       const isOpened = isFolder && (first.has(path) || (children.get(path)?.length ?? 0) <= LINKS_MAX)
-      const way = costOf(path) > room && !isOpened ? 'link' : isFolder ? 'folder' : 'copy'
+      let way: Way = isFolder ? 'folder' : 'copy'
+      if (costOf(path) > room && !isOpened) way = 'link'
       ways.set(path, way)
       if (way !== 'link') room -= isFolder ? BLOCK_BYTES : costOf(path)
       if (way === 'folder') visit(path)
@@ -64,8 +80,10 @@ function readIncremented(fd: number, offset: number): Buffer {
 
 /** Writes only the chunks that differ. The file stays the one that the server has open. */
 function updateInPlace(from: string, to: string): void {
-  const [source, target] = [fs.openSync(from, 'r'), fs.openSync(to, 'r+')]
-  const [wanted, present] = [Buffer.alloc(CHUNK_BYTES), Buffer.alloc(CHUNK_BYTES)]
+  const source = fs.openSync(from, 'r')
+  const target = fs.openSync(to, 'r+')
+  const wanted = Buffer.alloc(CHUNK_BYTES)
+  const present = Buffer.alloc(CHUNK_BYTES)
   try {
     const counter = readIncremented(target, CHANGE_COUNTER_AT[0])
     const cookie = readIncremented(target, SCHEMA_COOKIE_AT)
@@ -92,12 +110,15 @@ export class StateCopy {
   #ways = new Map<string, Way>()
   /** The paths of the state that have changed since the copy has followed them. */
   readonly #changed = new Set<string>()
-  /** The copy's files after the adapter's last look. */
+  /** The copy's files when they were last listed. */
   #copied: Entries = new Map()
   /** What the server has written to the copy. */
   readonly #written = new Set<string>()
   readonly #linkedInodes = new Map<string, bigint | undefined>()
-  /** Of the copy's WAL-indexes. It rises with each refresh, so that every connection drops its cache: see wal-index.ts. */
+  /**
+   * The generation of the copy's WAL-indexes. Each refresh raises it, so that every connection drops its cache (see
+   * ../wal-index.ts).
+   */
   #generation = 0
   #room: number | null = null
 
@@ -116,7 +137,7 @@ export class StateCopy {
     return this.#changed.size > 0
   }
 
-  /** Lists the state again. */
+  /** Lists the state again, and records what has changed. */
   look(): void {
     const now = listEntries(this.#stateDir)
     for (const path of findWritten(this.#agreed, now)) {
@@ -129,7 +150,8 @@ export class StateCopy {
 
   /** Returns what the server has written since the last call. It is taken back by the next `refresh` or `rebuild`. */
   findWrites(): string[] {
-    const [before, now] = [this.#copied, listEntries(this.dir)]
+    const before = this.#copied
+    const now = listEntries(this.dir)
     this.#copied = now
     const all = findWritten(before, now)
     for (const path of all) this.#written.add(path)
@@ -138,7 +160,7 @@ export class StateCopy {
 
   /**
    * Lists the databases that must be brought up to date, for these writes and for the changes of the state. Returns null
-   * if other files must be, which a server may remember.
+   * if the server must restart instead, as when another kind of file has changed, which it may have cached.
    */
   findDatabases(writes: string[]): string[] | null {
     const paths = [...this.#changed, ...writes].map((path) => path.replace(/-(wal|shm|journal)$/, ''))
@@ -158,7 +180,7 @@ export class StateCopy {
   }
 
   /**
-   * Brings databases up to date under a server that stands still. Returns false if one of its connections might not
+   * Brings databases up to date under a paused server. Returns false if one of its connections might not
    * notice, so that the server must restart.
    */
   refresh(databases: string[], open: OpenFile[]): boolean {
@@ -167,7 +189,8 @@ export class StateCopy {
     if (databases.some((path) => hasHotJournal(`${this.dir}/${path}`))) return false
     this.#generation++
     for (const path of databases.filter((each) => this.#ways.get(each) !== 'link')) {
-      const [agreed, copy] = [`${this.#stateDir}/${path}`, `${this.dir}/${path}`]
+      const agreed = `${this.#stateDir}/${path}`
+      const copy = `${this.dir}/${path}`
       const hasLog = journalModeOf(copy) === 'wal'
       if (hasLog && !canCheckpoint(open, copy)) return false
       this.#written.add(path)
@@ -181,7 +204,10 @@ export class StateCopy {
     return true
   }
 
-  /** Makes the copy equal to the state. No server may run. Returns false if more is left to do after this time. */
+  /**
+   * Makes the copy equal to the state. No server may be running. Returns false if time ran out, and it must be called
+   * again.
+   */
   rebuild(limitMs: number): boolean {
     const endMs = performance.now() + limitMs
     this.#room ??= this.#open()
@@ -211,14 +237,18 @@ export class StateCopy {
   }
 
   #make(path: string, way: Way): void {
-    const [from, to] = [`${this.#stateDir}/${path}`, `${this.dir}/${path}`]
+    const from = `${this.#stateDir}/${path}`
+    const to = `${this.dir}/${path}`
     if (way === 'folder') fs.mkdirSync(to)
     else if (way === 'link') fs.symlinkSync(from, to)
     else if (this.#agreed.get(path)?.isSymbolicLink()) fs.symlinkSync(fs.readlinkSync(from), to)
     else fs.copyFileSync(from, to, fs.constants.COPYFILE_FICLONE)
   }
 
-  /** Returns the room for the copy. The node restarts a program that fills three quarters of /tmp. */
+  /**
+   * Creates the empty copy, and returns how many bytes it may take. That is at most half of the free space, because the
+   * node restarts a program that fills three quarters of /tmp.
+   */
   #open(): number {
     fs.rmSync(this.folder, { recursive: true, force: true })
     fs.mkdirSync(this.folder, { mode: 0o700 })

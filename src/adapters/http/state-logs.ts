@@ -18,7 +18,10 @@ import { GENERATION_BYTES } from '../wal-index.js'
 import { listOpenFiles, type OpenFile } from './machine.js'
 
 export class StateLogs {
-  /** SQLite removes a log with the last connection. Whether that has happened differs between nodes, so we put it back. */
+  /**
+   * The known databases in WAL mode. SQLite removes a log when the last connection closes. Whether that has happened
+   * differs between nodes, so we remember the database and put its log back.
+   */
   #databases: string[] = []
   #journaled: string[] = []
   #generation = 0
@@ -36,7 +39,10 @@ export class StateLogs {
     this.#checkpointAll([])
   }
 
-  /** Checkpoints all logs while these processes stand still. Returns false, and changes nothing, if their locks forbid it. */
+  /**
+   * Checkpoints all logs while these processes are paused. Returns false, and changes nothing, if their locks forbid
+   * it.
+   */
   async checkpointUnder(pids: () => number[]): Promise<boolean> {
     this.#findDatabases()
     if (this.#databases.length === 0 && this.#journaled.length === 0) return true

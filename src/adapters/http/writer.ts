@@ -1,3 +1,21 @@
+/**
+ * Runs the web server that serves the requests of ledgers, and therefore writes the replicated state.
+ *
+ * The server stays alive across ledgers, but a node can restart at any time. A node with an old server and a node with
+ * a new one must still produce the same responses and files. Hence these rules:
+ *
+ * - The server starts with the first request that needs it, or in the trial of a deploy, so an idle ledger never
+ *   changes the state.
+ * - Requests run one at a time, and each waits until the server is quiet (../quiet.ts).
+ * - A request that gets no valid response has no effect. The server is killed, and the node executes the ledger again
+ *   with that request answered by an error (../undo-request.ts).
+ * - A ledger ends only after late writes have arrived (late-writes.ts) and SQLite's logs are checkpointed
+ *   (state-logs.ts).
+ *
+ * For example, an old server may be dying of an earlier request, and drop the connection. A node with a new server
+ * would not see that. So the request is undone and tried once more on a new server, and only a second failure gives
+ * 502.
+ */
 import { marks } from '../../sdk/node/marks.js'
 import { type LedgerBudget, NO_ROOM } from '../budget.js'
 import { FileChanges, fileClock, nextFileTime } from '../changes.js'
@@ -17,7 +35,7 @@ import { StateLogs } from './state-logs.js'
 
 /** A start may take this many times as long as a request. */
 const START_FACTOR = 3
-/** At a ledger's end, the server must sleep for this long. That covers work which is only put off, as by `setTimeout(save)`. */
+/** At a ledger's end, the server must be idle for this long. That catches deferred work, such as `setTimeout(save)`. */
 const HOLD_MS = 5
 
 /** How a request has failed. `again` gives it a second try on a new server, and `start` holds for the rest of the ledger. */
@@ -27,18 +45,20 @@ interface Failure {
   text: string
 }
 
-/** Serves the requests of ledgers. The server starts with the first of them, so an idle ledger never changes the state. */
 export class LedgerServer {
   readonly #mirror: Mirror
   readonly #changes: FileChanges
   readonly #late: LateWrites
   readonly #logs: StateLogs
   #server: WebServer | null = null
-  /** The server's start has written, in a network whose nodes cannot restart their servers together. So none keeps it. */
+  /**
+   * True if the server's start has written to the state, and the network is too old for coordinated restarts. Every
+   * node then stops its server after each ledger, so that all repeat those writes alike.
+   */
   #isForOneLedger = false
   /** Why the server did not start in this ledger. */
   #startFailure: string | null = null
-  /** Between ledgers, the time from which a write is overdue. */
+  /** Between ledgers, the file time at which the last one ended. Any later write is overdue. Null within a ledger. */
   #restsSinceNs: bigint | null = null
   /** When the last start of the server began. */
   #beganNs = 0n
@@ -104,7 +124,10 @@ export class LedgerServer {
     this.#restsSinceNs = fileClock() + 1n
   }
 
-  /** Stops the server in order. The node asks for that before an execution, whose result then has what the server saves. */
+  /**
+   * Shuts the server down gracefully. The node asks for that before an execution, whose result then includes what the
+   * server saves.
+   */
   async stop(): Promise<void> {
     if (this.#server === null) return
     await this.#wake()
@@ -142,7 +165,10 @@ export class LedgerServer {
     return result
   }
 
-  /** What a server has in memory cannot be taken back, so all nodes run the ledger again even if no file has changed. */
+  /**
+   * Kills the server and has the request undone. Its memory cannot be rolled back, so all nodes execute the ledger
+   * again even if no file has changed.
+   */
   async #fail(failure: Failure, beganNs: bigint): Promise<Failure> {
     await this.#server?.kill()
     this.#server = null
@@ -177,7 +203,7 @@ export class LedgerServer {
     return this.#mirror.collect(() => this.#server?.pids() ?? [])
   }
 
-  /** The server has stood still since the last ledger, and its timers that are due run now. */
+  /** The server has been paused since the last ledger. This lets its due timers run, and warns if they write. */
   async #wake(): Promise<void> {
     const sinceNs = this.#restsSinceNs
     this.#restsSinceNs = null

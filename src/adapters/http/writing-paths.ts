@@ -1,4 +1,7 @@
-/** The option `writes` names the paths at which even a GET changes the state, such as that of a link which logs out. */
+/**
+ * Validates and matches the patterns of the option `writes`. A GET is normally served as a read, whose writes are
+ * discarded. These patterns name the paths at which it must go through a ledger instead, such as a logout link.
+ */
 
 export const WRITING_PATHS_MAX = 64
 
@@ -16,7 +19,7 @@ const PARAMETER = /(?<=[/=.@-]):[A-Za-z_]\w*|<[^<>]+>|\{[^{}]+\}|(?<=\/)\[[^/]+\
 const withWildcards = (pattern: string): string => pattern.replace(PARAMETER, '*')
 
 /** Says why a valid pattern probably matches none of the requests that it is meant for, or returns null. */
-export function findPatternDoubt(pattern: string): string | null {
+export function checkPatternIntent(pattern: string): string | null {
   const plain = withWildcards(pattern)
   if (plain.includes('#')) return 'a browser does not send the part from # on: leave it out'
   if (/[\\^|]|\$$|\*\(|\(.*[*+?].*\)|\/\.[*+]|\][*+]|\*\+/.test(plain))
