@@ -44,7 +44,11 @@ export async function makeLink(
   const facts = hexToBytes(`ff${networkId}${expiry.toString(16).padStart(16, '0')}`)
   const signature = await keyTools.sign(concatBytes(encodeMessage('hp-p2p/read/1'), facts, bytes), keyPair)
   const proof = `user=${keyPair.publicKey}&expiry=${expiry}&signature=${bytesToHex(signature)}`
-  const base = calls.url.replace(/^ws/, 'http').replace(/\/*([?#].*)?$/, '')
+  // Behind a development server, a client connects to /v1/, which is the API's own path and no proxy's prefix.
+  const base = calls.url
+    .replace(/^ws/, 'http')
+    .replace(/\/*([?#].*)?$/, '')
+    .replace(/(?<!\/)\/v1$/, '')
   return `${base}/v1/read?message=${Array.from(bytes, escapeByte).join('')}&after=${line.seen.seq}&${proof}`
 }
 

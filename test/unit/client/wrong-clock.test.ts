@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { QuorumClient } from '../../../src/client/node.js'
+import { HotPocketClient, QuorumClient } from '../../../src/client/node.js'
 import { CLOCK_LIMITS } from '../../../src/client/signed/proven-clock.js'
 import { decodeRequestBatch } from '../../../src/codec/request-batch.js'
 import { CLOCK_ID, signedBytesOf, type TimeProof } from '../../../src/model/no-effect-proof.js'
@@ -109,6 +109,18 @@ describe('a link of such a client', () => {
     const client = await connect([node], { sign: true })
     expect(expiryOf(await client.link('a'))).toBeLessThanOrEqual(Date.now() + 3_600_000)
     await expect(client.link('a', { lifeMs: LIFE_MS })).rejects.toMatchObject({ code: 'wrong_clock' })
+  })
+
+  it.each([
+    ['/v1/', '/v1/read'],
+    ['/v1?a=b', '/v1/read'],
+    ['/app/v1/', '/app/v1/read'],
+    ['/appv1', '/appv1/v1/read']
+  ])('leads from the address %s to %s', async (path, expected) => {
+    const node = await new PaperNodes().start()
+    const client = await HotPocketClient.connect(node.url.replace(/\/$/, '') + path, { sign: true })
+    const link = await client.link('a').finally(() => client.close())
+    expect(new URL(link).pathname).toBe(expected)
   })
 
   it('counts from a proven time', async () => {
