@@ -55,18 +55,29 @@ export function createPageFallbacks(find: FindPageFile): { files: HttpFallback; 
       exchange.setHeader('Vary', 'Accept-Encoding')
       await sendFile(exchange, found, names, compressed)
     } else if (exchange.path.endsWith('/') || (await find([...names, 'index.html'])) === null) return false
+    else await redirect(exchange, `./${encodeURIComponent(names.at(-1) as string)}/`)
+    return true
+  }
+  /** Serves about.html as /about. That page exists, so unlike a deep link it does not depend on `Accept`. */
+  const prerendered: HttpFallback = async (exchange) => {
+    const route = isFetch(exchange) ? namesOf(exchange.path.replace(/\/$/, '')) : null
+    const last = route?.at(-1)
+    if (route === null || last === undefined) return false
+    const names = route.with(-1, `${last}.html`)
+    const found = await find(names)
+    if (found === null || found === 'folder') return false
+    // Below /about/, the page's relative addresses would lead elsewhere.
+    if (exchange.path.endsWith('/')) await redirect(exchange, `../${encodeURIComponent(last)}`)
     else {
-      // A relative address stays on this host, and holds behind a proxy that adds a prefix.
-      const name = encodeURIComponent(names.at(-1) as string)
-      await exchange.send(307, { Location: `./${name}/${exchange.query === '' ? '' : `?${exchange.query}`}` })
+      exchange.setHeader('Vary', 'Accept-Encoding')
+      await sendFile(exchange, found, names, compressed, names.join() === '404.html')
     }
     return true
   }
   const deepLinks: HttpFallback = async (exchange) => {
+    if (await prerendered(exchange)) return true
     if (!(await isDeepLink(exchange, find))) return false
-    const names = namesOf(exchange.path)
-    const prerendered = names === null ? [] : [[...names.slice(0, -1), `${names.at(-1)}.html`]]
-    for (const shown of [...prerendered, ['200.html'], ['404.html'], ['index.html']]) {
+    for (const shown of [['200.html'], ['404.html'], ['index.html']]) {
       const found = await find(shown)
       if (found === null || found === 'folder') continue
       exchange.setHeader('Vary', 'Accept, Accept-Encoding')
@@ -76,6 +87,11 @@ export function createPageFallbacks(find: FindPageFile): { files: HttpFallback; 
     return false
   }
   return { files, deepLinks }
+}
+
+/** A relative address stays on this host, and holds behind a proxy that adds a prefix. */
+async function redirect(exchange: Exchange, relative: string): Promise<void> {
+  await exchange.send(307, { Location: exchange.query === '' ? relative : `${relative}?${exchange.query}` })
 }
 
 /** A browser asks for HTML only when it opens a page. A script or an image that is missing must not get one. */

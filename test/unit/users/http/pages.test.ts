@@ -130,6 +130,15 @@ describe('a page from a bundler', () => {
     expect(await application.ask('/blog/two', opened)).toMatchObject({ status: 200, text: '200.html' })
   })
 
+  it('finds a prerendered page without Accept, with a slash, and under a route that ends like a file', async () => {
+    const { ask } = await servePage('index.html', 'about.html', 'about/team.html', 'docs/node.js.html')
+    expect(await ask('/about')).toMatchObject({ status: 200, text: 'about.html' })
+    expect(await ask('/about/?a=b', opened)).toMatchObject({ status: 307, headers: { location: '../about?a=b' } })
+    expect(await ask('/docs/node.js', opened)).toMatchObject({ status: 200, text: 'docs/node.js.html' })
+    for (const path of ['/about//', '/docs/other.js']) expect((await ask(path, opened)).status, path).toBe(404)
+    expect((await ask('/about', { body: 'x' })).status).toBe(404)
+  })
+
   it('is compressed as the caller prefers, except in ranges and images', async () => {
     const content = Array.from({ length: 200_000 }, (_, index) => index).join()
     const { ask, dir } = await serve({ 'bin/hp-public/a.js': content, 'bin/hp-public/a.png': content })
