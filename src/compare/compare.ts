@@ -59,7 +59,8 @@ export async function compareResults(first: Result, second: Result): Promise<Com
     const difference = await compareItem(name, first, second)
     if (difference !== null) differences.push(difference)
   }
-  if (shown.some(isDatabase)) differences.push(...(await compareSqlite(first, second)))
+  // Two versions can also answer one query differently, with no change of the database.
+  if (differences.length > 0) differences.push(...(await compareSqlite(first, second)))
   return { differences, more: names.length - shown.length }
 }
 
@@ -67,10 +68,12 @@ const isDatabase = (name: string): boolean => /\.(sqlite3?|db)$/.test(name)
 
 /** Returns nothing unless both programs have named their versions, and these differ. */
 async function compareSqlite(first: Result, second: Result): Promise<Difference[]> {
-  const blocks: Pair<Uint8Array | null> = [await first.block(ITEMS.sqlite, 0), await second.block(ITEMS.sqlite, 0)]
+  const own = await first.block(ITEMS.sqlite, 0)
+  if (own === null || own.length === 0) return []
+  const blocks: Pair<Uint8Array | null> = [own, await second.block(ITEMS.sqlite, 0)]
   const values = both(blocks, (block) => escapeText(Buffer.from(block ?? []).toString('latin1')))
   if (values.includes('') || values[0] === values[1]) return []
-  const what = 'the version of SQLite, which decides how pages are arranged and must be the same on all validators,'
+  const what = 'the version of SQLite, which affects pages and answers and must be the same on all validators,'
   return [{ what, offset: null, line: null, values, looksLike: null }]
 }
 

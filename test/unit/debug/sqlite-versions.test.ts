@@ -25,3 +25,14 @@ it("names both versions of SQLite if a peer's database and version differ", asyn
   for (const version of ['3.40.1', undefined]) expect(await report('another', version)).not.toContain('validators')
   expect(await report('one way', '3.50.4')).toBe('')
 })
+
+it('names them too if only an answer differs', async () => {
+  const { parts } = await makeResult('the same')
+  const answering = (answer: string, sqliteVersion: string) =>
+    new LocalResult({ ...parts, sqliteVersion, outputs: [{ user: 'ab'.repeat(32), content: Buffer.from(answer) }] })
+  const comparison = await compareResults(
+    answering('79.1983333333333', '3.50.4'),
+    answering('79.19833333333332', '3.53.0')
+  )
+  expect(describeComparison(comparison, ['here', 'there']).join('\n')).toMatch(/here: +3.50.4\n +there: 3.53.0$/)
+})
