@@ -16,6 +16,7 @@ import type { NetworkLimits } from './limits.js'
 import { startMaintenance } from './maintenance.js'
 import { hardenListeners } from './patches/listeners.js'
 import { describePeer } from './peer-rows.js'
+import { NO_LONGER_ADMITTED } from './peers/restriction.js'
 import type { RequestOptions } from './requests/client.js'
 import type { HandlerOptions, RequestHandler } from './requests/server.js'
 import type { ScoreRule } from './scores.js'
@@ -338,8 +339,7 @@ export class Network {
   /** Disconnects the peers that `restrict` no longer allows, and dials those that it may have refused so far. */
   reviewGuests(welcome: readonly PublicKey[]): void {
     for (const { publicKey } of this.#parts.peers.all()) {
-      if (this.#parts.admission.isRestricted(publicKey))
-        this.disconnect(publicKey, 'no longer on the list of this node')
+      if (this.#parts.admission.isRestricted(publicKey)) this.disconnect(publicKey, NO_LONGER_ADMITTED)
     }
     for (const key of welcome) if (!this.#parts.scores.isBanned(key)) this.#parts.dialer.resetBackoff(key)
   }

@@ -48,6 +48,7 @@ function hasLostVotes(obstacle: Obstacle): boolean {
 function nameCause(obstacle: Obstacle): Absentee['cause'] {
   if (obstacle.cause === 'cut-off') return 'unreachable'
   if (obstacle.cause === 'unheard') return 'silent'
+  if (obstacle.cause === 'shut-out') return 'refused'
   if (obstacle.cause !== 'self-reported') return obstacle.cause
   return isAbstentionCause(obstacle.reason) || obstacle.reason === 'other' ? 'silent' : 'lagging'
 }
@@ -67,6 +68,8 @@ export function describeObstacle(obstacle: Obstacle): string {
       const refusal = obstacle.by === 'us' ? 'this node refuses it' : 'it refuses this node'
       return `runs, but ${refusal}${obstacle.isOverRecovery ? ' because of a recovery' : ''}`
     }
+    case 'shut-out':
+      return 'runs, but admits only validators and their guests, and counts this node as neither'
     case 'frozen':
       return 'is connected, but has stopped answering'
     case 'too-old':
@@ -110,6 +113,8 @@ function adviseOn(obstacle: Obstacle, outlook: Outlook): string {
       const refused = obstacle.by === 'us' ? 'that' : 'this'
       return `if the operators confirm the recovery, stop ${refused} node and run on it the \`hp-p2p recover --accept\` command that \`hp-p2p peers\` shows`
     }
+    case 'shut-out':
+      return "ask a validator's operator to run `hp-p2p peers admit` with this node's key, which `hp-p2p id` shows"
     case 'frozen':
       return 'check its machine and its link, and restart it if it hangs'
     case 'too-old':

@@ -17,14 +17,15 @@ export const HEARD_MS = 5000
 const REACH_REPORTED_MS = 10_000
 
 /**
- * Why a node does not vote. Four of the causes need a definition:
+ * Why a node does not vote. Five of the causes need a definition:
  * - `unreachable`: it is not connected to this node, but most other validators reach it. Otherwise it is `down`.
  * - `frozen`: it is connected, but has stopped answering.
  * - `cut-off`: it is connected to this node, but reaches too few of the others for a quorum.
  * - `unheard`: it is connected and in sync, but sends no consensus messages.
+ * - `shut-out`: it is closed, and does not admit this node.
  */
 export type Obstacle =
-  | { cause: 'down' | 'unreachable' | 'banned' | 'frozen' | 'cut-off' | 'unheard' }
+  | { cause: 'down' | 'unreachable' | 'banned' | 'frozen' | 'cut-off' | 'unheard' | 'shut-out' }
   | { cause: 'refused'; by: 'us' | 'peer'; isOverRecovery: boolean }
   | { cause: 'too-old'; wireVersion: number; needed: number }
   | { cause: 'lagging'; seq: number | null; tip: number }
@@ -73,6 +74,7 @@ export class Voters {
     const { agreed } = this.#node.chain
     if (bannedUntil !== null) return { cause: 'banned' }
     if (refusal?.code === 'recovery') return { cause: 'refused', by: refusal.by, isOverRecovery: true }
+    if (refusal?.code === 'restricted' && refusal.by === 'peer') return { cause: 'shut-out' }
     const needed = Math.max(WIRE.oldestPeer, wireOf(agreed))
     if (wireVersion !== null && wireVersion < needed) return { cause: 'too-old', wireVersion, needed }
     if (refusal !== undefined) return { cause: 'refused', by: refusal.by, isOverRecovery: false }

@@ -21,6 +21,9 @@ export const RESTRICTED: HelloDecision = {
   reason: 'this node takes only validators and their guests: a validator can admit you with `hp-p2p peers admit`'
 }
 
+/** The reason in the goodbye to a connected peer that has become a stranger. All releases use these words. */
+export const NO_LONGER_ADMITTED = 'no longer on the list of this node'
+
 export function isRestricted({ options, members }: Rules, peer: PublicKey): boolean {
   if (!options.restrict || members.isValidator(peer)) return false
   return !options.observers.includes(peer) && options.node.isGuest?.(peer) !== true

@@ -26,7 +26,7 @@ import {
 } from '../peers/hello.js'
 import { type Link, statusOf } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
-import { helloForStranger, RESTRICTED } from '../peers/restriction.js'
+import { helloForStranger, NO_LONGER_ADMITTED, RESTRICTED } from '../peers/restriction.js'
 import { describeOutdated, newestOf, offerTo } from '../peers/versions.js'
 import type { PeerScores } from '../scores.js'
 import type { SelfInfo } from '../self-info.js'
@@ -126,6 +126,8 @@ export class Greeter {
     const goodbye = await readGoodbye(stream)
     if (goodbye === null) return
     const { code, reason } = goodbye
+    // The peer runs, and would refuse the next hello. Without this, it would count as down until that hello.
+    if (code === 'disconnected' && reason === NO_LONGER_ADMITTED) return this.#refused(publicKey, RESTRICTED, 'peer')
     this.#parts.peers.notes.remember(publicKey, `the peer said goodbye: ${reason}`)
     this.#parts.log.info({ peer: publicKey, reason }, `peer ${short(publicKey)} says goodbye: ${reason}`)
     const { dialer, limits } = this.#parts

@@ -16,9 +16,20 @@ it('both sides of a refusal know who refused, and over what', { timeout: 60_000 
   ])
 })
 
+it('an expelled guest knows from the goodbye that it is shut out', { timeout: 60_000 }, async () => {
+  const [host, guest] = [await startNode(createKeyPair()), await startNode(createKeyPair())]
+  await guest.network.connect(host.address)
+  await until('the connection', () => host.network.connected().length === 1)
+  const refusal = new Promise((resolve) => guest.network.on('peer:refused', resolve))
+  // The host stays open, so no hello can be refused.
+  host.network.disconnect(guest.keyPair.publicKey, 'no longer on the list of this node')
+  expect(await refusal).toMatchObject({ by: 'peer', reason: expect.stringContaining('peers admit') })
+})
+
 it.each([
   ['us', 'recovery', 'runs, but this node refuses it because of a recovery', /stop that node .*recover --accept/],
   ['peer', 'recovery', 'runs, but it refuses this node because of a recovery', /stop this node .*recover --accept/],
+  ['peer', 'restricted', expect.stringContaining('admits only validators'), /`hp-p2p peers admit`/],
   ['peer', 'rm -rf /', 'runs, but it refuses this node', /^`hp-p2p peers` shows the reason$/]
 ] as const)('a validator refused by %s with the code "%s" is not called down', async (by, code, found, remedy) => {
   const rig = await createRig({ unl: unlOf(4), peers: synced(1, 2, 3) })
