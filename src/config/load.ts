@@ -281,10 +281,12 @@ export async function loadConfig(dir: string, options: LoadOptions = {}): Promis
   if (options.checkFiles !== false) {
     if (raw.interface === 'hotpocket') await checkFirstProgram(config, report)
     else {
-      config.contract.binary = await resolveBinary(raw.binary as string, paths.dir)
+      const written = raw.binary as string
+      config.contract.binary = await resolveBinary(written, paths.dir)
+      if (config.contract.binary !== resolve(paths.dir, written)) config.contract.nameOnPath = written
       // A deployed program has its own command. Access to hist/ is checked when the node starts.
       if (!(await isDeployed(dir).catch(() => false))) {
-        await checkBinary(raw.binary as string, config.contract.binary, report)
+        await checkBinary(written, config.contract.binary, report)
         config.warnings.push(...(await checkArguments(raw.binargs, paths.dir)))
       }
     }

@@ -70,6 +70,8 @@ export type ContractLimitsConfig = Omit<ContractLimits, keyof ConsensusConfig | 
 export interface ContractConfig {
   /** Absolute path of the executable. */
   binary: string
+  /** The bare name that hp.cfg gives, if `binary` was found for it on PATH. */
+  nameOnPath?: string
   args: string[]
   /** The original program's settings, if it has any. */
   settings?: string[]

@@ -10,11 +10,24 @@ import { CONTRACT_PATH } from '../contract/process/command.js'
 import type { ProgramCommand } from './manifest.js'
 
 /** Falls back to a lookup on PATH, with a warning, if the contract's program is missing on this machine. */
-export async function chooseCommand({ binary }: ProgramCommand): Promise<{ command: string; warnings: string[] }> {
+async function chooseCommand({ binary }: ProgramCommand): Promise<{ command: string; warnings: string[] }> {
   if (!isAbsolute(binary) || (await isReachable(binary))) return { command: binary, warnings: [] }
   const command = basename(binary)
   const warning = `the contract's program ${binary} is not on this machine: ${command} is looked up on PATH instead`
   return { command, warnings: [warning] }
+}
+
+/**
+ * Chooses `binary` for the hp.cfg of a node that joins. A bare name stays bare, so that it follows this machine's PATH
+ * when the interpreter is updated. Only if PATH offers nothing that can start a contract is the system's path written.
+ */
+export async function chooseJoinedCommand(program: ProgramCommand): Promise<{ command: string; warnings: string[] }> {
+  const { command, warnings } = await chooseCommand(program)
+  if (command.includes('/')) return { command, warnings }
+  const onPath = await findInPath(command)
+  const found = await findDeployedBinary({ ...program, binary: command }, '')
+  if (found === command) warnings.push(`the contract needs ${command}, which is not on PATH: install it`)
+  return { command: found === onPath ? command : found, warnings }
 }
 
 /** True if `original` is installed outside the node's directory, and is the command `name`, as python3.12 is python3. */

@@ -48,7 +48,10 @@ export async function readManifest(
   config: NodeConfig,
   onWithheld: (words: string) => void = () => {}
 ): Promise<ContractManifest> {
-  return { ...commandOf(config), files: (await listOriginal(config, onWithheld, false)).files }
+  const command = commandOf(config)
+  const { files } = await listOriginal(config, onWithheld, false)
+  // Each node looks a bare name up on its own PATH. Where it lies on this machine means nothing to the others.
+  return { ...command, binary: config.contract.nameOnPath ?? command.binary, files }
 }
 
 /** Reports and throws as `readManifest` does, without reading any content. */
@@ -63,7 +66,7 @@ async function listOriginal(config: NodeConfig, onProblem: (words: string) => vo
   return listing
 }
 
-/** The original command, as hp.cfg would name it on another machine. */
+/** The original command, with a file of the node's directory named by its relative path. */
 export function commandOf(config: NodeConfig): ProgramCommand {
   const { dir } = contractPaths(config.dir)
   const { binary, args, settings } = config.contract

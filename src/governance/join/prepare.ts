@@ -43,7 +43,7 @@ import {
   type Network,
   RequestError
 } from '../../network/index.js'
-import { chooseCommand } from '../../programs/command.js'
+import { chooseJoinedCommand } from '../../programs/command.js'
 import { type ContractManifest, manifestHash } from '../../programs/manifest.js'
 import { beginJournal } from '../../replication/driver/journal-note.js'
 import { NodeError } from '../../replication/errors.js'
@@ -189,7 +189,7 @@ async function fetchAll(
   const { command, warnings } =
     genesis.config.interface === 'hotpocket'
       ? { command: contract.binary, warnings: [] }
-      : await chooseCommand(contract)
+      : await chooseJoinedCommand(contract)
   await createContractDir(dir, {
     keys: keyPair,
     unl: genesis.config.unl,

@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { adviseOnPrinted } from '../../../src/cli/project/advice.js'
 import { prepareProgram } from '../../../src/cli/project/prepare.js'
 import { loadConfig } from '../../../src/config/index.js'
+import { chooseJoinedCommand } from '../../../src/programs/command.js'
 import { manifestHash } from '../../../src/programs/manifest.js'
 import { readManifest } from '../../../src/programs/published.js'
 import { callCli } from '../../helpers/call-cli.js'
@@ -68,6 +69,15 @@ describe('what belongs to a program', () => {
     const { dir } = await runNew(project)
     const deployed = await prepareProgram(project, { workDir: dir, replaces: { binary: '', args: [] } })
     expect(await readManifest(await loadConfig(dir))).toEqual(deployed.manifest)
+  })
+
+  it("keeps an interpreter's bare name for the nodes that join", async () => {
+    const { dir } = await runNew(await projectOf({}, { binary: 'sh', binargs: ['bin/run'] }))
+    const manifest = await readManifest(await loadConfig(dir))
+    expect(manifest.binary).toBe('sh')
+    expect(await chooseJoinedCommand(manifest)).toEqual({ command: 'sh', warnings: [] })
+    const { warnings } = await chooseJoinedCommand({ ...manifest, binary: 'no-such-interpreter' })
+    expect(warnings).toEqual([expect.stringContaining('install it')])
   })
 
   it('has one hash, wherever and whenever its packages were installed', async () => {
