@@ -115,10 +115,13 @@ async function createWithProgram(
   )
 }
 
-/** The agreed keys that a project chooses. Without unsigned inputs, users need signed requests from the first ledger on. */
+/**
+ * The agreed keys that a project chooses. Its name becomes the contract id, which the console and receipts show. Without
+ * unsigned inputs, users need signed requests from the first ledger on.
+ */
 async function foundingKeysOf(project: string): Promise<object> {
-  const { unsignedinputs } = await readContractJson(project)
-  return unsignedinputs === 'off' ? { unsignedinputs, wireversion: WIRE.newest } : {}
+  const { name, unsignedinputs } = await readContractJson(project)
+  return { contractid: name, ...(unsignedinputs === 'off' && { unsignedinputs, wireversion: WIRE.newest }) }
 }
 
 async function runNew(dir: string, options: NewOptions): Promise<void> {
@@ -235,7 +238,7 @@ export function addDirectoryCommands(program: Command): void {
     )
   addGrantOptions(addPortOptions(create))
     .option('--closed', 'admit only invited nodes, so that strangers get no ledgers, state or program')
-    .option('--contractid <text>', 'name of the contract, the same on every node')
+    .option('--contractid <text>', "name of the contract, the same on every node (default: the project's name)")
     .option('--json', 'print JSON')
     .addHelpText(
       'after',

@@ -25,6 +25,12 @@ async function runNew(project: string, ...options: string[]) {
   return { dir, ...(await callCli(['new', dir, '--binary', project, ...options])) }
 }
 
+it('`new` names the network after the project, unless it is told otherwise', async () => {
+  const nameWith = async (...options: string[]) =>
+    (await loadConfig((await runNew(await projectOf({}, { name: 'orders' }), ...options)).dir)).contractId
+  expect([await nameWith(), await nameWith('--contractid', 'other')]).toEqual(['orders', 'other'])
+})
+
 describe('what belongs to a program', () => {
   it('is neither a secret nor a pipe, and `new` says so', async () => {
     const secrets = ['bin/.env', 'bin/.token', 'bin/lib/.env.production', 'bin/lib/.git/config', 'state/.env']
