@@ -1,6 +1,7 @@
-// Fills bin/, which is all that nodes get: the contract and the packages that it imports become one file.
+// Fills bin/, which nodes get: the contract and the packages that it imports become one file.
+// If the project has a config for Vite, this also builds the page.
 import { execFileSync } from 'node:child_process'
-import { cpSync, existsSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 
 /** Packages with compiled parts or files of their own cannot be bundled. Those that are installed are copied instead. */
 const COPIED = ['better-sqlite3']
@@ -41,3 +42,8 @@ await build({
     js: "import { createRequire as requireAt } from 'node:module'; const require = requireAt(import.meta.url);"
   }
 }).catch(() => process.exit(1))
+
+// The page is part of the program, so a deploy must never carry an old build of it.
+if (readdirSync('.').some((name) => /^vite\.config\.[cm]?[jt]s$/.test(name))) {
+  await (await import('vite')).build({ logLevel: 'warn' })
+}

@@ -156,7 +156,6 @@ describe('the page "Build a web application"', NEEDS_REGISTRY, () => {
     await logIn(phone, phrase)
     await link(phone, PICTURE.name).waitFor()
 
-    await followTo('npx vite build')
     await openWhenServed(phone, address('http://127.0.0.1:8090/'), 'My drive')
     await logIn(phone, phrase)
     await link(phone, PICTURE.name).click()

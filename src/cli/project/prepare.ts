@@ -36,7 +36,7 @@ import { buildProject, EXAMPLES, MissingToolError } from './build.js'
 import { CONTRACT_JSON, type ContractJson, nameOfFile, readContractJson } from './contract-json.js'
 import { type FirstState, listFirstState, writeFirstState } from './first-state.js'
 import { findFirstStateFaults, holdsStoreLibrary } from './first-state-faults.js'
-import { withPage } from './public-folder.js'
+import { adviseOnOldPage, withPage } from './public-folder.js'
 import {
   applyOptions,
   type CommandOptions,
@@ -201,6 +201,9 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
     if (await holdsStoreLibrary(listing)) throw new CliError(`the first state cannot be used: ${words}`)
     notes.push(`a contract library could not use the first state: ${words}`)
   }
+  // Under `dev`, the bundler's own server shows the page, and public/ may well be old.
+  const oldPage = options.afterBuild === undefined ? await adviseOnOldPage(root) : null
+  if (oldPage !== null) notes.push(oldPage)
   const whole = await withPage(listing, root, (page) => list(page, [root, folder], options.signal))
   const program = assemble(
     ...(await adapt(adapter, command, await withEmptyFolders(whole, data, root, options.workDir))),

@@ -1,4 +1,5 @@
 /** Makes a project's public/ folder part of its program, so that every node serves it as the application's web page. */
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { statOrNull } from '../../base/files.js'
 import type { Listing } from '../../programs/listing.js'
@@ -8,10 +9,34 @@ import { CliError } from '../errors.js'
 
 /** The folder of a project that nodes serve as its web page. */
 export const PUBLIC = 'public'
+/** The manual advises this folder for the sources from which a bundler makes the page. */
+const PAGE_SOURCES = 'web'
+/** A checkout or a copy writes the two folders at nearly the same time, in any order. */
+const CHECKOUT_MS = 2000
 const PLACE = `bin/${PAGE_FOLDER}`
 
 export const hasPage = ({ files }: Pick<Listing, 'files'>): boolean =>
   files.some(({ path }) => path === `${PLACE}/index.html`)
+
+/** The time of the last change to a file in a folder, or null if it has none. */
+async function findLastChange(folder: string): Promise<number | null> {
+  let last: number | null = null
+  for (const entry of await readdir(folder, { withFileTypes: true }).catch(() => [])) {
+    if (entry.name.startsWith('.') || entry.name === 'node_modules') continue
+    const path = join(folder, entry.name)
+    const changed = entry.isDirectory() ? await findLastChange(path) : ((await statOrNull(path))?.mtimeMs ?? null)
+    if (changed !== null) last = Math.max(last ?? changed, changed)
+  }
+  return last
+}
+
+/** Notices a page that the project's build has not made from its sources. Returns null if there is none. */
+export async function adviseOnOldPage(root: string): Promise<string | null> {
+  const edited = await findLastChange(join(root, PAGE_SOURCES))
+  const built = edited === null ? null : await findLastChange(join(root, PUBLIC))
+  if (edited === null || built === null || edited <= built + CHECKOUT_MS) return null
+  return `${PAGE_SOURCES}/ has changed since ${PUBLIC}/ was written, so nodes may get an old page: let "build" in contract.json build the page too`
+}
 
 /** Adds a project's public/ to the listing of its bin/. Hidden files stay behind, because no node would serve them. */
 export async function withPage(

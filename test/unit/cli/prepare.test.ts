@@ -1,5 +1,14 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, symlinkSync, truncateSync } from 'node:fs'
+import {
+  existsSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  utimesSync
+} from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { adviseOnPrinted } from '../../../src/cli/project/advice.js'
@@ -29,6 +38,16 @@ it('`new` names the network after the project, unless it is told otherwise', asy
   const nameWith = async (...options: string[]) =>
     (await loadConfig((await runNew(await projectOf({}, { name: 'orders' }), ...options)).dir)).contractId
   expect([await nameWith(), await nameWith('--contractid', 'other')]).toEqual(['orders', 'other'])
+})
+
+it('a note says that the page is older than its sources, unless the build renews it', async () => {
+  const notesWith = async (json: object) => {
+    const project = await projectOf({ 'web/src/main.js': '', 'public/index.html': '' }, json)
+    utimesSync(join(project, 'public/index.html'), 1000, 1000)
+    return (await prepare(project)).notes
+  }
+  expect(await notesWith({})).toEqual([expect.stringContaining('nodes may get an old page')])
+  expect(await notesWith({ build: ['touch', 'public/index.html'] })).toEqual([])
 })
 
 describe('what belongs to a program', () => {
