@@ -68,7 +68,7 @@ export interface AdminAnswers {
 export interface AdminPosts {
   '/v1/console': { body: { port?: number | undefined }; answer: ConsoleLink }
   '/v1/wishes': { body: ApprovalRequest; answer: ApprovalResult }
-  '/v1/programs/describe': { body: { hash: string }; answer: ProgramView }
+  '/v1/programs/describe': { body: { hash: string; fetch?: boolean }; answer: ProgramView }
   '/v1/invitations': { body: InvitationRequest; answer: { holder: PublicKey | null } }
   '/v1/invitations/revoke': { body: Record<string, never>; answer: { revoked: number } }
   '/v1/peers/connect': { body: { address: string }; answer: { publicKey: PublicKey } }

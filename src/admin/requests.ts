@@ -46,7 +46,7 @@ const APPROVAL = v.strictObject({
   force: v.optional(v.boolean())
 })
 const CONSOLE = v.strictObject({ port: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65535))) })
-const PROGRAM = v.strictObject({ hash })
+const PROGRAM = v.strictObject({ hash, fetch: v.optional(v.boolean()) })
 const INVITATION = v.strictObject({
   key,
   expiresMs: v.pipe(v.number(), v.safeInteger()),
@@ -116,9 +116,9 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   [
     '/v1/programs/describe',
     operation(
-      'Describes the program with this hash, and fetches it from peers if necessary.',
+      'Describes the program with this hash, and asks peers if necessary. With `fetch`, the node also stores its files.',
       PROGRAM,
-      (source, body, signal) => source.describeProgram(body.hash, signal)
+      (source, body, signal) => source.describeProgram(body.hash, signal, body.fetch)
     )
   ],
   [

@@ -71,8 +71,8 @@ export interface GuestRow {
 /** Deploys and invitations. Each operation throws `AdminError` 'refused' with the reason. */
 export interface RolloutOperations {
   deployments(): Promise<DeploymentsView>
-  /** Describes a program of this node or of its peers, without fetching the files. */
-  describeProgram(hash: Hash, signal: AbortSignal): Promise<ProgramView>
+  /** Describes a program of this node or of its peers, which approves nothing. Only `fetch` gets its files. */
+  describeProgram(hash: Hash, signal: AbortSignal, fetch?: boolean): Promise<ProgramView>
   /** Gives this validator's consent to the node that uses an invitation. A repeated call returns that node's key. */
   approveInvitation(request: InvitationRequest): Promise<{ holder: PublicKey | null }>
   revokeInvitations(): Promise<{ revoked: number }>

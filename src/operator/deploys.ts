@@ -44,9 +44,10 @@ export async function viewDeployments(node: NodeView): Promise<DeploymentsView> 
   }
 }
 
-export function describeProgram(node: NodeView, hash: Hash, signal: AbortSignal): Promise<ProgramView> {
-  const reading = hash === ORIGINAL_PROGRAM ? readManifest(node.config) : node.programs.fetcher.manifest(hash, signal)
-  return reading.catch(refuse)
+export function describeProgram(node: NodeView, hash: Hash, signal: AbortSignal, fetch = false): Promise<ProgramView> {
+  if (hash === ORIGINAL_PROGRAM) return readManifest(node.config).catch(refuse)
+  const { fetcher } = node.programs
+  return (fetch ? fetcher.program(hash, signal) : fetcher.manifest(hash, signal)).catch(refuse)
 }
 
 /** Fetches a program before its approval. The quorum that puts it in force can therefore run it and hand it on. */

@@ -33,7 +33,7 @@ export function createOperations(node: NodeView): AdminOperations {
   return {
     wish: (request) => approve(node, request),
     deployments: () => viewDeployments(node),
-    describeProgram: (hash, signal) => describeProgram(node, hash, signal),
+    describeProgram: (hash, signal, fetch) => describeProgram(node, hash, signal, fetch),
     approveInvitation: (request) => approveInvitation(node, request),
     revokeInvitations: async () => ({ revoked: await node.invitations.revoke() }),
     guests: () => viewGuests(node),

@@ -90,6 +90,17 @@ describe('a deploy', { timeout: 600_000 }, () => {
     expect((await adminRequest(first.dir, '/v1/config')).pending).toEqual([])
   })
 
+  it('is fetched and tried by its hash on a node that has not approved it', async () => {
+    const { hash } = await callJson<{ hash: string }>(['deploy', first.dir, failing, '--dry-run', '--no-try'])
+    expect((await callCli(['deploy', first.dir, failing])).code).toBe(0)
+    const { dir } = cluster.node(3)
+    const tried = await callCli(['deploy', dir, hash, '--dry-run'])
+    expect(tried).toMatchObject({ code: 1, stderr: expect.stringMatching(/old data.*program fails/s) })
+    expect(tried.stdout).toContain('changed bin/contract.mjs')
+    const { pending } = await adminRequest(dir, '/v1/config')
+    expect(pending.flatMap(({ supporters }) => supporters)).not.toContain(cluster.node(3).publicKey)
+  })
+
   it('is undone if its migration fails, while every request runs once and every read is answered', async () => {
     const actions = [() => request(0, 'add'), () => request(3, 'add'), () => read(3)]
     const [ended, own = [], others = [], reads = []] = await during(deploy(failing, ...WAIT), ...actions)

@@ -33,6 +33,7 @@ If its first execution fails, the network goes back to the program before it.
 Example:
   hp-p2p deploy ./node1 ./contract --dry-run
   hp-p2p deploy ./node1 ./contract --wait
+  hp-p2p deploy ./node2 <hash> --dry-run
   hp-p2p deploy net/node* previous`
 
 export function addDeployCommand(program: Command): void {

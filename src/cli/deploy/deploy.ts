@@ -86,6 +86,16 @@ function describeProgram(dir: string, hash: Hash, signal?: AbortSignal): Promise
   )
 }
 
+/** Makes the node fetch a program's files from its peers, without approving it. */
+async function fetchProgram(dir: string, hash: Hash, signal: AbortSignal): Promise<ProgramView> {
+  const options = { timeoutMs: LONG_TASK_TIMEOUT_MS, signal }
+  return await adminPost(dir, '/v1/programs/describe', { hash, fetch: true }, options).catch((error: unknown) => {
+    // A node of release 0.4 does not know the field. It may have the files all the same.
+    if (error instanceof AdminError && error.code === 'bad-request') return describeProgram(dir, hash, signal)
+    throw error
+  })
+}
+
 export async function listDeployments(dir: string, options: JsonOption): Promise<void> {
   const { deployments } = await adminRequest(dir, '/v1/programs')
   const pending = (await adminRequest(dir, '/v1/config')).pending.filter(
@@ -121,7 +131,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
       const target =
         known === null
           ? await prepare(named, { ...options, replaces: current, workDir, signal }, wireVersion)
-          : { hash: known, program: await describeProgram(dir, known, signal) }
+          : { hash: known, program: await (options.dryRun ? fetchProgram : describeProgram)(dir, known, signal) }
       const view = await show(target, inForce, current, options)
       const last = findLastDeploy(deployments)
       if (isUndone(last) && last.hash === target.hash)

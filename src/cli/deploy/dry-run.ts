@@ -22,23 +22,20 @@ export interface DryRunTarget {
 }
 
 const NOT_HERE =
-  'the program is not tried, because this node does not have its files: to try it, name its folder instead of its hash'
+  'the program is not tried, because this node does not have its files: name its folder instead of its hash, or restart the node with this release, which fetches them'
 
-/** Tries a program on a copy of the state of the node in `dir`. Returns null if the program's files are not here. */
+/** Tries a program on a copy of the state of the node in `dir`. Throws CliError if it lacks the files. */
 export async function tryOnCopy(
   dir: string,
   { hash, store }: DryRunTarget,
   workDir: string,
   signal: AbortSignal
-): Promise<TrialReport | null> {
+): Promise<TrialReport> {
   const config = await loadConfig(dir, { checkFiles: false })
   const storeDir = store === undefined ? config.dir : join(workDir, 'store')
   await store?.(storeDir)
   const program = await findProgram(config, hash === ORIGINAL_PROGRAM ? undefined : hash, storeDir)
-  if (program === null) {
-    printNote(NOT_HERE)
-    return null
-  }
+  if (program === null) throw new CliError(NOT_HERE)
   const { contractId, seq, lcl } = await adminRequest(dir, '/v1/status')
   const node = {
     config,
