@@ -27,7 +27,7 @@ function proposerFromPb(key: Uint8Array): { proposer?: PublicKey } {
   return key.length === 0 ? {} : { proposer: bytesToHex(key, KEY_BYTES, 'ledger body: proposer') }
 }
 
-/** The groups' inputs travel apart, after the ledger's own. */
+/** Encodes only how many inputs each group has. record.ts appends the inputs themselves to the ledger's own. */
 export function retryToPb({ groups, turn, proposer }: Retry): pb.Retry {
   return {
     turn,

@@ -41,12 +41,13 @@ export interface ConsensusOptions {
 
 /**
  * 'min-pace' and 'idle-pace' are the shortest and the longest interval between ledgers. 'attest' ends the wait for the
- * others' attestations. 'confirm' makes the ledger after an attestation due.
+ * others' attestations, which are signed statements of the last execution's result. 'confirm' starts when this
+ * validator attests. When it expires, the validator proposes the next ledger even if no inputs are waiting.
  */
 export type SchedulerTimerKind = 'min-pace' | 'idle-pace' | 'attest' | 'confirm'
 /** 'open' ends the wait for a quorum to reach a round, and 'nominations' the coordinator's wait after that. */
 export type RoundTimerKind = 'open' | 'nominations' | 'propose' | 'unanimity' | 'prevote' | 'precommit'
-/** 'tick' measures how long a validator is waited for. */
+/** 'tick' repeats while a validator's message is late. Slow validators are detected by counting these ticks. */
 export type TimerKind = SchedulerTimerKind | RoundTimerKind | 'resend' | 'tick'
 
 export interface Timer {
@@ -134,7 +135,7 @@ export type ConsensusEffect =
    * lock's precommit. Also hand them back as events, so that the core counts them after a restart. It ignores duplicates.
    */
   | { type: 'resend'; seq: number; round: number }
-  /** Whatever ledger comes after `seq`, it agrees on this result of executing `seq`: its outputs need not wait. */
+  /** The next ledger is certain to record this result of executing `seq`, so the outputs can be delivered now. */
   | { type: 'result-certain'; seq: number; result: ExecutionResult }
   /** The ledger is closed: persist it with its certificate, then deliver and execute. */
   | { type: 'close'; ledger: Ledger; certificate: Certificate }

@@ -21,7 +21,7 @@ export async function checkFormatFile(path: string): Promise<void> {
 }
 
 /**
- * Returns the format that the database is marked with. An empty database gets this release's mark.
+ * Returns the format that the database is marked with. An empty or repaired one without a mark gets this release's.
  *
  * @throws LedgerStoreError 'newer-layout' or 'damaged'
  */
@@ -40,7 +40,10 @@ export async function readFormatMark(db: LedgerDb, table: LedgerTable): Promise<
   return format
 }
 
-/** The database comes first. After a crash in between, older releases already refuse it, and the next start goes on. */
+/**
+ * Marks the database with this release's format, and then the file. If the node crashes between the two writes, older
+ * releases already refuse the database, and the next start writes the file.
+ */
 export async function writeFormatMarks(db: LedgerDb, table: LedgerTable): Promise<void> {
   if ((await readFormatMark(db, table)) < STORAGE_FORMAT) await db.write([FORMAT_MARK], { sync: true })
   await writeFormatFile(dirname(db.path))

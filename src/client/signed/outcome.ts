@@ -8,7 +8,7 @@ import type { Refusal } from '../calls/calls.js'
 import { decodeText } from '../frames.js'
 
 const ANSWER_KINDS: (AnswerKind | null)[] = [null, 'text', 'json', 'bytes', 'error']
-/** The paths of the largest batch fit many times. */
+/** Limits on a proof's JSON. They are far above what the largest batch needs, with one Merkle path per request. */
 const PROOF_BOUNDS: JsonBounds = { structure: 1024 * 1024, depth: 8 }
 
 export interface Answers {

@@ -23,8 +23,8 @@ interface Evidence {
 export function watchForKills(agreed: ConsensusConfig, isRead: boolean): (exit: Exit, evidence: Evidence) => boolean {
   // Older releases fail every such run, and all validators must come to one result.
   if (wireOf(agreed) < WIRE.ownSigkill) return ({ signal }) => signal === 'SIGKILL'
-  // Node.js announces its own kill through the preloaded script, which a read lacks. For other programs we can only
-  // rule out the OOM killer, which increments its counter before it kills.
+  // A Node.js contract announces that it kills itself through the script of preload.ts, except in a read request.
+  // In all other runs we can only rule out the OOM killer, which increments its counter before it kills.
   const announces = !isRead && basename(patchOf(agreed).bin_path) === 'node'
   const oomKills = announces ? null : countOomKills()
   return (exit, { isAnnounced, mayHaveHitCpuLimit }) => {

@@ -1,6 +1,7 @@
 /**
- * Applies a `World` to a contract's process for `hp-p2p check`. It intercepts the start of the process, and changes the
- * environment variables, the descriptor numbers, and the machine that the ptrace tracer simulates.
+ * `hp-p2p check` finds nondeterminism by running a contract in several simulated environments, each called a `World`.
+ * This file applies one: it intercepts the start of the contract's process, and changes the environment variables, the
+ * descriptor numbers, and the machine that the ptrace tracer simulates.
  */
 import { closeSync, openSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,7 +12,7 @@ import type { Intercept, StartSpec } from '../../contract/start/types.js'
 import { readWhole } from '../../contract/temp-files.js'
 import type { World } from './world.js'
 
-/** Descriptors move by a whole pair, because the launcher tells inputs from outputs by their places. */
+/** The shift must be even, because the launcher recognizes output descriptors by their even numbers. */
 const SHIFT = 2
 const SEEDS_PER_WORLD = 1_000_000
 
@@ -22,7 +23,8 @@ function machineOf(world: World, { seq, timeMs, filesSinceS }: Moment): Simulate
 }
 
 /**
- * Starts each program of an execution in `world`. An adapter's program goes on from there into the agreed world, as on a node.
+ * Starts each program of an execution in `world`. If the contract is an adapter, the program that it wraps still gets
+ * the deterministic clock and random bytes that it gets on a node (protocols/agreed-world.md).
  *
  * @param now returns the ledger that is being executed, or null if there is no tracer
  */

@@ -49,8 +49,9 @@ export interface GuestListsOptions {
 
 /**
  * Records the validator that invited this node. The new node's ledgers may end before the inviter became a validator,
- * so the inviter is admitted until they reach `untilSeq`. That number is only the inviter's word, so the time of the
- * join is a second bound. A lying inviter would otherwise stay admitted after its removal.
+ * so the inviter is admitted until this node has ledger `untilSeq`. The inviter supplies that number, and could inflate
+ * it to stay admitted after its removal. So the admission also ends once this node has a ledger that closed at least
+ * `CLOCK_SLACK_MS` after the join.
  */
 export function saveInviter(store: MetaStore, key: PublicKey, untilSeq: number): Promise<void> {
   return writeStored(store, META.inviter, { key, untilSeq, untilMs: Date.now() + CLOCK_SLACK_MS })
@@ -125,7 +126,8 @@ export class GuestLists implements LedgerListener {
   }
 
   /**
-   * Stores a peer's list. Returns false if the two nodes know different validators, so that it must be fetched again.
+   * Stores a peer's list. If the peer has missed a change of the validators, the list is ignored. If this node has
+   * missed one, the list removes no keys. Both cases return false, and the caller must fetch the list again.
    */
   async take(host: PublicKey, { guests, seq, since }: GuestList): Promise<boolean> {
     const { ledgers, chain } = this.#options
@@ -145,8 +147,8 @@ export class GuestLists implements LedgerListener {
   }
 
   /**
-   * A guest who becomes a validator leaves all lists, so that its removal shuts it out. A node that has skipped ledgers
-   * after a long absence may have seen neither change.
+   * Drops validators from all lists, so that a later removal from the UNL shuts them out. It also drops keys that have
+   * left the UNL since the last pruning, because a node that has skipped ledgers may never have seen them in it.
    */
   async #prune(): Promise<void> {
     const { ledgers, chain } = this.#options

@@ -1,10 +1,13 @@
-/** What the messages of HotPocket 0.6 are made of, in either codec. protocols/hotpocket-users.md specifies them. */
+/**
+ * The value types and helpers that the JSON and BSON codecs share, for messages to and from HotPocket 0.6 clients.
+ * protocols/hotpocket-users.md specifies the messages.
+ */
 import type { Hash, PublicKey } from '../../model/index.js'
 
 /** Clients refuse a node whose version does not begin with 0.6. */
 export const HP_VERSION = '0.6.4'
 
-/** Bytes that a contract wrote. JSON carries them as text, and all other bytes as hex. */
+/** Marks bytes that a contract wrote. The JSON codec sends them as text, whereas it sends a `Uint8Array` as hex. */
 export class Content {
   constructor(readonly bytes: Uint8Array) {}
 }
