@@ -3,8 +3,8 @@
  *
  * With `journal_mode=PERSIST` or `locking_mode=EXCLUSIVE`, a commit only zeroes the journal's header. The rest of the file
  * keeps checksums that are seeded with a random number, so it differs between nodes. We call such a journal spent.
- * SQLite provides for its removal: a connection closes the journal when it unlocks the database, because another
- * connection with `journal_mode=DELETE` may remove the file.
+ * Removing it is safe while no process has it open. SQLite expects the file to vanish between transactions, because
+ * another connection with `journal_mode=DELETE` may remove it, and so closes it whenever it unlocks the database.
  *
  * A journal with a header is never touched. It belongs to an open or interrupted transaction, and the database is
  * corrupt without it (sqlite.org/howtocorrupt.html, "Deleting a hot journal").

@@ -51,9 +51,9 @@ export interface BackupRequest {
 export interface BackupResult {
   path: string
   bytes: number
-  /** The ledger that agreed on the state. */
+  /** The newest ledger whose header names the root of the saved state. */
   seq: number
-  /** The last ledger. */
+  /** The last ledger in the backup. It may be later than `seq`. */
   tip: number
   stateRoot: Hash
   /** What was left out, in words. */
@@ -112,7 +112,7 @@ export interface StateDifferenceView {
 /** The differences between this node's state and a peer's agreed state. */
 export interface StateDiffView {
   peer: PublicKey
-  /** What was compared here. */
+  /** Which local state was compared: the last agreed one, or the files now in the state directory. */
   compared: 'agreed' | 'files'
   local: StateRootView
   remote: StateRootView

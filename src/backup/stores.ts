@@ -8,8 +8,9 @@ import type { Hash } from '../model/index.js'
 import { StateStore } from '../state/index.js'
 
 /**
- * The store accepts the recoveries that the directory's hp.cfg names, and those of `accepted`. A broken hp.cfg stops
- * only the work that needs its list.
+ * A recovery is an unsigned ledger that operators add after the quorum is lost. The store trusts one only if hp.cfg or
+ * `accepted` lists its hash. If hp.cfg is invalid, the store still opens, and throws that error only when it has to
+ * check a recovery that `accepted` does not list.
  */
 export async function openLedgerStore(dir: string, accepted: readonly Hash[] = []): Promise<LedgerStore> {
   const options: LedgerStoreOptions = { log: commandLog(), recoveries: accepted }

@@ -40,8 +40,8 @@ export interface Vote {
 }
 
 /**
- * The ledger that the coordinator of a round >= 1 puts to the vote. Another validator's candidate is a nomination: it
- * shows the coordinator that validator's valid value.
+ * The ledger that the coordinator (Tendermint's proposer) of a round >= 1 puts to the vote. The other validators send
+ * the same message to tell the coordinator their valid value (Tendermint's validValue). It is then called a nomination.
  */
 export interface Candidate {
   validator: PublicKey

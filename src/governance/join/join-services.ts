@@ -52,7 +52,10 @@ export async function serveJoining(
   await network.handle(JOIN_SERVICES.start, 1, limits, (request) => serveStart(ledgers, request))
 }
 
-/** `program` is the unchecked field of the request. A NodeError or CodecError refuses the request. */
+/**
+ * Supplies a program's manifest and files. `program` comes from the peer's request and has not been validated. Throw a
+ * NodeError or CodecError to refuse the request.
+ */
 export interface FileService {
   manifest(program: Uint8Array, peer: PublicKey): Promise<Uint8Array>
   piece(program: Uint8Array, paths: string[], offset: number): Promise<Uint8Array>
@@ -146,8 +149,9 @@ async function* serveStart(ledgers: LedgerStore, request: Uint8Array): AsyncGene
 }
 
 /**
- * Chooses the ledger after which a new node begins. It is never among the last 64, which a validator must know before
- * it votes. A network that needs this vote would close no further ledgers.
+ * Chooses the ledger after which a new node begins. It lies at least 64 ledgers before the tip, because a validator
+ * votes only if it has the last 64. With a later base, the new node would have to wait for more ledgers, and none would
+ * close if the quorum needed its vote.
  *
  * @param first the oldest ledger that is kept whole
  * @returns 0 to begin at the genesis

@@ -4,9 +4,12 @@ import { FairQueue } from '../../base/collections/index.js'
 import { addressGroupOf } from '../../base/rates/address.js'
 import { ipOf, isRelayed } from './addresses.js'
 
-/** The group that counts as one address. All peers behind the same relay form a separate group. */
+/**
+ * Returns the group that counts as one address. Peers behind the same relay share one group, which is separate from
+ * that of direct connections from the relay's address.
+ */
 export function groupOf(remote: string): string {
-  // A name that was dialled stands for its own address.
+  // A multiaddr with a DNS name has no IP address, so the name is used instead.
   const host = ipOf(remote) ?? remote.split('/')[2] ?? ''
   return `${isRelayed(remote) ? 'relay ' : ''}${addressGroupOf(host)}`
 }

@@ -17,7 +17,7 @@ export interface Checkpoint {
 
 export const checkpointsDir = (dir: string): string => join(dir, 'hist', 'checkpoints')
 
-/** The name holds the size, so that a start need not measure the files. */
+/** The directory's name holds its size, so that a node need not measure the files when it starts. */
 export function checkpointAt(dir: string, seq: number, bytes: number): Checkpoint {
   return { seq, bytes, path: join(checkpointsDir(dir), `${seq}-${bytes}`) }
 }

@@ -1,5 +1,7 @@
 /**
  * Finds the committed pages of SQLite's write-ahead log, as a checkpoint does: by the log's index, the file `-shm`.
+ * write-ahead-log.ts sends these pages to the node, which then need not scan a large database for changes. The adapters
+ * (src/adapters/wal.ts) move them into the database, because the log's random salts differ between nodes.
  *
  * The log alone cannot tell where it ends. Before version 3.50.2, SQLite commits frames without their salt and checksum
  * once a savepoint with spilled pages has been rolled back. sqlite.org/walformat.html has both formats.

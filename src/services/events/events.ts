@@ -1,7 +1,8 @@
 /**
  * Connects replication to the event subscriptions in `src/users/events`. A contract can emit events during an
  * execution. Once its result is agreed or certain, this file appends them to the event log, from which the hub streams
- * them to subscribers over WebSocket and HTTP. See protocols/events.md.
+ * them to subscribers over WebSocket and HTTP. A result is agreed when the next ledger records it. It is certain before
+ * that if all validators have stated it, and the config allows early answers. See protocols/events.md.
  */
 
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
@@ -17,7 +18,7 @@ import type { ContractReads } from '../reads/contract-reads.js'
 import { agreedRootOf, eventsIn, StoredEvents, type StoredEventsOptions } from './archive.js'
 import { readState } from './read-state.js'
 
-/** The newest result may be as old as two rounds and an execution. A node whose result is this much older is behind. */
+/** A node is behind if its newest result is older than two round times, the execution timeout and this margin. */
 const LAG_MS = 5000
 
 export interface EventsOptions extends StoredEventsOptions {
@@ -53,7 +54,8 @@ export class Events implements LedgerListener {
   static async open(options: EventsOptions): Promise<Events> {
     const { ledgers } = options
     const archive = new StoredEvents(options)
-    // No ledger has agreed on the result of the tip yet. A store that begins after its tip will never have that result.
+    // The log starts before the tip, because no ledger has agreed on the tip's result yet. If the store has no whole
+    // ledger, as after a join without history, this node will never have that result, and the log starts at the tip.
     const seq = Math.max(ledgers.tip().seq, ledgers.first()) - 1
     return new Events(options, archive, { seq, timeMs: await archive.timeOf(seq) })
   }
