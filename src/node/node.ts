@@ -267,7 +267,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     genesis,
     startedAtMs,
     recoveries: disk.recoveries,
-    passedOver: fastForward,
+    fastForward,
     approvals,
     wire,
     nonVotingReasons,

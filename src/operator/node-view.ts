@@ -62,7 +62,7 @@ export interface NodeView {
   readonly differences: Differences
   readonly backlog: Backlog
   readonly stateRepair: StateRepair
-  readonly passedOver: FastForward
+  readonly fastForward: FastForward
   readonly catchUp: CatchUp
   readonly scrub: Scrub
   readonly users: UserInputs

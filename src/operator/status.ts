@@ -103,7 +103,7 @@ function statusOf(node: NodeView): NodeStatus {
     lastExecution: node.executor.lastExecution,
     lastDifference: node.differences.last,
     undoneDeploy: node.trials.undone,
-    outputsAwaited: node.passedOver.waiting,
+    outputsAwaited: node.fastForward.waiting,
     pendingChanges: pendingChanges(node),
     uptimeS: Math.floor((Date.now() - node.startedAtMs) / 1000),
     userUrls: [served?.address ?? [], served?.hotPocketAddress ?? []].flat(),

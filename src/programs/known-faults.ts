@@ -183,7 +183,7 @@ export function reportFaults(faulty: FaultyFile[], dir: string): FaultReport[] {
 export const formatFault = ({ found, remedy }: FaultReport): string => `${found}: ${remedy}`
 
 /** Says why the program must not be deployed to the node in `dir`, or returns null. */
-export function checkDeploySafety(faulty: FaultyFile[], dir: string): string | null {
+export function checkKnownFaults(faulty: FaultyFile[], dir: string): string | null {
   const destructive = reportFaults(faulty, dir).find(({ isDestructive }) => isDestructive)
   return destructive === undefined ? null : `this deploy is unsafe, because ${formatFault(destructive)}`
 }

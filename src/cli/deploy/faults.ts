@@ -3,12 +3,12 @@
  * refuses the deploy, and any other is a warning. src/programs/known-faults.ts has the list.
  */
 import { describeProgramFault, type ProgramFault } from '../../model/program-fault.js'
-import { checkDeploySafety, type FaultyFile, formatFault, reportFaults } from '../../programs/known-faults.js'
+import { checkKnownFaults, type FaultyFile, formatFault, reportFaults } from '../../programs/known-faults.js'
 import { CliError } from '../errors.js'
 import { printable, printNote } from '../terminal/output.js'
 
 export function refuseDestructive(faulty: FaultyFile[], dir: string): void {
-  const refusal = checkDeploySafety(faulty, dir)
+  const refusal = checkKnownFaults(faulty, dir)
   if (refusal !== null) throw new CliError(refusal)
 }
 

@@ -12,7 +12,7 @@ import { findOriginalRoot, isDeployed } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import type { Hash } from '../../model/index.js'
 import {
-  checkDeploySafety,
+  checkKnownFaults,
   type FaultReport,
   type FaultyFile,
   findFaultsBelow,
@@ -103,7 +103,7 @@ export class FaultWatch {
       return found === undefined ? 'the program is being checked for known faults' : formatFault(found)
     }
     try {
-      return checkDeploySafety(found, this.dir)
+      return checkKnownFaults(found, this.dir)
     } catch (error) {
       return formatFault(reportFailure(error))
     }
