@@ -78,7 +78,7 @@ function WITH_RESOLVERS() {
   metafile: true,
   logLevel: 'warning'
 })
-pruneTypes('dist', `${LIBRARY}/types`, ['index.d.ts', 'client/index.d.ts', 'client/node.d.ts'])
+pruneTypes('dist', `${LIBRARY}/types`, ['index.d.ts', 'client/index.d.ts', 'client/node.d.ts', 'client/seal.d.ts'])
 
 // Three quarters of sodium-native are builds for systems and runtimes on which no node runs.
 const SODIUM = 'node_modules/sodium-native/prebuilds'
@@ -116,21 +116,28 @@ const page = await build({
   logLevel: 'warning'
 })
 
-// A page imports the client library as this one file, and thus needs no bundler.
-const client = await build({
-  entryPoints: ['src/client/index.ts'],
-  bundle: true,
-  format: 'esm',
-  // test/process/bundlers.test.ts checks the functions that the client calls against the same browsers.
-  target: ['chrome115', 'firefox115', 'safari16'],
-  minify: true,
-  legalComments: 'none',
-  metafile: true,
-  write: false
-})
-const heading = `/*! The hp-p2p client library (MIT). It contains:\n\n${licensesOf(findBundled(client.metafile))}*/\n`
-writeFileSync(join(OUT, 'hp-client.js'), heading + client.outputFiles[0].text)
+/** A page imports such a library as one file, and thus needs no bundler. Returns esbuild's metafile. */
+async function bundleForBrowsers(entryPoint, file, title) {
+  const { metafile, outputFiles } = await build({
+    entryPoints: [entryPoint],
+    bundle: true,
+    format: 'esm',
+    // test/process/bundlers.test.ts checks the functions that the client calls against the same browsers.
+    target: ['chrome115', 'firefox115', 'safari16'],
+    minify: true,
+    legalComments: 'none',
+    metafile: true,
+    write: false
+  })
+  const heading = `/*! ${title} (MIT). It contains:\n\n${licensesOf(findBundled(metafile))}*/\n`
+  writeFileSync(join(OUT, file), heading + outputFiles[0].text)
+  return metafile
+}
 
-const bundled = findBundled(metafile, library.metafile, page.metafile, client.metafile)
+const client = await bundleForBrowsers('src/client/index.ts', 'hp-client.js', 'The hp-p2p client library')
+// Node.js runs this file too.
+const sealing = await bundleForBrowsers('src/client/seal.ts', 'hp-seal.js', 'The hp-p2p library for sealing')
+
+const bundled = findBundled(metafile, library.metafile, page.metafile, client, sealing)
 writeFileSync(join(OUT, 'LICENSES.txt'), licensesOf(bundled))
 writeFileSync(join(OUT, 'sbom.cdx.json'), billOf(bundled))

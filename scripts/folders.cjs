@@ -79,7 +79,7 @@ const parts = [
   },
   {
     name: 'client',
-    job: "The users' library, which also runs in browsers; `signed/` signs and resends requests, `events/` subscribes, `files/` uploads and signs links, and `receipts/` verifies receipts",
+    job: "The users' library, which also runs in browsers; `signed/` signs and resends requests, `events/` subscribes, `files/` uploads and signs links, `receipts/` verifies receipts, and `seal.ts` encrypts for named users",
     imports: [
       ...['crypto', 'codec/error', 'codec/request-batch', 'codec/events/cursor', 'codec/events/topics'],
       ...['codec/receipts/answer-hashes', 'codec/receipts/header-summary', 'codec/receipts/receipt'],

@@ -22,6 +22,7 @@ const GROUPS = {
     'KeyPair'
   ],
   Files: ['UploadOptions', 'LinkOptions'],
+  'Seal data': ['seal', 'unseal', 'SealError', 'SealErrorCode'],
   Events: ['Subscription', 'ContractEvent', 'SubscribeOptions', 'Gap'],
   Receipts: ['WithReceipt', 'verifyReceipt', 'VerifyOptions', 'Proven', 'ReceiptError', 'ReceiptErrorCode', 'Receipt'],
   'Several nodes': ['QuorumClient', 'QuorumOptions'],
@@ -46,8 +47,9 @@ import { HotPocketClient } from 'hp-p2p/client'
 \`\`\`
 
 \`loadOrCreateKeyFile\`, \`nodeKeyTools\` and \`wsOpener\` exist only in Node.js. The functions for stored keys can be imported anywhere, but work only in browsers. A property with \`?\` is optional.
+The exports that [seal data](../privacy.md) come from \`hp-p2p/seal\`.
 
-${describeExports(['client/index.d.ts', 'client/node.d.ts'], GROUPS, ['Receipt', 'WebSocketLike'])}`
+${describeExports(['client/index.d.ts', 'client/node.d.ts', 'client/seal.d.ts'], GROUPS, ['Receipt', 'WebSocketLike'])}`
 }
 
 export function describePythonClient(): string {

@@ -29,7 +29,8 @@ export async function loadOrCreateKeyFile(path: string): Promise<KeyPair> {
   return made
 }
 
-async function readKeyFile(path: string): Promise<KeyPair | null> {
+/** Returns null if there is no such file. */
+export async function readKeyFile(path: string): Promise<KeyPair | null> {
   let file: Awaited<ReturnType<typeof open>>
   try {
     file = await open(path, 'r')

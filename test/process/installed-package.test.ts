@@ -64,11 +64,11 @@ describe('the package, installed from its tarball', {
 
   it('has all exports, for import and require', async () => {
     const script = `const names = (module) => Object.keys(module).sort()
-      Promise.all([require('hp-p2p'), import('hp-p2p/client'), import('hp-p2p/contract'), import('hp-p2p/testing')])
+      Promise.all([require('hp-p2p'), import('hp-p2p/client'), import('hp-p2p/contract'), import('hp-p2p/testing'), import('hp-p2p/seal')])
         .then((modules) => console.log(JSON.stringify(modules.map(names))))`
     const { exports } = readSurface()
     const found = JSON.parse(await run(app, process.execPath, '--input-type=commonjs', '-e', script))
-    expect(found).toEqual([exports['.'], exports['./client'], exports['./contract'], exports['./testing']])
+    expect(found).toEqual(['.', './client', './contract', './testing', './seal'].map((entry) => exports[entry]))
     const forBrowsers = manifest.exports['./client'].default
     const module = await import(join(app, 'node_modules/hp-p2p', forBrowsers))
     expect(Object.keys(module).sort()).toEqual(exports['./client in a browser'])
@@ -81,6 +81,7 @@ describe('the package, installed from its tarball', {
       `import { adminRequest, createContractDir, loadConfig, startNode } from 'hp-p2p'
       import { HotPocketClient } from 'hp-p2p/client'
       import type {} from 'hp-p2p/contract'
+      import type {} from 'hp-p2p/seal'
 
       const binary = '${app}/node_modules/hp-p2p/examples/echo-node/bin/echo.mjs'
       await createContractDir('embedded', { binary, peerport: ${port}, pubport: ${port + 1} })

@@ -24,7 +24,7 @@ const COPIES = {
   },
   python: { 'bin/hp_contract.py': 'dist/sdk/hp_contract.py', 'hp_testing.py': 'dist/sdk/hp_testing.py' },
   go: { 'hp/hp.go': 'dist/sdk/hp.go' },
-  page: { 'public/hp-client.js': 'dist/program/hp-client.js' }
+  page: { 'public/hp-client.js': 'dist/program/hp-client.js', 'public/hp-seal.js': 'dist/program/hp-seal.js' }
 }
 
 /** The files that have an edition. */
@@ -38,7 +38,8 @@ const readOwn = async (path: string): Promise<string> =>
 /** This package without the node: its exports for contracts, tests and clients. */
 async function renderPackage(): Promise<ProjectFiles> {
   const { name, version, license, type, exports } = JSON.parse(await readOwn('package.json'))
-  const kept = Object.fromEntries(['./contract', './testing', './client'].map((entry) => [entry, exports[entry]]))
+  const entries = ['./contract', './testing', './client', './seal']
+  const kept = Object.fromEntries(entries.map((entry) => [entry, exports[entry]]))
   const manifest = JSON.stringify({ name, version, license, type, exports: kept }, null, 2)
   const files = new Map([[`${VENDORED}/package.json`, `${manifest}\n`]])
   // The loop also visits the paths that it adds.

@@ -26,6 +26,7 @@ import { addShowCommands } from '../commands/show.js'
 import { addStateCommands } from '../commands/state.js'
 import { addStopCommand } from '../commands/stop.js'
 import { addUnlCommands } from '../commands/unl.js'
+import { addUnsealCommand } from '../commands/unseal.js'
 import { addVerifyCommand } from '../receipts/verify-command.js'
 import { createRootCommand } from './root-command.js'
 
@@ -37,6 +38,7 @@ export function createProgram(): Command {
   addDevnetCommand(program)
   addClientCommand(program)
   addVerifyCommand(program)
+  addUnsealCommand(program)
   addCheckCommand(program)
   addReplayCommand(program)
   program.commandsGroup('Run a node:')

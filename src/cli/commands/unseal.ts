@@ -1,0 +1,59 @@
+/** `hp-p2p unseal` opens a value or a file that a client has sealed for this user. It needs no node. */
+import { readFile, writeFile } from 'node:fs/promises'
+import { buffer } from 'node:stream/consumers'
+import type { Command } from 'commander'
+import { errorCodeOf } from '../../base/thrown.js'
+import { readKeyFile } from '../../client/key-file.js'
+import type { KeyPair } from '../../client/keys.js'
+import { fromRecoveryPhrase } from '../../client/recovery-phrase.js'
+import { CliError, usageError } from '../errors.js'
+import { printableLines, printLine } from '../terminal/output.js'
+
+interface UnsealOptions {
+  key?: string
+  phrase?: string
+  output?: string
+}
+
+const HELP = `
+Example:
+  hp-p2p unseal offer.age --key user.key --output offer.pdf
+  hp-p2p client ws://localhost:8080 --key user.key --read note | hp-p2p unseal --key user.key`
+
+async function loadKeyPair({ key, phrase }: UnsealOptions): Promise<KeyPair> {
+  if (phrase !== undefined && key === undefined) return fromRecoveryPhrase(await readFile(phrase, 'utf8'))
+  if (phrase !== undefined || key === undefined) throw usageError('give either --key or --phrase')
+  const keyPair = await readKeyFile(key)
+  if (keyPair === null) throw new CliError(`there is no key file ${key}: name the one that this user connects with`)
+  return keyPair
+}
+
+async function runUnseal(file: string | undefined, options: UnsealOptions): Promise<void> {
+  if (file === undefined && process.stdin.isTTY) throw usageError('name the sealed file, or pipe it into this command')
+  const keyPair = await loadKeyPair(options)
+  // No other command needs the cipher's code.
+  const { unseal } = await import('../../client/seal.js')
+  const plain = await unseal(await (file === undefined ? buffer(process.stdin) : readFile(file)), keyPair)
+  if (options.output !== undefined) await writeNewFile(options.output, plain)
+  else if (process.stdout.isTTY) printLine(printableLines(new TextDecoder().decode(plain)))
+  else process.stdout.write(plain)
+}
+
+/** An existing file might be readable by others, or be the sealed file itself. */
+async function writeNewFile(path: string, content: Uint8Array): Promise<void> {
+  await writeFile(path, content, { flag: 'wx', mode: 0o600 }).catch((error: unknown) => {
+    throw errorCodeOf(error) === 'EEXIST' ? new CliError(`${path} exists: name a new file`) : error
+  })
+}
+
+export function addUnsealCommand(program: Command): void {
+  program
+    .command('unseal')
+    .argument('[file]', 'the sealed file or text (default: stdin)')
+    .description('Open a file that is sealed for a user, or print a sealed value as JSON.')
+    .option('--key <file>', 'the user\u2019s key file')
+    .option('--phrase <file>', 'a file with the user\u2019s recovery phrase, in place of --key')
+    .option('--output <file>', 'write to this new file, with mode 0600 (default: stdout)')
+    .addHelpText('after', HELP)
+    .action(runUnseal)
+}

@@ -1,0 +1,141 @@
+/**
+ * `hp-p2p/seal` encrypts a value or a file on a user's device, so that only the named users can read it. Nodes store
+ * and replicate the result like any other data.
+ *
+ * The format is age (https://age-encryption.org/v1) with X25519 recipients, and the package age-encryption does all the
+ * encryption. A user needs no second key: the X25519 key is the user's ed25519 key in its Montgomery form, converted as
+ * libsodium and ssh-to-age convert it. See protocols/sealing.md.
+ *
+ * This is a separate entry point with a bundle of its own, so that a page that never seals does not load it. It must
+ * share no class with the client's bundle, because `instanceof` would fail between the two copies.
+ */
+import { ed25519 } from '@noble/curves/ed25519.js'
+import { bech32 } from '@scure/base'
+import { armor, Decrypter, Encrypter } from 'age-encryption'
+import { fitsJsonBounds } from '../base/json.js'
+import { parseExact, toJson } from '../sdk/node/exact-json.js'
+import type { KeyPair } from './keys.js'
+
+/** Why `seal` or `unseal` has failed. */
+export type SealErrorCode =
+  /** A user's public key or a key pair is not usable, or the list of them is empty or too long. */
+  | 'bad_key'
+  /** The data is sealed for other keys. */
+  | 'not_for_you'
+  /** The data is not sealed data, or it was altered or cut short. */
+  | 'bad_data'
+
+/** The error with which `seal` and `unseal` fail. */
+export class SealError extends Error {
+  override readonly name = 'SealError'
+  /** Why the call has failed. */
+  readonly code: SealErrorCode
+
+  constructor(code: SealErrorCode, message: string, options?: ErrorOptions) {
+    super(message, options)
+    this.code = code
+  }
+}
+
+const USERS_MAX = 256
+/**
+ * Opening costs one key exchange for each recipient in the header, and another user has written that header. This much
+ * holds `USERS_MAX` recipients of 98 bytes each.
+ */
+const HEADER_BYTES_MAX = 32 * 1024
+const HEADER_END = '\n--- '
+const ARMOR_BEGIN = '-----BEGIN AGE ENCRYPTED FILE-----'
+const VALUE_BOUNDS = { structure: 16 * 1024 * 1024, depth: 1000 }
+
+/** Seals a `File` or `Blob`. The result has no name and no type, and is ready for `upload`. */
+export function seal(file: Blob, users: string | readonly string[]): Promise<Blob>
+/** Seals bytes. */
+export function seal(bytes: Uint8Array | ArrayBuffer, users: string | readonly string[]): Promise<Uint8Array>
+/**
+ * Seals text or a JSON value, and returns text that fits into any message. `users` are the public keys of 1 to 256
+ * users or devices. Include your own key if you want to open the data again.
+ */
+export function seal(value: unknown, users: string | readonly string[]): Promise<string>
+export async function seal(data: unknown, users: string | readonly string[]): Promise<Blob | Uint8Array | string> {
+  const keys = new Set([users].flat())
+  if (keys.size === 0 || keys.size > USERS_MAX) throw new SealError('bad_key', `name 1 to ${USERS_MAX} users`)
+  const encrypter = new Encrypter()
+  for (const key of keys) encrypter.addRecipient(recipientOf(key))
+  if (data instanceof Blob) return blobOf(await encrypter.encrypt(new Uint8Array(await data.arrayBuffer())))
+  // The library reads its input later, so it gets a copy that the caller cannot change meanwhile.
+  if (data instanceof Uint8Array) return await encrypter.encrypt(new Uint8Array(data))
+  if (data instanceof ArrayBuffer) return await encrypter.encrypt(new Uint8Array(data.slice(0)))
+  if (data === undefined) throw new TypeError('only text, bytes, a file or a JSON value can be sealed')
+  return armor.encode(await encrypter.encrypt(toJson(data)))
+}
+
+/** Opens a sealed file, such as the `blob()` of a download. */
+export function unseal(file: Blob, keyPairs: KeyPair | readonly KeyPair[]): Promise<Blob>
+/** Opens sealed bytes. */
+export function unseal(bytes: Uint8Array | ArrayBuffer, keyPairs: KeyPair | readonly KeyPair[]): Promise<Uint8Array>
+/**
+ * Opens a sealed value with a key pair, or with any of several. It returns nothing unless all the data is intact.
+ * Anybody can seal for you, so check the value as you would any other user's input.
+ */
+export function unseal<Value = unknown>(text: string, keyPairs: KeyPair | readonly KeyPair[]): Promise<Value>
+export async function unseal(sealed: unknown, keyPairs: KeyPair | readonly KeyPair[]): Promise<unknown> {
+  const identities = [keyPairs].flat().map(identityOf)
+  if (identities.length === 0) throw new SealError('bad_key', 'give at least one key pair')
+  if (typeof sealed === 'string') return parseValue(await decrypt(new TextEncoder().encode(sealed), identities))
+  if (sealed instanceof Blob) return blobOf(await decrypt(new Uint8Array(await sealed.arrayBuffer()), identities))
+  if (sealed instanceof Uint8Array || sealed instanceof ArrayBuffer) return decrypt(new Uint8Array(sealed), identities)
+  throw new SealError('bad_data', 'sealed data is text, bytes or a Blob: give what `seal` has returned')
+}
+
+function blobOf(bytes: Uint8Array): Blob {
+  return new Blob([bytes as Uint8Array<ArrayBuffer>])
+}
+
+function recipientOf(user: string): string {
+  try {
+    const point = ed25519.Point.fromHex(user)
+    // Anybody could open what is sealed for a point of small order. No real key has a component of small order.
+    if (!point.isSmallOrder() && point.isTorsionFree())
+      return bech32.encodeFromBytes('age', ed25519.utils.toMontgomery(point.toBytes()))
+  } catch {
+    // The text is no point of the curve. It is not quoted below, because it may be a secret key given by mistake.
+  }
+  throw new SealError('bad_key', "one of the users is not a user's public key, which has 64 hex digits")
+}
+
+function identityOf(keyPair: KeyPair): string {
+  const secretKey: unknown = keyPair?.secretKey
+  if (!(secretKey instanceof Uint8Array) || secretKey.length !== 64)
+    throw new SealError('bad_key', 'a key pair needs a `secretKey` of 64 bytes: give the one that you connect with')
+  const scalar = ed25519.utils.toMontgomerySecret(secretKey.subarray(0, 32))
+  return bech32.encodeFromBytes('age-secret-key-', scalar).toUpperCase()
+}
+
+/** Takes the binary form of age, and the armored one. */
+async function decrypt(sealed: Uint8Array, identities: string[]): Promise<Uint8Array> {
+  const decoder = new TextDecoder()
+  const startOf = (bytes: Uint8Array): string => decoder.decode(bytes.subarray(0, HEADER_BYTES_MAX))
+  const decrypter = new Decrypter()
+  for (const identity of identities) decrypter.addIdentity(identity)
+  try {
+    const isArmored = startOf(sealed).trimStart().startsWith(ARMOR_BEGIN)
+    const file = isArmored ? armor.decode(decoder.decode(sealed)) : sealed
+    if (!startOf(file).includes(HEADER_END)) throw new Error('the header is missing or too long')
+    return await decrypter.decrypt(file)
+  } catch (cause) {
+    // The library's errors have no codes. A test notices if an update changes these words.
+    if (cause instanceof Error && cause.message.startsWith('no identity matched'))
+      throw new SealError('not_for_you', 'this is sealed for other keys: ask one of its readers to seal it for yours')
+    throw new SealError('bad_data', 'this is not sealed data, or it was altered or cut short', { cause })
+  }
+}
+
+function parseValue(plain: Uint8Array): unknown {
+  try {
+    const json = new TextDecoder('utf-8', { fatal: true }).decode(plain)
+    if (fitsJsonBounds(json, VALUE_BOUNDS)) return parseExact(json)
+  } catch {
+    // The parser's error would quote the plain text, and errors end up in logs.
+  }
+  throw new SealError('bad_data', 'the sealed content is no JSON value, or too complex a one: unseal it as bytes')
+}

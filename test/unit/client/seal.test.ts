@@ -1,0 +1,106 @@
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { join } from 'node:path'
+import { bech32 } from '@scure/base'
+import { Decrypter, Encrypter, Stanza } from 'age-encryption'
+import { describe, expect, it } from 'vitest'
+import { fromRecoveryPhrase, loadOrCreateKeyFile, toRecoveryPhrase } from '../../../src/client/node.js'
+import { seal, unseal } from '../../../src/client/seal.js'
+import { createKeyPair } from '../../../src/crypto/keys.js'
+import { callCli } from '../../helpers/call-cli.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+
+const ada = createKeyPair()
+const bob = createKeyPair()
+const eve = createKeyPair()
+/** It spans three of age's chunks. */
+const FILE = Uint8Array.from({ length: 140_000 }, (_, index) => index % 251)
+
+/** The user's age keys, as libsodium converts them. */
+function ageKeysOf({ publicKey, secretKey }: typeof ada) {
+  const sodium = createRequire(import.meta.url)('sodium-native')
+  const point = Buffer.alloc(32)
+  const scalar = Buffer.alloc(32)
+  sodium.crypto_sign_ed25519_pk_to_curve25519(point, Buffer.from(publicKey, 'hex'))
+  sodium.crypto_sign_ed25519_sk_to_curve25519(scalar, Buffer.from(secretKey))
+  return {
+    recipient: bech32.encodeFromBytes('age', point),
+    identity: bech32.encodeFromBytes('age-secret-key-', scalar).toUpperCase()
+  }
+}
+
+describe('sealed data', () => {
+  it.for<unknown>(['', '12', '\ufeffé\n', null, [{ price: 2n ** 70n }]])('gives the value %s back', async (value) => {
+    expect(await unseal(await seal(value, ada.publicKey), ada)).toEqual(value)
+  })
+
+  it('opens for each named user on any device, and for nobody else', async () => {
+    const sealed = await seal('terms', [ada.publicKey, bob.publicKey.toUpperCase()])
+    const secondDevice = fromRecoveryPhrase(toRecoveryPhrase(ada))
+    for (const keys of [ada, secondDevice, [eve, bob]]) expect(await unseal(sealed, keys)).toBe('terms')
+    await expect(unseal(sealed, eve)).rejects.toMatchObject({ code: 'not_for_you' })
+  })
+
+  it("keeps a file's bytes, and drops its name and type", async () => {
+    const sealed = await seal(new File([FILE], 'offer.pdf', { type: 'application/pdf' }), ada.publicKey)
+    expect([sealed.type, 'name' in sealed]).toEqual(['', false])
+    expect(Buffer.from(await (await unseal(sealed, ada)).arrayBuffer()).equals(FILE)).toBe(true)
+    expect(await unseal(await seal(new ArrayBuffer(0), ada.publicKey), ada)).toEqual(new Uint8Array())
+  })
+
+  it("is plain age, under libsodium's conversion of the keys", async () => {
+    const { recipient, identity } = ageKeysOf(ada)
+    const decrypter = new Decrypter()
+    decrypter.addIdentity(identity)
+    expect(await decrypter.decrypt(await seal(Buffer.from('out'), ada.publicKey), 'text')).toBe('out')
+    const encrypter = new Encrypter()
+    encrypter.addRecipient(recipient)
+    expect(Buffer.from(await unseal(await encrypter.encrypt('in'), ada)).toString()).toBe('in')
+  })
+
+  it('is refused as a whole if it is altered, cut short, or no sealed data', async () => {
+    const sealed = await seal(FILE, ada.publicKey)
+    const altered = sealed.with(-1, (sealed.at(-1) as number) ^ 1)
+    const lastChunkBytes = (FILE.length % 65_536) + 16
+    for (const bytes of [altered, sealed.subarray(0, -lastChunkBytes), sealed.subarray(0, 100), FILE, new Uint8Array()])
+      await expect(unseal(bytes, ada)).rejects.toMatchObject({ code: 'bad_data' })
+    await expect(unseal(undefined as never, ada)).rejects.toMatchObject({ code: 'bad_data' })
+  })
+
+  it('is refused if its header or its value would take long to read', async () => {
+    const encrypter = new Encrypter()
+    encrypter.addRecipient(ageKeysOf(ada).recipient)
+    encrypter.addRecipient({ wrapFileKey: () => [new Stanza(['filler'], new Uint8Array(32 * 1024))] })
+    await expect(unseal(await encrypter.encrypt('1'), ada)).rejects.toMatchObject({ code: 'bad_data' })
+    const deep = await seal(JSON.parse('['.repeat(1001) + ']'.repeat(1001)) as unknown, ada.publicKey)
+    await expect(unseal(deep, ada)).rejects.toMatchObject({ code: 'bad_data' })
+  })
+
+  it('is made only for usable keys', async () => {
+    const smallOrder = [`01${'00'.repeat(31)}`, '00'.repeat(32)]
+    const many = Array.from({ length: 257 }, (_, index) => `${index}`)
+    for (const users of [[], 'ada', 'ff'.repeat(32), ...smallOrder, many, [ada.publicKey, undefined as never]])
+      await expect(seal(1, users)).rejects.toMatchObject({ code: 'bad_key' })
+    for (const keys of [[], ada.publicKey as never])
+      await expect(unseal('', keys)).rejects.toMatchObject({ code: 'bad_key' })
+  })
+})
+
+it('hp-p2p unseal opens a file with a key file or a phrase, and makes no key and replaces no file', async () => {
+  const dir = await makeTempDir()
+  const at = (name: string): string => join(dir, name)
+  const { publicKey } = await loadOrCreateKeyFile(at('key'))
+  writeFileSync(at('sealed'), await seal(FILE, [publicKey, ada.publicKey]))
+  writeFileSync(at('ada'), toRecoveryPhrase(ada))
+  writeFileSync(at('eve'), toRecoveryPhrase(eve))
+  const run = (flag: string, key: string, output: string) =>
+    callCli(['unseal', at('sealed'), flag, at(key), '--output', at(output)])
+  await run('--key', 'key', 'one')
+  await run('--phrase', 'ada', 'two')
+  for (const name of ['one', 'two']) expect(readFileSync(at(name)).equals(FILE)).toBe(true)
+  expect(statSync(at('one')).mode & 0o777).toBe(0o600)
+  expect((await run('--key', 'key', 'sealed')).stderr).toContain('exists: name a new file')
+  expect((await run('--phrase', 'eve', 'three')).stderr).toContain('hp-p2p: this is sealed for other keys')
+  expect((await run('--key', 'missing', 'three')).stderr).toContain('there is no key file')
+  expect([existsSync(at('three')), existsSync(at('missing'))]).toEqual([false, false])
+})
