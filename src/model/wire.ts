@@ -35,7 +35,8 @@ export const WIRE = {
   unforeseenOrder: 7,
   strictAnswers: 7,
   idempotentBatches: 7,
-  declaredFrames: 7
+  declaredFrames: 7,
+  privateEvents: 8
 } as const
 
 /** A network whose validators are all connected raises its version within this many ledgers of its genesis. */

@@ -46,6 +46,8 @@ export class ContractDriver {
   events = ''
   /** False plays a node before wire version 6. */
   takesEvents = true
+  /** False plays a node before wire version 8. */
+  takesPrivateEvents = true
   user = KEY
   time = 86_400
   readonly #dir: string
@@ -78,7 +80,8 @@ export class ContractDriver {
 
   /** Returns all that the contract writes for this input. */
   output(input: Buffer, readonly: boolean): Promise<Buffer> {
-    const facts = { lcl: KEY, time: `${this.time}`, unl: [KEY], pubkey: KEY, readonly }
+    const privateEvents = (this.takesEvents && this.takesPrivateEvents && !readonly) || undefined
+    const facts = { lcl: KEY, time: `${this.time}`, unl: [KEY], pubkey: KEY, readonly, privateEvents }
     return this.#isResident ? this.#runResident(facts, input) : this.#runOnce(facts, input)
   }
 

@@ -48,6 +48,24 @@ for (const { language, interpreter, program } of LIBRARIES) {
         expect(reader.events + old.events).toBe('')
       })
 
+      it('names the users of a private one, and never makes it public instead', async () => {
+        const contract = await start()
+        const ada = 'a'.repeat(64)
+        const bob = 'b'.repeat(64)
+        const badKeys = [[ada, null], [`${ada}\n`], [`${ada},${bob}`], ['']]
+        const lists = [[bob, ada.toUpperCase(), bob], [], ...badKeys]
+        const answers = await contract.run(lists.map((users) => ['emitTo', 'a', users]))
+        expect(answers).toEqual([
+          null,
+          null,
+          ...badKeys.map(() => "! an event's users must be public keys of 64 hex digits")
+        ])
+        expect(contract.events).toBe(`~${ada},${bob} a 1\n`)
+        contract.takesPrivateEvents = false
+        const refusal = '! private events need wire version 8: update all validators'
+        expect([await contract.run([['emitTo', 'a', [ada]]]), contract.events]).toEqual([[refusal], ''])
+      })
+
       // Both kinds of program share the code of the bounds.
       if (isResident) {
         it('fills a ledger to its bounds, and refuses only the request beyond them', async () => {

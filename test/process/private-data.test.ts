@@ -1,6 +1,8 @@
+import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { copyFile, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
 import { PACKAGE_DIR } from '../../src/base/package.js'
 import { HotPocketClient, type KeyPair, loadOrCreateKeyFile } from '../../src/client/node.js'
@@ -9,17 +11,19 @@ import { HAS_BROWSER, openPage } from '../helpers/browser.js'
 import { runCli } from '../helpers/cli.js'
 import { Cluster, makeTempDir } from '../helpers/cluster.js'
 import { needs } from '../helpers/needs.js'
+import { needsLanguage } from '../helpers/projects.js'
 
 /** It stores, prints and emits all that it gets, and gives it to anybody. */
 const CONTRACT = `import { serve } from './hp-contract.mjs'
 serve((request, ledger) => {
   if (request.file) return request.file.id
-  const { get, file, set, value } = request.json()
+  const { get, file, set, value, to } = request.json()
   if (get) return ledger.state.get(get)
   if (file) return ledger.files.get(file)
   console.error(value)
   ledger.state.set(set, value)
-  ledger.emit(set, value)
+  if (to) ledger.emitTo(to, set, value)
+  else ledger.emit(set, value)
   return value
 }, { mayUpload: () => true })`
 
@@ -78,6 +82,28 @@ it('a sealed value and file reach their reader, and their text is in no file of 
     // The search does find what is not sealed.
     expect((await filesWith(dir, texts.plain)).length).toBeGreaterThan(2)
   }
+})
+
+it('a private event reaches only its user, by WebSocket and by HTTP', needsLanguage('python'), async () => {
+  const ada = await connect(0, adaKeys)
+  const firstOf = async (client: HotPocketClient, cursor: number) => {
+    for await (const { value } of await client.subscribe('deal', { cursor })) return value
+    return null
+  }
+  const clients = [await connect(1, bobKeys), await connect(1), ada]
+  const live = Promise.all(clients.map((client) => firstOf(client, 0)))
+  await ada.request({ set: 'deal', value: 'private', to: [bobKeys.publicKey] })
+  await ada.request({ set: 'deal', value: 'public' })
+  expect(await live).toEqual(['private', 'public', 'public'])
+  expect(await Promise.all(clients.map((client) => firstOf(client, 0)))).toEqual(['private', 'public', 'public'])
+
+  const script = `import sys
+from hp_client import Client, Key
+for key in Key.load_or_create(sys.argv[2]), Key():
+    print(next(Client(sys.argv[1], key=key).subscribe("deal", "0", read={"get": "deal"}, on_state=print)).value)`
+  const args = ['-B', '-c', script, cluster.node(1).userUrl.replace('ws', 'http'), join(keys, 'bob')]
+  const { stdout } = await promisify(execFile)('python3', args, { cwd: join(PACKAGE_DIR, 'dist/sdk') })
+  expect(stdout).toBe('private\npublic\n')
 })
 
 it('a browser opens what Node.js has sealed, and the reverse', needs('Chromium', HAS_BROWSER), async () => {

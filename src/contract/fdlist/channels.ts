@@ -10,7 +10,7 @@ import { constants, fstatSync, openSync } from 'node:fs'
 import { checkEvents, EVENT_LIMITS, TOO_MANY_EVENT_BYTES } from '../../codec/events/list.js'
 import type { PublicKey, UserOutput } from '../../model/index.js'
 import type { ContractLimits } from '../limits.js'
-import { takesEvents, withEvents } from '../run/events.js'
+import { takesEvents, takesPrivateEvents, withEvents } from '../run/events.js'
 import type { RequestClock } from '../run/marks.js'
 import { closeQuietly, readWhole, type TempFiles } from '../temp-files.js'
 import type { Execution, ExecutionUser } from '../types.js'
@@ -47,6 +47,7 @@ export class FdListChannels {
   #list: number | null = null
   #empty: number | null = null
   #events: number | undefined
+  #takesPrivateEvents = false
   #marks: number | undefined
   /** The used bytes of the file system before the contract ran. */
   #usedBefore: number | null = null
@@ -77,6 +78,7 @@ export class FdListChannels {
       this.#openUser(user)
     }
     const events = takesEvents(execution, isReadOnly) ? this.#openEvents() : undefined
+    this.#takesPrivateEvents = takesPrivateEvents(execution, isReadOnly)
     const budgeted = this.#options.clock?.facts(this.#openMarks())
     const list = encodeFdList(execution, publicKey, [NPL_READ_FD, NPL_WRITE_FD], users, isReadOnly, events, budgeted)
     const file = this.#list
@@ -116,7 +118,7 @@ export class FdListChannels {
       if (size > 0 && user) outputs.push({ user, content: readWhole(fd, size) })
     }
     const events = eventBytes === 0 ? new Uint8Array() : readWhole(this.#events as number, eventBytes)
-    const fault = checkEvents(events)
+    const fault = checkEvents(events, this.#takesPrivateEvents)
     return { outputs: fault === null ? withEvents(outputs, events) : [], reason: fault }
   }
 

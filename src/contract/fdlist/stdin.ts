@@ -1,6 +1,7 @@
 /** Encodes the JSON object that an `fdlist` contract reads from standard input (protocols/contract.md). */
 
 import type { PublicKey } from '../../model/index.js'
+import { takesPrivateEvents } from '../run/events.js'
 import type { RequestClock } from '../run/marks.js'
 import type { Execution } from '../types.js'
 
@@ -32,6 +33,7 @@ export function encodeFdList(
     mver: 1,
     npl,
     order: execution.order,
+    privateEvents: takesPrivateEvents(execution, isReadOnly) || undefined,
     pubkey: publicKey,
     ...(isReadOnly && { readonly: true }),
     stopped: budgeted?.stopped && STOPPED,

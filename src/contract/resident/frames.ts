@@ -8,7 +8,7 @@
 import { checkEvents, EVENT_LIMITS, TOO_MANY_EVENT_BYTES } from '../../codec/events/list.js'
 import type { PublicKey, UserOutput } from '../../model/index.js'
 import type { ContractLimits } from '../limits.js'
-import { takesEvents, withEvents } from '../run/events.js'
+import { takesEvents, takesPrivateEvents, withEvents } from '../run/events.js'
 import type { Execution } from '../types.js'
 import { WRITE_LIMITS } from './writes.js'
 
@@ -32,6 +32,7 @@ export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead:
     undone: budgeted && !isRead ? (execution.undone ?? []) : undefined,
     lcl,
     order: execution.order,
+    privateEvents: takesPrivateEvents(execution, isRead) || undefined,
     pubkey,
     time: String(Math.floor(timeMs / 1000)),
     unl
@@ -94,6 +95,7 @@ export class AnswerReader {
   readonly #writes: Bytes[] = []
   /** Null where the program may emit none. */
   readonly #events: Bytes | null
+  readonly #takesPrivateEvents: boolean
   #outputBytes = 0
   #writeBytes = 0
   #sqliteVersion: Bytes | undefined
@@ -111,6 +113,7 @@ export class AnswerReader {
     this.#limits = limits
     this.#users = new Set(users.map(({ key }) => key))
     this.#events = takesEvents(execution, onParty === null) ? new Bytes() : null
+    this.#takesPrivateEvents = takesPrivateEvents(execution, onParty === null)
     this.#onParty = onParty
   }
 
@@ -173,7 +176,7 @@ export class AnswerReader {
   }
 
   #finish(): void {
-    const fault = this.#events === null ? null : checkEvents(this.#events.content)
+    const fault = this.#events === null ? null : checkEvents(this.#events.content, this.#takesPrivateEvents)
     if (fault !== null) throw new FrameFault(fault)
     this.isDone = true
   }

@@ -10,6 +10,11 @@ export function takesEvents({ config }: Execution, isRead: boolean): boolean {
   return !isRead && config !== undefined && wireOf(config) >= WIRE.events
 }
 
+/** Release 0.4 fails an execution that emits an event for named users, so these wait for a later version likewise. */
+export function takesPrivateEvents({ config }: Execution, isRead: boolean): boolean {
+  return !isRead && config !== undefined && wireOf(config) >= WIRE.privateEvents
+}
+
 /** Adds an execution's events to its outputs, and sorts them by key. */
 export function withEvents(users: UserOutput[], events: Uint8Array): UserOutput[] {
   const outputs = events.length === 0 ? users : [...users, { user: EVENTS_KEY, content: events }]

@@ -13,6 +13,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import { UINT32_MAX } from '../../codec/canonical.js'
+import { hasPrivateEvents } from '../../codec/events/list.js'
 import { inputMessageOf, splitOutput } from '../../codec/index.js'
 import { formOf, NO_PAYLOAD, RAW_MARK } from '../../codec/receipts/answer-hashes.js'
 import { AnswersRecord, answerHashes } from '../../codec/receipts/answers-record.js'
@@ -22,7 +23,7 @@ import type { ExecutionUser, StoppedRequests } from '../../contract/index.js'
 import { taggedHash } from '../../crypto/index.js'
 import type { ConsensusConfig, Hash, Ledger, PublicKey, RequestAnswer, UserOutput } from '../../model/index.js'
 import { isBatch } from '../../model/inputs/index.js'
-import { ANSWERS_KEY } from '../../model/reserved-keys.js'
+import { ANSWERS_KEY, EVENTS_KEY } from '../../model/reserved-keys.js'
 import { runningGroupOf, type StopCause, workOf } from '../../model/retry.js'
 import { WIRE, wireOf } from '../../model/wire.js'
 import { type AnswerFrame, RequestFrames, readAnswer } from './request-frames.js'
@@ -114,10 +115,14 @@ export function orderOf(ledger: Ledger, config: ConsensusConfig): number[] | und
   return [...senders].flatMap((user) => places.get(user) ?? [])
 }
 
-/** Adds the record of the answers to the outputs of a successful execution, if the ledger has signed requests. */
+/**
+ * Adds the record of the answers to the outputs of a successful execution, if the ledger has signed requests. Private
+ * events get a record even without any, for the sake of its salt: users can see a ledger's outputs root in receipts.
+ */
 export function recordAnswers(ledger: Ledger, config: Interface, outputs: UserOutput[]): UserOutput[] {
   const batches = [...openBatches(ledger, config).values()]
-  if (batches.length === 0) return outputs
+  const isPrivate = ({ user, content }: UserOutput): boolean => user === EVENTS_KEY && hasPrivateEvents(content)
+  if (batches.length === 0 && !outputs.some(isPrivate)) return outputs
   const { seq, timeMs, result, proposals } = ledger.header
   const size = batches.reduce((sum, { count }) => sum + count, 0)
   // Users never see the proposal hashes. With this salt, the hash of the output list cannot confirm a guess of what

@@ -74,6 +74,8 @@ type facts struct {
 	ReadOnly    bool
 	Order       []int // The agreed order of the users with input, as their places among the sorted keys.
 	Events      any   // Present if the node takes events: their descriptor, or true for a resident program.
+	// True if the node also takes events for named users.
+	PrivateEvents bool
 	marks
 }
 
@@ -122,6 +124,7 @@ func newLedger(given facts, users []string, store *tree, party *line, raw bool) 
 	l.State.changes, l.State.undo, l.State.unsortedKeys = map[string]string{}, map[string]*string{}, map[string]bool{}
 	l.Party = &PartyLine{isRead: given.ReadOnly, line: party, marks: &given.marks, own: given.Pubkey, unl: map[string]bool{}, inbox: map[string][]*PartyMessage{}}
 	l.raw, l.mayEmit, l.outputs = raw, given.Events != nil, map[string][]byte{}
+	l.mayEmitTo = given.PrivateEvents
 	for _, node := range given.UNL {
 		l.Party.unl[node] = true
 	}

@@ -11,6 +11,7 @@ import (
 	"os"
 	"regexp"
 	"runtime/debug"
+	"strings"
 	"time"
 )
 
@@ -25,7 +26,7 @@ type Ledger struct {
 	Node  string     // This node's public key. It differs between nodes, so keep it out of answers and the state.
 	Users []string   // Whom Send can reach: all who have a message in this ledger, and some other connected users.
 
-	raw, mayEmit                   bool
+	raw, mayEmit, mayEmitTo        bool
 	draws, outputBytes, eventCount int
 	events                         []byte
 	order                          []int
@@ -61,11 +62,40 @@ func (l *Ledger) Emit(topic string, value any) {
 		panic(Refusal("a read cannot emit events"))
 	case !l.mayEmit:
 		panic(Refusal("events need wire version 6: update all validators"))
-	case len(topic) > 200 || !topicPattern.MatchString(topic):
+	}
+	l.addEvent("", topic, value)
+}
+
+var keyPattern = regexp.MustCompile(`^[0-9a-fA-F]+$`)
+
+// EmitTo is like Emit, but only the users with these public keys get the event. Every node's operator can still read it.
+// The keys count towards the event's size, with 65 bytes each.
+func (l *Ledger) EmitTo(users []string, topic string, value any) {
+	l.State.checkInTime("Ledger.EmitTo")
+	switch {
+	case l.State.readOnly:
+		panic(Refusal("a read cannot emit events"))
+	case !l.mayEmitTo:
+		panic(Refusal("private events need wire version 8: update all validators"))
+	}
+	readers := map[string]bool{}
+	for _, user := range users {
+		if len(user) != 64 || !keyPattern.MatchString(user) {
+			panic(Refusal("an event's users must be public keys of 64 hex digits"))
+		}
+		readers[strings.ToLower(user)] = true
+	}
+	if len(readers) > 0 {
+		l.addEvent("~"+strings.Join(sortedKeys(readers), ",")+" ", topic, value)
+	}
+}
+
+func (l *Ledger) addEvent(readers, topic string, value any) {
+	if len(topic) > 200 || !topicPattern.MatchString(topic) {
 		panic(Refusal("a topic must be 1 to 200 of the characters A-Z a-z 0-9 _ . / : -"))
 	}
 	data := toJSON(value)
-	line := topic + " " + string(data) + "\n"
+	line := readers + topic + " " + string(data) + "\n"
 	switch {
 	case isTooDeep(data):
 		panic(Refusal("the event is nested too deeply"))

@@ -118,6 +118,11 @@ export interface Ledger {
    * `A-Z a-z 0-9 _ . / : -`. A request that fails emits nothing, and a read cannot emit.
    */
   emit(topic: string, value?: unknown): void
+  /**
+   * Like `emit`, but only the users with these public keys get the event. Every node's operator can still read it. The keys
+   * count towards the event's size, with 65 bytes each.
+   */
+  emitTo(users: string | readonly string[], topic: string, value?: unknown): void
 }
 
 /**

@@ -14,7 +14,7 @@ import { type Handler, type Ledger, limits, Refusal, type ServeOptions, type Upl
 import { fs, loadBuiltin } from './builtins.js'
 import type { Cache } from './cache.js'
 import { Transaction } from './database.js'
-import { encodeEvent } from './events.js'
+import { encodeEvent, encodeReaders } from './events.js'
 import { FileAnswer } from './file-answer.js'
 import { FileDisk } from './file-disk.js'
 import { encodeFileOfRead, openPartQuestion } from './file-parts.js'
@@ -46,6 +46,8 @@ export interface Facts extends BudgetFacts {
   writes?: boolean
   /** Present if the node takes events: their descriptor, or true for a resident program. */
   events?: number | true
+  /** True if the node also takes events for named users. */
+  privateEvents?: boolean
 }
 
 export interface Job {
@@ -124,6 +126,9 @@ export class Execution {
     this.#fileDisk = new FileDisk(this.#readOnly)
     const files = new FileStore(this.#fileDisk, checkInTime)
     this.#uploads = new Uploads(this.#fileDisk, files, Number(facts.time))
+    const addEvent = (line: string): void => {
+      if (!this.#outputs.addEvent(line)) throw new Refusal('too many events in one ledger')
+    }
     let draws = 0
     const ledger: Omit<Ledger, 'db'> = {
       time: Number(facts.time),
@@ -148,7 +153,14 @@ export class Execution {
         checkInTime('ledger.emit')
         if (this.#readOnly) throw new Refusal('a read cannot emit events')
         if (facts.events === undefined) throw new Refusal('events need wire version 6: update all validators')
-        if (!this.#outputs.addEvent(encodeEvent(topic, value))) throw new Refusal('too many events in one ledger')
+        addEvent(encodeEvent(topic, value, ''))
+      },
+      emitTo: (users, topic, value) => {
+        checkInTime('ledger.emitTo')
+        if (this.#readOnly) throw new Refusal('a read cannot emit events')
+        if (facts.privateEvents !== true) throw new Refusal('private events need wire version 8: update all validators')
+        const readers = encodeReaders(users)
+        if (readers !== null) addEvent(encodeEvent(topic, value, readers))
       }
     }
     Object.defineProperty(ledger, TRANSACTION, { value: transaction })

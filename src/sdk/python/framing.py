@@ -7,7 +7,7 @@ answer to a frame carries the same id. protocols/messages.md has the format.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from .limits import Limits, Refusal
 from .values import _is_too_deep, _is_well_formed, _to_json
@@ -68,14 +68,22 @@ def _encode(request_id: bytes | None, value: object, raw: bool) -> bytes:
 _TOPIC = re.compile(r"[A-Za-z0-9_./:-]{1,200}")
 
 
-def _encode_event(topic: str, value: object) -> bytes:
+def _encode_readers(users: str | Iterable[str]) -> bytes:
+    """Returns what stands before the topic of a private event, or no bytes if there are no users."""
+    keys = list(users) if isinstance(users, Iterable) and not isinstance(users, str) else [users]
+    if not all(isinstance(key, str) and re.fullmatch("[0-9a-fA-F]{64}", key) for key in keys):
+        raise Refusal("an event's users must be public keys of 64 hex digits")
+    return b"~%s " % ",".join(sorted({key.lower() for key in keys})).encode() if keys else b""
+
+
+def _encode_event(topic: str, value: object, readers: bytes = b"") -> bytes:
     """protocols/events.md of hp-p2p has the format."""
     if not isinstance(topic, str) or not _TOPIC.fullmatch(topic):
         raise Refusal("a topic must be 1 to 200 of the characters A-Z a-z 0-9 _ . / : -")
     data = _to_json(value)
     if _is_too_deep(data):
         raise Refusal("the event is nested too deeply")
-    line = b"%s %s\n" % (topic.encode(), data)
+    line = b"%s%s %s\n" % (readers, topic.encode(), data)
     if len(line) > Limits.event_bytes:
         raise Refusal("the event is too large")
     return line

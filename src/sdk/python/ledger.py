@@ -7,11 +7,11 @@ outputs and the events are undone, the user gets an error, and the other request
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 from .file_answer import FileAnswer, _encode_file_of_read, _open_part_question
 from .files import Files, _FileDisk
-from .framing import _encode, _encode_event, _split_messages
+from .framing import _encode, _encode_event, _encode_readers, _split_messages
 from .limits import Limits, Refusal
 from .lines import _Channel, _DescriptorLine
 from .marks import _Marks
@@ -66,6 +66,7 @@ class Ledger:
         self._outputs = {user: bytearray() for user in self.users}
         self._writes: list[tuple[str, int]] = []
         self._may_emit = "events" in facts
+        self._may_emit_to = facts.get("privateEvents") is True
         self._events, self._event_count = bytearray(), 0
 
     @property
@@ -105,7 +106,22 @@ class Ledger:
             raise Refusal("a read cannot emit events")
         if not self._may_emit:
             raise Refusal("events need wire version 6: update all validators")
-        line = _encode_event(topic, value)
+        self._add_event(_encode_event(topic, value))
+
+    def emit_to(self, users: str | Iterable[str], topic: str, value: object = None) -> None:
+        """Like `emit`, but only the users with these public keys get the event. Every node's operator can still read it.
+
+        The keys count towards the event's size, with 65 bytes each.
+        """
+        self._check_in_time("ledger.emit_to")
+        if self._read_only:
+            raise Refusal("a read cannot emit events")
+        if not self._may_emit_to:
+            raise Refusal("private events need wire version 8: update all validators")
+        if readers := _encode_readers(users):
+            self._add_event(_encode_event(topic, value, readers))
+
+    def _add_event(self, line: bytes) -> None:
         room = min(Limits.all_event_bytes - len(self._events), _SEND_SHARE * Limits.output_bytes - self._output_bytes)
         if len(line) > room or self._event_count >= Limits.events:
             raise Refusal("too many events in one ledger")

@@ -157,7 +157,7 @@ class Client:
         read: object = None,
         on_state: Callable[[Any], object] | None = None,
     ) -> Subscription:
-        """Follows the contract's events, and returns a `Subscription`.
+        """Follows the contract's public events and those for this user, and returns a `Subscription`.
 
         - `topics` is a topic or a list of topics. A topic that ends with `*` is a prefix.
         - `cursor` resumes after an earlier event. By default, only new events come.

@@ -98,9 +98,9 @@ class _Node:
             else:
                 connection.close()
 
-    def ask_for_stream(self, path: str, after: int, wait: float) -> http.client.HTTPConnection:
+    def ask_for_stream(self, path: str, headers: Mapping[str, str | int], wait: float) -> http.client.HTTPConnection:
         connection = self._dial(timeout=wait)
-        connection.request("GET", self._prefix + path, headers={"Connection": "close", "HP-After": after})
+        connection.request("GET", self._prefix + path, headers={"Connection": "close", **headers})
         return connection
 
     def parse(self, reply: _Reply, parse_body: Callable[[bytes], _Result]) -> _Result:

@@ -6,13 +6,14 @@ import contextlib
 import http.client
 import os
 import socket
+import struct
 import threading
 import time
 import urllib.parse
 from collections.abc import Callable, Iterable
 from typing import Any, Protocol
 
-from .batches import _encode
+from .batches import _LIFE_USUAL, _encode, _expiry_of
 from .errors import ClientError, _MALFORMED, _NETWORK_ERRORS, _Retry
 from .node import _BODY_BYTES_MAX, _Node, _PROXY_REFUSALS, _Result
 from .replies import Event, _Reply, _parse_message
@@ -25,6 +26,9 @@ class _Subscriber(Protocol):
     """What a subscription uses of `Client`, whose module imports this one."""
 
     network: str | None
+    clock_lag: float
+
+    def _sign(self, data: bytes) -> dict[str, str | int]: ...
 
     def _seen_in(self, network: bytes) -> int: ...
 
@@ -55,6 +59,7 @@ class Subscription:
         self.cursor = None if cursor is None else str(cursor)
         self._client, self._on_gap, self._on_state = client, on_gap, on_state
         self._query = {"topics": ",".join(topics), **({} if read is None else {"read": _encode(read)})}
+        self._signed = b"\n".join(_encode(part) for part in self._query.values())
         self._stream: http.client.HTTPResponse | None = None
         self._socket: socket.socket | None = None
         self._network, self._is_closed = b"", False
@@ -147,10 +152,14 @@ class Subscription:
         def attempt(node: _Node, wait: float) -> dict:
             self._drop_stream()
             self._stop_if_closed()
-            self._network = node.info(self._client.network, wait).network
+            info = node.info(self._client.network, wait)
+            self._network = info.network
+            expiry = _expiry_of(node, info, _LIFE_USUAL, self._client.clock_lag)
+            headers = self._client._sign(b"hp-p2p/subscribe/1\xff" + info.network + struct.pack(">Q", expiry) + self._signed)
+            headers.update({"HP-Expiry": expiry, "HP-After": self._client._seen_in(info.network)})
             query = {**self._query, **({} if self.cursor is None else {"cursor": self.cursor})}
             path = "/v1/events?" + urllib.parse.urlencode(query, quote_via=urllib.parse.quote)
-            connection = node.ask_for_stream(path, self._client._seen_in(self._network), wait)
+            connection = node.ask_for_stream(path, headers, wait)
             self._socket = connection.sock
             self._stop_if_closed()
             self._stream = stream = connection.getresponse()

@@ -82,7 +82,7 @@ class Network:
     ) -> None:
         keys = sorted(_hash_of(f"validator {index}") for index in range(validators))
         self.time: int = time  # The time of the next ledger. It moves only when the test moves it.
-        self.events: list[tuple[str, object]] = []  # The topic and value of each event so far.
+        self.events: list[tuple] = []  # The topic and value of each event so far, and for `emit_to` its users' sorted keys.
         self.validators: list[Validator] = [Validator(key) for key in keys]  # Sorted by key, as in `ledger.unl`.
         self.running: int = 0  # The index of the running validator, so that a mock can answer each one differently.
         self._users: dict[str, User] = {}
@@ -187,7 +187,7 @@ class Network:
                 os.chdir(folders[index])
 
             def run(seat: _Seat) -> tuple[dict, dict]:
-                facts = {**self._facts_of(seat.index), "events": True}
+                facts = {**self._facts_of(seat.index), "events": True, "privateEvents": True}
                 outputs = self._program.execute(facts, sorted(self._users), inputs, seat, instead)
                 return outputs, _read_files(folders[seat.index] / "state")
 
@@ -204,8 +204,12 @@ class Network:
                 raise LedgerFailed(f"the contract is not deterministic: validators differ in {difference}")
         outputs, self._state = finished[0]
         for line in outputs["events"].splitlines():
-            topic, _, data = line.partition(b" ")
-            self.events.append((topic.decode(), json.loads(data)))
+            head, _, data = line.partition(b" ")
+            if head.startswith(b"~"):
+                topic, _, data = data.partition(b" ")
+                self.events.append((topic.decode(), json.loads(data), head[1:].decode().split(",")))
+            else:
+                self.events.append((head.decode(), json.loads(data)))
         return outputs
 
 

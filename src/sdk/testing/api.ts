@@ -21,8 +21,8 @@ export interface TestOptions {
 export interface TestNetwork {
   /** The time of the next ledger, in seconds since 1970. It moves only when the test moves it. */
   time: number
-  /** All events that the contract has emitted so far. */
-  readonly events: { topic: string; value: unknown }[]
+  /** All events that the contract has emitted so far. Those of `emitTo` have `users`, their readers' sorted keys. */
+  readonly events: { topic: string; value: unknown; users?: string[] }[]
   /** The validators, sorted by key as in `ledger.unl`. */
   readonly validators: TestValidator[]
   /** The index of the validator whose contract is running. With it, a mock can answer each validator differently. */

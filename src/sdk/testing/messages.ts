@@ -34,10 +34,14 @@ export function valueOrRefusal(answer: Answer | undefined): unknown {
   return answer?.value
 }
 
-export function parseEvents(output: string): { topic: string; value: unknown }[] {
+export function parseEvents(output: string): { topic: string; value: unknown; users?: string[] }[] {
   const lines = Buffer.from(output, 'latin1').toString().split('\n').slice(0, -1)
   return lines.map((line) => {
-    const space = line.indexOf(' ')
-    return { topic: line.slice(0, space), value: parseExact(line.slice(space + 1)) }
+    const [head = '', users, topic = ''] = /^(?:~(\S+) )?(\S+) /.exec(line) ?? []
+    return {
+      topic,
+      value: parseExact(line.slice(head.length)),
+      ...(users !== undefined && { users: users.split(',') })
+    }
   })
 }

@@ -219,7 +219,7 @@ export class SimulatedNetwork implements TestNetwork {
           process.chdir(folder)
         },
         run: async (line: Line): Promise<Outcome> => {
-          const facts: Facts = { ...this.#factsOf(index), events: true }
+          const facts: Facts = { ...this.#factsOf(index), events: true, privateEvents: true }
           const outputs = await this.#program.execute({ facts, users, inputOf, line, onLedgerError }, instead)
           return { outputs, state: readFiles(join(folder, 'state')) }
         }

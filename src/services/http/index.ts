@@ -62,7 +62,7 @@ export function createHttpService(parts: HttpParts): HttpService {
     now: () => users.batches.nowMs
   }
   const calls = new HttpCalls(node)
-  const routes: HttpRoute[] = [...createApiRoutes(node, calls), createEventsRoute(parts.subscriptions, calls)]
+  const routes: HttpRoute[] = [...createApiRoutes(node, calls), createEventsRoute(parts.subscriptions, calls, node)]
   const page = new PageFiles()
   const hasAdapter = () =>
     program.use(

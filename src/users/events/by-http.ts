@@ -4,6 +4,8 @@
  */
 import { afterOf } from '../http/api/after.js'
 import type { HttpCalls } from '../http/api/calls.js'
+import { provenSubscriber } from '../http/api/credentials.js'
+import type { ApiNode } from '../http/api/types.js'
 import { badRequest, HttpError } from '../http/errors.js'
 import type { Exchange } from '../http/exchange.js'
 import { sendError } from '../http/router.js'
@@ -36,7 +38,11 @@ export function parseParameters(parameters: Exchange['parameters'], lastEventId 
   return checkRequest(topics, cursor, parameters.get('read') ?? null)
 }
 
-export function createEventsRoute(events: EventService, calls: Pick<HttpCalls, 'nobodyOf'>): HttpRoute {
+export function createEventsRoute(
+  events: EventService,
+  calls: Pick<HttpCalls, 'nobodyOf'>,
+  node: Pick<ApiNode, 'networkId' | 'now'>
+): HttpRoute {
   return {
     path: `${API_PREFIX}events`,
     methods: ['GET'],
@@ -50,12 +56,13 @@ export function createEventsRoute(events: EventService, calls: Pick<HttpCalls, '
     handle: async (exchange) => {
       const request = parseParameters(exchange.parameters, exchange.header('last-event-id'))
       if (typeof request === 'string') throw badRequest(request)
+      const user = provenSubscriber(exchange, node)
       if (exchange.method === 'HEAD') return exchange.begin(200, HEADERS)
       const { read } = request
       const { address, signal } = exchange
       const after = afterOf(exchange)
       const readState =
-        read === null ? undefined : () => events.readState(calls.nobodyOf(exchange), read, signal, after)
+        read === null ? undefined : () => events.readState(user ?? calls.nobodyOf(exchange), read, signal, after)
       let written: Promise<unknown> | undefined
       let isWriting = false
       const stopProbing = probeHalfClosed(exchange, () => isWriting)
@@ -71,6 +78,7 @@ export function createEventsRoute(events: EventService, calls: Pick<HttpCalls, '
         const refused = events.subscribe({
           ...request,
           address,
+          user,
           format: SERVER_SENT,
           signal,
           readState,

@@ -34,6 +34,7 @@ export function createSubscribeCalls(events: EventService): CallService {
     const { link, user, signal } = call
     const refusal = events.subscribe({
       address: link.address,
+      user,
       patterns,
       cursor,
       format: JSON_LINES,

@@ -4,6 +4,7 @@
  */
 import { BoundedMap } from '../../base/collections/bounded-map.js'
 import { type Cursor, formatCursor } from '../../codec/events/cursor.js'
+import type { PublicKey } from '../../model/index.js'
 import type { LedgerEvents } from './ledger-events.js'
 import type { Status, StreamFormat } from './types.js'
 
@@ -18,10 +19,11 @@ export interface Chunk {
   cursor: Cursor
 }
 
-/** A subscriber's topic patterns and wire format, which together determine the bytes of its chunks. */
+/** A subscriber's topic patterns, wire format and user, which together determine the bytes of its chunks. */
 export interface Choice {
   patterns: readonly string[]
   format: StreamFormat
+  user?: PublicKey | undefined
   /** The cache key, which is equal for equal patterns and formats. */
   key: string
 }
@@ -35,7 +37,9 @@ export class Chunks {
 
   /** The next chosen events of a ledger, from the index `from` on. */
   next(ledger: LedgerEvents, from: number, choice: Choice): Chunk {
-    const key = `${ledger.seq} ${from} ${choice.key}`
+    // A chunk that may hold private events is shared only among that user's own subscriptions.
+    const owner = ledger.hasReader(choice.user) ? choice.user : '-'
+    const key = `${ledger.seq} ${from} ${owner} ${choice.key}`
     const shared = this.#shared.get(key)
     if (shared !== undefined) return shared
     const chunk = encodeChunk(ledger, from, choice)
@@ -44,11 +48,11 @@ export class Chunks {
   }
 }
 
-function encodeChunk(ledger: LedgerEvents, from: number, { patterns, format }: Choice): Chunk {
+function encodeChunk(ledger: LedgerEvents, from: number, { patterns, format, user }: Choice): Chunk {
   const { seq, timeMs, lines } = ledger
   let text = ''
   let count: number | null = null
-  for (const index of ledger.select(patterns, from)) {
+  for (const index of ledger.select(patterns, from, user)) {
     const line = lines[index] as string
     const space = line.indexOf(' ')
     const after = index + 1 < lines.length ? index + 1 : null

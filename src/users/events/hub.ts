@@ -44,6 +44,8 @@ export class EventHub implements SubscriptionHost {
   /** Each subscription with the function that forgets it. */
   readonly #open = new Map<ServedSubscription, () => void>()
   readonly #index = new TopicIndex<ServedSubscription>()
+  /** The subscriptions by their user's key, which takes the place of a topic. Private events wake them through this. */
+  readonly #byUser = new TopicIndex<ServedSubscription>()
   /** The subscriptions whose cursors are beyond the head, by ledger. */
   readonly #ahead = new Map<number, Set<ServedSubscription>>()
   readonly #turns = new FairQueue<string, ServedSubscription>()
@@ -70,7 +72,7 @@ export class EventHub implements SubscriptionHost {
 
   /** Returns a refusal, or null if the subscription is open. */
   subscribe(subscriber: Subscriber): Refusal | null {
-    const { address, patterns, signal } = subscriber
+    const { address, user, patterns, signal } = subscriber
     const slots = Math.ceil(patterns.length / TOPICS_PER_SLOT)
     const refusal = this.#findRefusal(address, slots)
     if (refusal !== null || signal.aborted) return refusal
@@ -90,6 +92,7 @@ export class EventHub implements SubscriptionHost {
     this.#countSlots(address, slots)
     this.#open.set(subscription, forget)
     this.#index.add(patterns, subscription)
+    if (user !== undefined) this.#byUser.add([user], subscription)
     this.schedule(subscription)
     return null
   }
@@ -144,7 +147,9 @@ export class EventHub implements SubscriptionHost {
 
   #forget(subscription: ServedSubscription): void {
     this.#open.delete(subscription)
-    this.#index.delete(subscription.subscriber.patterns, subscription)
+    const { user, patterns } = subscription.subscriber
+    this.#index.delete(patterns, subscription)
+    if (user !== undefined) this.#byUser.delete([user], subscription)
     if (this.#open.size > 0) return
     clearInterval(this.#ticker)
     this.#ahead.clear()
@@ -195,6 +200,7 @@ export class EventHub implements SubscriptionHost {
       return
     }
     this.#index.forEachMatch(ledger?.topics ?? [], (subscription) => subscription.wake())
+    this.#byUser.forEachMatch(ledger?.readers ?? [], (subscription) => subscription.wake())
     for (const subscription of this.#ahead.get(seq) ?? []) subscription.wake()
     this.#ahead.delete(seq)
     this.head = { seq, timeMs }

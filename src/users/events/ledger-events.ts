@@ -1,16 +1,23 @@
-import { splitEvents } from '../../codec/events/list.js'
+import { splitEvents, splitReaders } from '../../codec/events/list.js'
 import { prefixOf } from '../../codec/events/topics.js'
-import { summaryOf } from './summaries.js'
+import type { PublicKey } from '../../model/index.js'
+import { PRIVATE_MASK, summaryOf } from './summaries.js'
 
-/** What an event takes in memory beyond its bytes. */
+/** What an event, or a reader of a private event, takes in memory beyond its bytes. */
 const EVENT_OVERHEAD_BYTES = 96
 
-/** The events of one ledger, indexed by topic, so that each subscriber's patterns can be matched without a scan. */
+/**
+ * The events of one ledger, indexed by topic, so that each subscriber's patterns can be matched without a scan.
+ *
+ * Invariant: a private event is indexed only by its readers. Its topic is in neither `topics` nor `summary`, so the node
+ * treats everybody else in the same way whatever that topic is.
+ */
 export class LedgerEvents {
   /** One line for each event: the topic, a space and the JSON value. Each character is one byte (latin1). */
   readonly lines: readonly string[]
   readonly heldBytes: number
   readonly #indexesOf = new Map<string, number[]>()
+  readonly #indexesOfReader = new Map<PublicKey, number[]>()
   #sortedTopics: string[] | null = null
 
   constructor(
@@ -18,28 +25,43 @@ export class LedgerEvents {
     readonly timeMs: number,
     list: Uint8Array
   ) {
-    this.lines = list.length === 0 ? [] : splitEvents(list)
-    this.heldBytes = list.length + EVENT_OVERHEAD_BYTES * (this.lines.length + 1)
-    for (const [index, line] of this.lines.entries()) {
-      const topic = line.slice(0, line.indexOf(' '))
-      const indexes = this.#indexesOf.get(topic)
-      if (indexes === undefined) this.#indexesOf.set(topic, [index])
-      else indexes.push(index)
-    }
+    let entries = 1
+    this.lines = (list.length === 0 ? [] : splitEvents(list)).map((line, index) => {
+      const { readers, event } = splitReaders(line)
+      if (readers === null) append(this.#indexesOf, topicOf(event), index)
+      else for (const reader of new Set(readers)) append(this.#indexesOfReader, reader, index)
+      entries += 1 + (readers?.length ?? 0)
+      return event
+    })
+    this.heldBytes = list.length + EVENT_OVERHEAD_BYTES * entries
   }
 
+  /** The topics of the public events. */
   get topics(): Iterable<string> {
     return this.#indexesOf.keys()
   }
 
-  get summary(): number {
-    return summaryOf(this.topics)
+  /** The users who may get a private event. */
+  get readers(): Iterable<PublicKey> {
+    return this.#indexesOfReader.keys()
   }
 
-  /** The indexes of the events that any pattern matches, ascending from `from`. */
-  select(patterns: readonly string[], from: number): Uint32Array {
+  get summary(): number {
+    return summaryOf(this.topics) | (this.#indexesOfReader.size > 0 ? PRIVATE_MASK : 0)
+  }
+
+  hasReader(user: PublicKey | undefined): boolean {
+    return user !== undefined && this.#indexesOfReader.has(user)
+  }
+
+  /** The indexes of the events that any pattern matches and that `user` may get, ascending from `from`. */
+  select(patterns: readonly string[], from: number, user?: PublicKey): Uint32Array {
     const topics = new Set(patterns.flatMap((pattern) => this.#topicsOf(pattern)))
     const indexes = [...topics].flatMap((topic) => this.#indexesOf.get(topic) ?? [])
+    for (const index of (user === undefined ? undefined : this.#indexesOfReader.get(user)) ?? []) {
+      const topic = topicOf(this.lines[index] as string)
+      if (patterns.some((pattern) => matches(pattern, topic))) indexes.push(index)
+    }
     return new Uint32Array(indexes.filter((index) => index >= from)).sort()
   }
 
@@ -53,6 +75,19 @@ export class LedgerEvents {
       lowerBound(this.#sortedTopics, `${prefix}~`)
     )
   }
+}
+
+const topicOf = (event: string): string => event.slice(0, event.indexOf(' '))
+
+function matches(pattern: string, topic: string): boolean {
+  const prefix = prefixOf(pattern)
+  return prefix === null ? topic === pattern : topic.startsWith(prefix)
+}
+
+function append(indexesOf: Map<string, number[]>, key: string, index: number): void {
+  const indexes = indexesOf.get(key)
+  if (indexes === undefined) indexesOf.set(key, [index])
+  else indexes.push(index)
 }
 
 function lowerBound(sorted: readonly string[], text: string): number {

@@ -18,7 +18,7 @@
 import { type Cursor, formatCursor } from '../../codec/events/cursor.js'
 import { CHUNK_BYTES, type Choice, type Chunks, encodeStatus } from './chunks.js'
 import type { EventLog, Reader } from './event-log.js'
-import { masksOf } from './summaries.js'
+import { masksOf, PRIVATE_MASK } from './summaries.js'
 import type { GapCode, Head, ReadState, Refusal, Status, Subscriber } from './types.js'
 
 /** One step skips at most `passed` ledgers by their Bloom filters, and reads the events of at most `opened`. */
@@ -75,11 +75,12 @@ export class ServedSubscription {
   #outBytes = 0
 
   constructor(subscriber: Subscriber, hub: SubscriptionHost, signal: AbortSignal) {
-    const { address, patterns, format, cursor, readState } = subscriber
+    const { address, user, patterns, format, cursor, readState } = subscriber
     this.subscriber = subscriber
     this.#hub = hub
-    this.#choice = { patterns, format, key: `${format.name} ${patterns}` }
-    this.#reader = { address, masks: masksOf(patterns), signal }
+    this.#choice = { patterns, format, user, key: `${format.name} ${patterns}` }
+    const masks = user === undefined ? masksOf(patterns) : [...masksOf(patterns), PRIVATE_MASK]
+    this.#reader = { address, masks, signal }
     this.#cursor = cursor ?? after(hub.head)
     this.#isChecked = cursor === null
     this.#needsState = cursor === null && readState !== undefined

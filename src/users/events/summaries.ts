@@ -6,6 +6,12 @@ import { prefixOf } from '../../codec/events/topics.js'
 
 /** Set in the summary of each ledger that has events. */
 const ANY = 1
+/**
+ * Marks a ledger with private events. No topic sets this bit. Their topics and readers stay out of the filter, because a
+ * subscriber can probe it: a pruned ledger causes a gap only if the filter matches.
+ */
+const PRIVATE = 2
+export const PRIVATE_MASK = ANY | PRIVATE
 const SLASH = 0x2f
 const BLOCK_LEDGERS = 1024
 
@@ -25,14 +31,14 @@ function bitsOf(text: string, isWhole: boolean): number {
       bits |= (1 << (mixed >>> 27)) | (1 << (mixed >>> 22))
     }
   }
-  return bits
+  return bits & ~PRIVATE
 }
 
 export function summaryOf(topics: Iterable<string>): number {
   let summary = 0
   for (const topic of topics) {
     summary |= bitsOf(topic, true)
-    if (summary === -1) break
+    if (summary === ~PRIVATE) break
   }
   return summary
 }

@@ -51,6 +51,8 @@ export interface StreamFormat {
 export interface Subscriber {
   /** The IPv4 address or IPv6 /64, by which scheduling and limits count. */
   address: string
+  /** The key that the subscriber has proven. Without one, it gets only public events. */
+  user?: PublicKey | undefined
   patterns: readonly string[]
   /** Null begins with the newest ledger, or with the state. */
   cursor: Cursor | null

@@ -29,9 +29,13 @@ function streamOf(ledger: LedgerEvents, patterns: string[], format: StreamFormat
 }
 
 function checkList(input: Uint8Array): string {
-  const fault = checkEvents(input)
+  const fault = checkEvents(input, true)
   if (fault !== null) return fault
-  const lines = Buffer.from(input).toString().split('\n').slice(0, -1)
+  const lines = Buffer.from(input)
+    .toString()
+    .split('\n')
+    .slice(0, -1)
+    .filter((line) => !line.startsWith('~'))
   const emitted = lines.map((line) => [line.split(' ', 1)[0], JSON.parse(line.slice(line.indexOf(' ')))])
   const ledger = new LedgerEvents(7, 7000, input)
   const last = String(emitted.at(-1)?.[0] ?? 'a')
@@ -61,7 +65,7 @@ export const eventTargets = [
     shape: 'text',
     errors: [],
     words: ['\n', '\r', ' ', '/', '"', ',"topic":"b"', '\u2028', '\ufeff', '[', 'a 1\n'],
-    seeds: [LIST, 'a 1\n', ''].map(utf8),
+    seeds: [LIST, `~${'a'.repeat(64)} a 1\na 2\n`, 'a 1\n', ''].map(utf8),
     run: checkList
   })),
   target('subscribe-call', 'a subscription by WebSocket is refused in words, or is within its bounds', () => ({

@@ -35,6 +35,14 @@ describe('a program without a library', () => {
     expect(await run(start({}), 'a 1\n', WIRE.events - 1)).toEqual({ [USER]: 'events=' })
   })
 
+  it('emits a private event only once no older release may vote', async () => {
+    const line = `~${USER} a 1\n`
+    expect(await run(start({}), line, WIRE.privateEvents)).toMatchObject({ [EVENTS_KEY]: line })
+    expect(await run(start({}), line, WIRE.privateEvents - 1)).toBe(
+      'its event 1 does not begin with a topic and a space'
+    )
+  })
+
   it('fails if they are malformed, or exceed the output limit', async () => {
     const runner = start({ limits: { ledgerOutputBytes: 15 } })
     expect(await run(runner, 'a b\n')).toBe('its event 1 has a value that is not JSON')
@@ -49,6 +57,9 @@ it('a resident program emits events in frames, from wire version 6 on', async ()
   expect(await run(runner, emit)).toEqual({ [USER]: '1 true', [EVENTS_KEY]: 'a 1\n' })
   expect(await run(runner, 'return ledger.events', WIRE.events - 1)).toEqual({ [USER]: expect.stringMatching(/^\d$/) })
   expect(await run(runner, emit, WIRE.events - 1)).toBe('it wrote a malformed frame')
+  const emitTo = `write('events', '-', '~${USER} a 1\\n'); return ledger.privateEvents`
+  expect(await run(runner, emitTo, WIRE.privateEvents)).toMatchObject({ [EVENTS_KEY]: `~${USER} a 1\n` })
+  expect(await run(runner, emitTo, WIRE.privateEvents - 1)).toBe('its event 1 does not begin with a topic and a space')
   expect(await run(runner, `write('events', '-', 'a')`)).toBe('its last event lacks the line end')
   expect(await run(runner, `fs.writeSync(target, 'events - 4194305\\n')`)).toBe('limit of 4194304 bytes of events')
 })

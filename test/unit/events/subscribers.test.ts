@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { type ClientOptions, HotPocketClient, type Subscription } from '../../../src/client/node.js'
+import { createKeyPair, Signer } from '../../../src/crypto/keys.js'
 import { readState } from '../../../src/services/events/read-state.js'
 import { createEventsRoute } from '../../../src/users/events/by-http.js'
 import { createSubscribeCalls } from '../../../src/users/events/by-web-socket.js'
@@ -12,6 +13,7 @@ import { waitUntil } from '../../helpers/wait.js'
 import { startServer } from '../users/helpers.js'
 import { MemoryArchive, startNode } from './rig.js'
 
+const NODE = { networkId: 'ab'.repeat(32), now: () => 1_000_000 }
 const LEDGERS = ['', 'a 1\n', 'a 2\nb 0\na 3\n']
 
 /** A read answers with its own message, on the state of ledger 1. */
@@ -30,7 +32,7 @@ async function serve(ledgers = LEDGERS, change = (_bytes: Buffer): Buffer => _by
   const { server, url } = await startServer({
     limits,
     protocol: createPrototypeProtocol(undefined, [createSubscribeCalls(service)]),
-    http: { routes: [createEventsRoute(service, { nobodyOf: () => 'nobody' })], fallbacks: [] }
+    http: { routes: [createEventsRoute(service, { nobodyOf: () => 'nobody' }, NODE)], fallbacks: [] }
   })
   onTestFinished(() => server.stop())
   return { ...node, server, url }
@@ -140,6 +142,37 @@ describe('server-sent events', () => {
     const until = (end: string) => waitUntil(end, () => text.includes(end) && text.replace(/^retry: \d+\n\n/, ''))
     return { request, response, until }
   }
+
+  it('hold private events only under a fresh signature of that very subscription', async () => {
+    const keyPair = createKeyPair()
+    const node = await serve(['', `~${keyPair.publicKey} a "mine"\n~${'c'.repeat(64)} a "other"\na "public"\n`])
+    const signed = (message: string, domain = 'subscribe', expiry = NODE.now()) => {
+      const facts = Buffer.from(`ff${NODE.networkId}${expiry.toString(16).padStart(16, '0')}`, 'hex')
+      const signature = new Signer(keyPair).sign(
+        Buffer.concat([Buffer.from(`hp-p2p/${domain}/1`), facts, Buffer.from(message)])
+      )
+      return {
+        'HP-User': keyPair.publicKey,
+        'HP-Expiry': expiry,
+        'HP-Signature': Buffer.from(signature).toString('hex')
+      }
+    }
+    const valuesOf = async (headers: object) => {
+      const { until } = await open(node.url, 'topics=a&cursor=0', headers)
+      return String(await until('"isLive":true')).match(/mine|other|public/g)
+    }
+    expect([await valuesOf(signed('a')), await valuesOf({})]).toEqual([['mine', 'public'], ['public']])
+    const cases: [query: string, headers: object, status: number][] = [
+      ['topics=a&read=get', signed('a\nget'), 200],
+      ['topics=a&read=get', signed('a'), 401],
+      ['topics=*', signed('a'), 401],
+      ['topics=a', signed('a', 'read'), 401],
+      ['topics=a', signed('a', 'subscribe', NODE.now() - 1), 400],
+      ['topics=a', { 'HP-User': keyPair.publicKey }, 400]
+    ]
+    for (const [query, headers, status] of cases)
+      expect((await open(node.url, query, headers)).response.statusCode).toBe(status)
+  })
 
   it('go on from Last-Event-ID, and end with the caller', async () => {
     const node = await serve()

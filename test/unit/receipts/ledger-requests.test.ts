@@ -142,6 +142,19 @@ describe('the record of answers', () => {
     expect(outputsRootOf(odd)).toBe(plainOutputsRootOf(odd))
   })
 
+  it('salts the root of private events, also without signed requests', () => {
+    const network = new PaperNetwork()
+    const ledger = network.close({ inputs: [] })
+    const outputs = [{ user: EVENTS_KEY, content: utf8(`a 1\n~${ALICE} b 2\n`) }]
+    const rootWith = (proposal: string) => {
+      const header = { ...ledger.header, proposals: [proposal.repeat(64)] }
+      return outputsRootOf(
+        decodeOutputList(encodeOutputList(recordAnswers({ ...ledger, header }, network.config, outputs)))
+      )
+    }
+    expect(rootWith('a')).not.toBe(rootWith('b'))
+  })
+
   it('has a root that survives the store, and covers every byte of the list', () => {
     const network = new PaperNetwork()
     const { outputs } = network.run([network.batch(ALICE, ['a', 'b', 'c']), input(BOB, 'x')])

@@ -11,6 +11,8 @@ import type { ApiNode } from './types.js'
 
 /** No UTF-8 text has the byte FF, so a signed login challenge is never a signed read. */
 const READ_PREFIX = Buffer.from('hp-p2p/read/1\xff', 'latin1')
+/** A signed read, which its user may have passed on as a link, is never a signed subscription either. */
+const SUBSCRIBE_PREFIX = Buffer.from('hp-p2p/subscribe/1\xff', 'latin1')
 
 export interface Credentials {
   user: PublicKey
@@ -47,7 +49,7 @@ export function parseReadExpiry(
   const expiryMs = /^\d{1,15}$/.test(text ?? '') ? Number(text) : Number.NaN
   if (expiryMs >= nowMs && expiryMs <= nowMs + lifeMs) return expiryMs
   const span = `from this node's time, ${nowMs}, to ${lifeMs / 1000} s later`
-  throw new HttpError(400, 'bad_expiry', `HP-Expiry must be a time in ms ${span}: sign the read again`)
+  throw new HttpError(400, 'bad_expiry', `HP-Expiry must be a time in ms ${span}: sign the request again`)
 }
 
 /**
@@ -78,9 +80,29 @@ export function provenReader(
   return credentials.user
 }
 
+/** Returns the user who has signed a subscription to events, in its headers. @throws HttpError */
+export function provenSubscriber(
+  exchange: Pick<Exchange, 'header' | 'parameters'>,
+  { networkId, now }: Pick<ApiNode, 'networkId' | 'now'>
+): PublicKey | undefined {
+  const credentials = parseCredentials((name) => exchange.header(name))
+  if (credentials === null) return undefined
+  const expiryMs = parseReadExpiry(exchange.header('hp-expiry'), now())
+  const topics = exchange.parameters.get('topics') ?? Buffer.from('*')
+  const read = exchange.parameters.get('read')
+  const message = read === undefined ? topics : Buffer.concat([topics, Buffer.from('\n'), read])
+  const signed = encodeSigned(SUBSCRIBE_PREFIX, networkId, expiryMs, message)
+  checkSignature(credentials, signed, 'this subscription, as protocols/events.md encodes it')
+  return credentials.user
+}
+
 /** The bytes that a user signs for a read. */
 export function encodeSignedRead(networkId: Hash, expiryMs: number, message: Uint8Array): Buffer {
+  return encodeSigned(READ_PREFIX, networkId, expiryMs, message)
+}
+
+function encodeSigned(prefix: Buffer, networkId: Hash, expiryMs: number, message: Uint8Array): Buffer {
   const expiry = Buffer.alloc(8)
   expiry.writeBigUInt64BE(BigInt(expiryMs))
-  return Buffer.concat([READ_PREFIX, Buffer.from(networkId, 'hex'), expiry, message])
+  return Buffer.concat([prefix, Buffer.from(networkId, 'hex'), expiry, message])
 }
