@@ -48,7 +48,7 @@ async function startReader() {
   const flags = {
     'hp-p2p dev': `--base-port ${base}`,
     'npx vite': `--port ${vite} --strictPort`,
-    'hp-p2p new ../node --binary .': `--pubport ${base} --peerport ${peer}`
+    'hp-p2p new ../node --binary . --closed': `--pubport ${base} --peerport ${peer}`
   }
   const steps = readSteps(PAGE.replace(/\b(8080|8090|5173)\b/g, (port) => `${ports[port]}`))
   writeFileSync(join(dir, 'hp-p2p'), `#!/bin/sh\nexec '${process.execPath}' '${MAIN}' "$@"\n`, { mode: 0o755 })
