@@ -5,6 +5,7 @@
  */
 
 import { multiaddr } from '@multiformats/multiaddr'
+import { startActiveClock } from '../base/active-clock.js'
 import { messageOf } from '../base/thrown.js'
 import type { PublicKey } from '../model/index.js'
 import { parseAddress } from './addresses/addresses.js'
@@ -31,7 +32,6 @@ import type {
   ReachabilityInfo,
   Topic
 } from './types.js'
-import { startActiveClock } from './wire/active-clock.js'
 
 const DEFAULT_BAN_MS = 24 * 3600 * 1000
 const MAX_REASON = 200

@@ -7,13 +7,13 @@
  * overloaded node does not blame its peers.
  */
 
+import { activeNow } from '../../base/active-clock.js'
 import { BoundedMap } from '../../base/collections/index.js'
 import type { PublicKey } from '../../model/index.js'
 import type { Context } from '../context.js'
 import { pingConnection } from '../patches/ping.js'
 import type { Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
-import { activeNow } from '../wire/active-clock.js'
 import { withDeadline } from '../wire/deadline.js'
 import type { Dialer } from './dialer.js'
 

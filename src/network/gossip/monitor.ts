@@ -5,12 +5,12 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { activeNow } from '../../base/active-clock.js'
 import { BoundedMap } from '../../base/collections/index.js'
 import type { PublicKey } from '../../model/index.js'
 import type { Context } from '../context.js'
 import type { Link, Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
-import { activeNow } from '../wire/active-clock.js'
 import type { Gossip } from './gossip.js'
 import { TOPICS } from './gossip-message.js'
 

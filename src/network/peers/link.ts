@@ -4,10 +4,10 @@
  */
 
 import type { Connection } from '@libp2p/interface'
+import { activeNow } from '../../base/active-clock.js'
 import type { PublicKey } from '../../model/index.js'
 import { isRelayed } from '../addresses/addresses.js'
 import type { HelloInfo, PeerStatus } from '../types.js'
-import { activeNow } from '../wire/active-clock.js'
 
 export interface Peer {
   publicKey: PublicKey

@@ -8,6 +8,7 @@
  */
 
 import type { Connection } from '@libp2p/interface'
+import { activeNow, setActiveTimeout } from '../../base/active-clock.js'
 import type { Emitter } from '../../base/collections/index.js'
 import type { PublicKey } from '../../model/index.js'
 import { toPeerId } from '../addresses/peer-id.js'
@@ -16,7 +17,6 @@ import { createEmitter } from '../context.js'
 import { localAddressOf } from '../patches/socket.js'
 import type { PeerScores, ScoreRule } from '../scores.js'
 import type { HelloInfo, PeerStatus } from '../types.js'
-import { activeNow, setActiveTimeout } from '../wire/active-clock.js'
 import { sayGoodbye } from './goodbye.js'
 import { createLink, type Link, type Peer, statusOf } from './link.js'
 import { PeerNotes } from './peer-notes.js'

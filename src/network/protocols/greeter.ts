@@ -6,6 +6,7 @@
  */
 
 import type { Connection, Stream } from '@libp2p/interface'
+import { activeNow } from '../../base/active-clock.js'
 import { toError } from '../../base/thrown.js'
 import type { PublicKey } from '../../model/index.js'
 import { toPublicKey } from '../addresses/peer-id.js'
@@ -31,7 +32,6 @@ import { describeOutdated, newestOf, offerTo } from '../peers/versions.js'
 import type { PeerScores } from '../scores.js'
 import type { SelfInfo } from '../self-info.js'
 import type { HelloInfo } from '../types.js'
-import { activeNow } from '../wire/active-clock.js'
 import { Deadline } from '../wire/deadline.js'
 import { finishStream } from '../wire/frames.js'
 

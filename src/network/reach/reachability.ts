@@ -7,6 +7,7 @@
  * peer dials only the requester's own IP address, so the protocol cannot be aimed at a third party.
  */
 
+import { activeNow } from '../../base/active-clock.js'
 import { DialBack, DialBackResult } from '../../codec/pb/network.js'
 import type { PublicKey } from '../../model/index.js'
 import { ipOf, needsRelay, parseAddress, withPeerId } from '../addresses/addresses.js'
@@ -21,7 +22,6 @@ import type { Peers } from '../peers/peers.js'
 import type { RequestClient } from '../requests/client.js'
 import type { RequestServer } from '../requests/server.js'
 import type { ReachabilityInfo } from '../types.js'
-import { activeNow } from '../wire/active-clock.js'
 import { Deadline } from '../wire/deadline.js'
 import type { NatStatus } from './nat-status.js'
 import type { PortMapper } from './port-mapping.js'

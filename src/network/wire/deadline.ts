@@ -4,7 +4,7 @@
  */
 
 import { setMaxListeners } from 'node:events'
-import { activeNow } from './active-clock.js'
+import { activeNow } from '../../base/active-clock.js'
 
 /** A signal that aborts with its parent or after a time on the active clock. `clear` removes its timer and listener. */
 export class Deadline {

@@ -1,10 +1,10 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { activeNow } from '../../../src/base/active-clock.js'
 import { DialBackResult } from '../../../src/codec/pb/network.js'
 import type { PublicKey } from '../../../src/model/index.js'
 import type { Peer } from '../../../src/network/peers/link.js'
 import { NatStatus } from '../../../src/network/reach/nat-status.js'
 import { Reachability } from '../../../src/network/reach/reachability.js'
-import { activeNow } from '../../../src/network/wire/active-clock.js'
 import { createKeyPairs, fakeParts, until } from './helpers.js'
 
 function peerOf(publicKey: PublicKey, observed = '/ip4/8.8.4.4/tcp/1'): Peer {
