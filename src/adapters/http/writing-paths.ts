@@ -11,12 +11,14 @@ export const isPathPattern = (pattern: unknown): boolean =>
 
 /** A route's parameter as web frameworks spell it: `:token`, `<int:id>`, `{id}` or `[id]`. */
 const PARAMETER = /(?<=[/=.@-]):[A-Za-z_]\w*|<[^<>]+>|\{[^{}]+\}|(?<=\/)\[[^/]+\](?=\/|$)/g
+/** A parameter within a segment, as in `/post-[id]`. In a query, such brackets belong to a name, as in `filter[id]=1`. */
+const BRACKETS_IN_PATH = /(?<!\?.*)\[[A-Za-z_]\w*\]/g
 
 /**
  * A parameter matches any text, and not only one segment. To match too much only sends a read through a ledger, whereas
  * to match too little loses a write.
  */
-const withWildcards = (pattern: string): string => pattern.replace(PARAMETER, '*')
+const withWildcards = (pattern: string): string => pattern.replace(PARAMETER, '*').replace(BRACKETS_IN_PATH, '*')
 
 /** Says why a valid pattern probably matches none of the requests that it is meant for, or returns null. */
 export function checkPatternIntent(pattern: string): string | null {
@@ -27,6 +29,8 @@ export function checkPatternIntent(pattern: string): string | null {
   if (/\?(\/|$)/.test(plain)) return 'a ? begins the query: list the path both with and without its optional part'
   if (/^[^?]+\/\*[A-Za-z_]\w*$/.test(pattern))
     return 'a name after a * is plain text: leave out the name of a parameter'
+  // Some routers spell a parameter so, but others have such paths, as OData has `/$batch`.
+  if (/^[^?]*\$[A-Za-z_]/.test(plain)) return 'a name after a $ is plain text: if it is a parameter, write * for it'
   return null
 }
 
@@ -45,10 +49,40 @@ function matches(pattern: string, text: string): boolean {
   return text.length - last.length >= at && text.endsWith(last)
 }
 
-/** A `*` or a parameter stands for any text. The query counts only for a pattern that has a `?`. */
+/** Routers differ in whether they heed case and needless escapes, so neither counts here. */
+function normalize(text: string): string {
+  const decode = (escaped: string): string => {
+    const character = String.fromCharCode(Number.parseInt(escaped.slice(1), 16))
+    return /[\w.~@:,-]/.test(character) ? character : escaped
+  }
+  return text.replace(/%[0-9a-f]{2}/gi, decode).toLowerCase()
+}
+
+function splitQuery(target: string): [path: string, query?: string] {
+  const at = target.indexOf('?')
+  return at < 0 ? [target] : [target.slice(0, at), target.slice(at + 1)]
+}
+
+const withoutEndSlash = (path: string): string => (path.endsWith('/') ? path.slice(0, -1) : path)
+
+function matchesTarget(pattern: string, target: string): boolean {
+  const [wantedPath, wantedQuery] = splitQuery(pattern)
+  const [path, query] = splitQuery(target)
+  const isAtPath = matches(wantedPath, path) || matches(withoutEndSlash(wantedPath), withoutEndSlash(path))
+  if (wantedQuery === undefined) return isAtPath
+  // A `*` may also stand for several fields.
+  if (matches(pattern, target)) return true
+  if (!isAtPath || query === undefined) return false
+  const fields = query.split('&')
+  return wantedQuery.split('&').every((wanted) => fields.some((field) => matches(wanted, field)))
+}
+
+/**
+ * A `*` or a parameter stands for any text. The query counts only for a pattern that has a `?`. Its fields may then come
+ * in any order, and among others.
+ */
 export function isWritingPath(patterns: readonly string[] | undefined, target: string): boolean {
-  const [path = ''] = target.split('?', 1)
-  return (
-    patterns?.map(withWildcards).some((pattern) => matches(pattern, pattern.includes('?') ? target : path)) ?? false
-  )
+  if (patterns === undefined) return false
+  const normalized = normalize(target)
+  return patterns.some((pattern) => matchesTarget(normalize(withWildcards(pattern)), normalized))
 }

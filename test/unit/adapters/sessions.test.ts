@@ -32,6 +32,18 @@ describe('the option writes', () => {
     ['/notes/[id]/delete', '/notes/7', false],
     ['/confirm?token=:token', '/confirm?token=abc', true],
     ['/wiki/Special:Logout', '/wiki/Special:Search', false],
+    ['/post-[id]', '/post-1', true],
+    ['/a?filter[id]=1', '/a?filter[name]=1', false],
+    ['/logout/', '/logout', true],
+    ['/logout', '/logout/?next=/', true],
+    ['/', '/a', false],
+    ['/notes/:id', '/notes', false],
+    ['/logout', '/LOG%6fUT', true],
+    ['/a%2A', '/ab', false],
+    ['/confirm?token=:token', '/confirm?utm=1&token=3', true],
+    ['/a?do=drop&id=*', '/a/?id=7&do=drop', true],
+    ['/a?do=drop&id=*', '/a?id=7&undo=drop', false],
+    ['/a?do=drop', '/b?do=drop', false],
     ['/*/delete', '/notes/7/delete', true],
     ['/*/delete', '/delete', false],
     ['/*/delete', '/a?b=/delete', false],
@@ -48,6 +60,7 @@ describe('the option writes', () => {
       expect(parseArguments(toArguments({ name: 'http', options, words: ['app'] }))?.options).toEqual(options)
     }
     expect(describeIdleOptions('http', { writes: ['/files/*path'] })).toEqual([expect.stringContaining('after a *')])
+    expect(describeIdleOptions('http', { writes: ['/confirm/$token'] })).toEqual([expect.stringContaining('after a $')])
     const writes = ['/*', '/*logout', '/a/:id', '/a/{id:[0-9]+}', '/index.php?*action=logout*', '/a.*', '/Items(*']
     expect(describeIdleOptions('http', { writes, timeout: 2, shutdown: true })).toEqual([])
   })
