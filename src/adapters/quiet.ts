@@ -5,7 +5,9 @@
  * adapter polls the scheduler's state of its threads, which works for any language. The program is quiet when two
  * successive polls show every thread asleep, and none has run in between.
  */
+
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises'
+import { runningNow } from '../sdk/node/running-clock.js'
 import { isAlive, listThreads, type Thread } from './http/machine.js'
 import { signalQuietly } from './program.js'
 
@@ -30,7 +32,7 @@ export class Quiet {
    * @param holdMs the pause between the first two polls, which catches work that waits for a very short timer
    */
   async wait(limitMs: number, holdMs = 0): Promise<boolean> {
-    const endMs = performance.now() + limitMs
+    const endMs = runningNow() + limitMs
     const busyPolls = new Map<string, number>()
     let before = this.#sample()
     for (let poll = 1; ; poll++) {
@@ -43,7 +45,7 @@ export class Quiet {
       before = now
       // A thread that wakes often, as a runtime's monitor does, would never sleep through the hold.
       holdMs = 0
-      if (performance.now() < endMs) continue
+      if (runningNow() < endMs) continue
       for (const [id, count] of busyPolls) if (poll > QUICK_POLLS && count > poll / 2) this.#restless.add(id)
       return false
     }
@@ -59,9 +61,9 @@ export class Quiet {
 
 /** Returns false if a process is still alive after this time. */
 export async function awaitEnd(pids: () => number[], limitMs: number): Promise<boolean> {
-  const endMs = performance.now() + limitMs
+  const endMs = runningNow() + limitMs
   while (pids().some(isAlive)) {
-    if (performance.now() >= endMs) return false
+    if (runningNow() >= endMs) return false
     await delay(2)
   }
   return true

@@ -3,8 +3,10 @@
  * and its standard output is the answer. A run that fails or times out becomes a refusal, and whatever it has written
  * is undone (see undo-request.ts).
  */
+
 import { isUtf8 } from 'node:buffer'
 import { type Ledger, Refusal, type Request } from '../sdk/contract.js'
+import { runningNow, setRunningTimeout } from '../sdk/node/running-clock.js'
 import { ANSWER_BYTES_MAX, LedgerBudget, NO_ROOM, toAnswer } from './budget.js'
 import { FileChanges, fileClock, nextFileTime } from './changes.js'
 import { IS_SANDBOXED, isAlive, listGroup, listSandboxed } from './http/machine.js'
@@ -139,7 +141,7 @@ export class StdioAdapter {
   /** A program may leave its saving to a process in the background. */
   async #awaitLeftovers(group: number, endMs: number): Promise<void> {
     const pids = () => listLeftovers(group)
-    const leftMs = () => Math.max(0, endMs - performance.now())
+    const leftMs = () => Math.max(0, endMs - runningNow())
     if (await awaitEnd(pids, Math.min(this.#options.linger ?? LEFTOVERS_MS, leftMs()))) return
     await new Quiet(pids).wait(leftMs())
     await endProcesses(pids, Math.min(LEFTOVERS_MS, leftMs()))
@@ -160,7 +162,7 @@ export class StdioAdapter {
       detached: true,
       cpuSeconds
     })
-    const endMs = performance.now() + timeout * 1000
+    const endMs = runningNow() + timeout * 1000
     const killGroup = (): unknown => child.pid !== undefined && signalQuietly(-child.pid, 'SIGKILL')
     const stdout: Buffer[] = []
     let stdoutBytes = 0
@@ -172,7 +174,10 @@ export class StdioAdapter {
       // A process that has left the group may hold the pipes.
       for (const stream of child.stdio) stream?.destroy()
     }
-    const timer = setTimeout(() => stop('time', `the program took more than ${timeout} s`), timeout * 1000)
+    const cancelTimeout = setRunningTimeout(
+      () => stop('time', `the program took more than ${timeout} s`),
+      timeout * 1000
+    )
     child.stdin?.on('error', () => {}).end(input)
     child.stdout?.on('data', (chunk: Buffer) => {
       stdoutBytes += chunk.length
@@ -186,7 +191,7 @@ export class StdioAdapter {
       // Only this node lacks the processes or the memory, so the request must not be blamed.
       child.on('error', (error) => failLedger(`the program could not be started: ${error.message}`))
       child.on('close', async (code, signal) => {
-        clearTimeout(timer)
+        cancelTimeout()
         const group = child.pid as number
         if (cut === null && code === 0) await this.#awaitLeftovers(group, endMs)
         else await endProcesses(() => listLeftovers(group), 0)

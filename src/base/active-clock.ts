@@ -1,7 +1,8 @@
 /**
  * A monotonic clock that stops while this process is stalled by overload, suspension or its own work. Timeouts on peers
  * use it, because during a stall their bytes may be waiting in our buffers, and the node would otherwise drop healthy
- * peers afterwards. A timer ticks every 100 ms, and each tick adds at most 150 ms. The process has one such clock.
+ * peers afterwards. Timeouts on the contract use it, so that a paused machine fails no request. A timer ticks every
+ * 100 ms, and each tick adds at most 150 ms. The process has one such clock.
  */
 
 const TICK_MS = 100

@@ -99,6 +99,20 @@ for (const [language, isResident] of WAYS) {
       const { run } = await start(language, isResident)
       expect(await run('wait\n')).toMatchObject({ status: 'ok' })
     })
+
+    it('does not count a pause of the machine against a timeout on the party line', async () => {
+      const { run, log, runner } = await start(language, isResident, 20_000)
+      const outcome = run('hear\n', { unl: [FIRST, SECOND] })
+      await expect.poll(log, { timeout: 30_000 }).toMatch(/pid \d+\n/)
+      const pid = Number(/pid (\d+)/.exec(await log())?.[1])
+      await delay(100)
+      process.kill(pid, 'SIGSTOP')
+      await delay(4000)
+      process.kill(pid, 'SIGCONT')
+      await delay(200)
+      runner.deliverNpl({ seq: 1, lcl: FIRST, sender: SECOND, ordinal: 0, data: Buffer.from('1.0 true') })
+      expect(await outcome).toMatchObject({ status: 'ok' })
+    })
   })
 }
 

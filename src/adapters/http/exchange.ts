@@ -2,8 +2,10 @@
  * The adapter's HTTP client: sends one request to the adapted server, and collects the whole response within limits on
  * time and size.
  */
+
 import { request as sendRequest } from 'node:http'
 import { connect, type NetConnectOpts } from 'node:net'
+import { setRunningTimeout } from '../../sdk/node/running-clock.js'
 import { HEAD_BYTES_MAX, type HttpRequest, type HttpResponse, pairUp, RESPONSE_BYTES_MAX } from './message.js'
 
 /** Why there is no response: the server broke off, or took too long, or sent too much. */
@@ -28,11 +30,11 @@ export function exchange(
     const socket = connect(address)
     let result: HttpResponse | Miss | null = null
     const finish = (miss: Miss): void => {
-      clearTimeout(timer)
+      cancelTimeout()
       socket.destroy()
       resolve(result ?? miss)
     }
-    let timer = setTimeout(() => finish('time'), timeoutMs)
+    let cancelTimeout = setRunningTimeout(() => finish('time'), timeoutMs)
     const options = { method, path: target, headers, maxHeaderSize: HEAD_BYTES_MAX, createConnection: () => socket }
     // Node.js takes a flat list of headers too, which keeps their order and repetitions.
     const sent = sendRequest(options as object, (response) => {
@@ -47,8 +49,8 @@ export function exchange(
       response.on('end', () => {
         result = { status: response.statusCode ?? 0, headers: pairUp(response.rawHeaders), body: Buffer.concat(chunks) }
         if (socket.closed) return finish('broken')
-        clearTimeout(timer)
-        timer = setTimeout(() => finish('broken'), CLOSE_WAIT_MS)
+        cancelTimeout()
+        cancelTimeout = setRunningTimeout(() => finish('broken'), CLOSE_WAIT_MS)
         socket.once('close', () => finish('broken'))
       })
       sent.removeAllListeners('error').on('error', () => response.complete || finish('broken'))

@@ -7,7 +7,9 @@
  * such waits on a route see no write, the adapter stops waiting on that route until it restarts. Once it has seen a
  * late write, it waits in every ledger that has a successful unsafe request.
  */
+
 import { setTimeout as delay } from 'node:timers/promises'
+import { runningNow } from '../../sdk/node/running-clock.js'
 import { fileClock } from '../changes.js'
 import type { AdapterOptions } from '../options.js'
 import { warnOperator } from '../program.js'
@@ -97,15 +99,15 @@ export class LateWrites {
   }
 
   async #watch(waitMs: number): Promise<LateWrite | null> {
-    const startMs = performance.now()
+    const startMs = runningNow()
     let sinceNs = fileClock() + 1n
     let late: LateWrite | null = null
-    while (performance.now() - startMs < waitMs) {
+    while (runningNow() - startMs < waitMs) {
       await delay(POLL_MS)
       await this.writes.collect()
       const nowNs = fileClock()
       const path = this.writes.findSince(sinceNs)
-      if (path !== null) late = { path, afterMs: Math.round(performance.now() - startMs) }
+      if (path !== null) late = { path, afterMs: Math.round(runningNow() - startMs) }
       sinceNs = nowNs
     }
     return late

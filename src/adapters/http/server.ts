@@ -2,11 +2,13 @@
  * Manages the processes of one run of the adapted web server: spawns it, finds out where it listens, waits until it is
  * ready or quiet, and stops it. Both writer.ts and reader.ts use it.
  */
+
 import type { ChildProcess } from 'node:child_process'
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { connect, type NetConnectOpts, type Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { marks } from '../../sdk/node/marks.js'
+import { runningNow } from '../../sdk/node/running-clock.js'
 import { NOT_FOUND, startProgram, warnOperator } from '../program.js'
 import { endProcesses, Quiet } from '../quiet.js'
 import {
@@ -87,11 +89,11 @@ export class WebServer {
 
   /** Returns false if the server takes no connection within this time. @throws StartFailure */
   async waitUntilListening(ms: number): Promise<boolean> {
-    const endMs = performance.now() + ms
+    const endMs = runningNow() + ms
     for (let poll = 0; this.address === null; poll++) {
       if (this.#exit !== null)
         throw new StartFailure(`the server ${this.#exit} before it listened: see the contract's log`)
-      if (performance.now() >= endMs) return false
+      if (runningNow() >= endMs) return false
       if (this.#probe === null) this.#search(poll % POLLS_PER_SEARCH === 1)
       // A start has its own time limit, and is not charged to the request that happens to come first.
       await marks.uncounted(delay(POLL_MS))

@@ -16,7 +16,9 @@
  * would not see that. So the request is undone and tried once more on a new server, and only a second failure gives
  * 502.
  */
+
 import { marks } from '../../sdk/node/marks.js'
+import { runningNow } from '../../sdk/node/running-clock.js'
 import { type LedgerBudget, NO_ROOM } from '../budget.js'
 import { FileChanges, fileClock, nextFileTime } from '../changes.js'
 import { describeStray, Mirror } from '../mirror.js'
@@ -146,7 +148,7 @@ export class LedgerServer {
     const server = this.#server ?? (await this.#start())
     if (typeof server === 'string') return await this.#fail({ kind: 'start', status: 503, text: server }, this.#beganNs)
     const beganNs = retries.areOffered ? fileClock() : await nextFileTime()
-    const endMs = performance.now() + timeout * 1000
+    const endMs = runningNow() + timeout * 1000
     world.beginRequest()
     const result = server.address
       ? toMessage(await exchange(server.address, request, timeout * 1000), request)
@@ -157,7 +159,7 @@ export class LedgerServer {
       const [status, text] = describeMiss(result, timeout)
       return await this.#fail({ kind, status, text }, beganNs)
     }
-    await server.settle(endMs - performance.now())
+    await server.settle(endMs - runningNow())
     const stray = this.#collect()
     if (stray !== null) return await this.#fail({ kind: 'other', status: 502, text: describeStray(stray) }, beganNs)
     if (!budget.book(user, result)) return await this.#fail({ kind: 'other', status: 503, text: NO_ROOM }, beganNs)

@@ -1,6 +1,7 @@
 /** Runs post_exec.sh, a hook that a `hotpocket` contract may leave in its state to be run after it has exited. */
 
 import { join } from 'node:path'
+import { setActiveTimeout } from '../../base/active-clock.js'
 import { describeExit } from '../process/start.js'
 import type { RunContext } from '../run/types.js'
 import { kindOf } from '../sandbox/system-paths.js'
@@ -26,7 +27,7 @@ export async function runPostExec(context: RunContext, spec: StartSpec, usedMs: 
   const args = ['-c', COMMAND, 'sh', `${execution.seq} ${execution.lcl}`]
   const stdin = tools.files.openContent([])
   const leftMs = Math.max(0, execTimeoutMs - usedMs)
-  const timer = setTimeout(() => supervisor.kill(`wall time limit of ${execTimeoutMs} ms`), leftMs)
+  const cancelTimeout = setActiveTimeout(() => supervisor.kill(`wall time limit of ${execTimeoutMs} ms`), leftMs)
   try {
     const fds = [stdin, tools.stdout.open(), tools.stderr.open()]
     const exit = await supervisor.run({ ...spec, binary: '/bin/sh', args }, { fds })
@@ -34,7 +35,7 @@ export async function runPostExec(context: RunContext, spec: StartSpec, usedMs: 
     const isFine = code === 0 || (code >= STAYS.min && code <= STAYS.max)
     return supervisor.failure ?? (isFine ? null : `${NAME}: ${describeExit(exit)}`)
   } finally {
-    clearTimeout(timer)
+    cancelTimeout()
     closeQuietly(stdin)
   }
 }

@@ -6,6 +6,7 @@
 
 import { realpathSync } from 'node:fs'
 import { join } from 'node:path'
+import { activeNow } from '../../base/active-clock.js'
 import type { ConsensusConfig, PublicKey } from '../../model/index.js'
 import { startError } from '../errors.js'
 import type { PartyLineOptions } from '../party-line/party-line.js'
@@ -72,7 +73,7 @@ export class HotPocketInterface {
     const { dir, readOnly, log } = this.#options
     const { supervisor, execution } = context
     const { seq } = execution
-    const startMs = performance.now()
+    const startMs = activeNow()
     // If the state is a symlink, the contract's `..` is the parent of its target.
     const stateDir = readOnly?.stateDir ?? realpathSync.native(join(dir, 'state'))
     const patch = patchOf(agreed)
@@ -85,7 +86,7 @@ export class HotPocketInterface {
     if (isCutShort(exit, { isAnnounced: channels.hasAnnouncedKill, mayHaveHitCpuLimit })) reason ??= describeExit(exit)
     if (reason === null && readOnly === undefined && exit.signal === null && hasPostExec(stateDir)) {
       const agreedEnv = { PATH: CONTRACT_PATH, ...patch.environment }
-      reason = await runPostExec(context, { ...spec, agreedEnv }, performance.now() - startMs)
+      reason = await runPostExec(context, { ...spec, agreedEnv }, activeNow() - startMs)
     }
     if (reason !== null) return { ...exit, reason, outputs: [] }
     const result = { ...exit, reason, outputs: channels.outputs.collect() }

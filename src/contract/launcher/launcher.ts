@@ -9,6 +9,7 @@
 
 import { constants } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
+import { setActiveTimeout } from '../../base/active-clock.js'
 import { errnoName } from '../../base/thrown.js'
 import { systemError } from '../../system/libc/binding.js'
 import { agreedExecError, execError } from '../errors.js'
@@ -154,7 +155,7 @@ export class Launcher {
   /** Starts an execution. If this throws, no code of the contract has run, and the launcher is closed. */
   async start(fds: readonly number[], record: RecordProcess): Promise<RunningContract> {
     const { spec, group, libc } = this.#options
-    const timer = setTimeout(() => this.#kill(), Math.max(START_TIMEOUT_MS, spec.limits.execTimeoutMs))
+    const cancelTimeout = setActiveTimeout(() => this.#kill(), Math.max(START_TIMEOUT_MS, spec.limits.execTimeoutMs))
     this.#state = 'busy'
     try {
       const pid = this.#launch === null ? await this.#expect('waiting') : this.#child.pid
@@ -170,7 +171,7 @@ export class Launcher {
       await this.close()
       throw error
     } finally {
-      clearTimeout(timer)
+      cancelTimeout()
     }
   }
 

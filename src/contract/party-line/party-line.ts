@@ -8,6 +8,7 @@
  */
 
 import type { Writable } from 'node:stream'
+import { activeNow, setActiveTimeout } from '../../base/active-clock.js'
 import type { Hash, PublicKey } from '../../model/index.js'
 import type { ContractLimits } from '../limits.js'
 import type { NplMessage, ReceivedNplMessage } from '../types.js'
@@ -64,7 +65,7 @@ export class PartyLine implements MessageEvents {
   #endMs = Number.POSITIVE_INFINITY
   #isFinished = false
   #endSent = false
-  #graceTimer: NodeJS.Timeout | null = null
+  #cancelGrace = (): void => {}
   #endTimer: NodeJS.Timeout | null = null
 
   constructor(options: PartyLineOptions) {
@@ -85,7 +86,7 @@ export class PartyLine implements MessageEvents {
   /** The stream carries framed messages to the contract. It is opened on first use, because most contracts get none. */
   start(openStream: () => Writable): void {
     this.#openStream = openStream
-    this.#startedMs = performance.now()
+    this.#startedMs = activeNow()
   }
 
   /** The contract has exited and reads nothing more. Its last messages may still follow. */
@@ -131,7 +132,7 @@ export class PartyLine implements MessageEvents {
     this.#isWritingClosed = true
     // The contract keeps half of the remaining time. Otherwise a node that never stops sending could fail it
     // everywhere.
-    this.#endMs = (performance.now() + this.#startedMs + this.#options.limits.execTimeoutMs) / 2
+    this.#endMs = (activeNow() + this.#startedMs + this.#options.limits.execTimeoutMs) / 2
     if (this.#isWatched) this.#sendEnd()
     // Most contracts never use the line and close it only by exiting, which we learn a moment later.
     else this.#endTimer = setTimeout(() => this.#sendEnd(), EXIT_WAIT_MS)
@@ -144,7 +145,8 @@ export class PartyLine implements MessageEvents {
     if (this.#isFinished) return
     this.#isFinished = true
     if (this.#isWatched) this.#sendEnd()
-    for (const timer of [this.#graceTimer, this.#endTimer]) if (timer !== null) clearTimeout(timer)
+    this.#cancelGrace()
+    if (this.#endTimer !== null) clearTimeout(this.#endTimer)
     for (const { timer } of this.#gaps.values()) clearTimeout(timer)
     this.stopDelivery()
   }
@@ -221,9 +223,9 @@ export class PartyLine implements MessageEvents {
   /** Restarts the grace timer, which counts from the last message or from the closing of the writing side. */
   #armGrace(): void {
     if (!this.#isWritingClosed || this.#isFinished) return
-    if (this.#graceTimer !== null) clearTimeout(this.#graceTimer)
-    const waitMs = Math.max(0, Math.min(this.#options.limits.nplGraceMs, this.#endMs - performance.now()))
-    this.#graceTimer = setTimeout(() => {
+    this.#cancelGrace()
+    const waitMs = Math.max(0, Math.min(this.#options.limits.nplGraceMs, this.#endMs - activeNow()))
+    this.#cancelGrace = setActiveTimeout(() => {
       for (const [sender, order] of this.#senders) this.#pass(sender, order.skipGaps())
       this.#endReading()
     }, waitMs)
@@ -237,8 +239,7 @@ export class PartyLine implements MessageEvents {
   }
 
   #endReading(): void {
-    if (this.#graceTimer !== null) clearTimeout(this.#graceTimer)
-    this.#graceTimer = null
+    this.#cancelGrace()
     this.#stream()?.end()
   }
 }

@@ -9,6 +9,7 @@
 
 import { Writable } from 'node:stream'
 import { isDeepStrictEqual } from 'node:util'
+import { setActiveTimeout } from '../../base/active-clock.js'
 import type { WrittenFile } from '../../system/file-writes.js'
 import { checkExit, specOf } from '../fdlist/run.js'
 import type { Exit } from '../process/start.js'
@@ -129,7 +130,7 @@ async function bidFarewell(process: ResidentProcess, context: RunContext): Promi
   if (options.readOnly !== undefined || options.intercept !== undefined || !process.isAdapter) return
   process.logs[0].continueIn(tools.stdout.open())
   process.logs[1].continueIn(tools.stderr.open())
-  const timer = setTimeout(() => process.kill(), FAREWELL_MS)
+  const cancelTimeout = setActiveTimeout(() => process.kill(), FAREWELL_MS)
   const ending: RunningContract = {
     measure: (max) => process.measure(max),
     kill: () => process.kill(),
@@ -141,7 +142,7 @@ async function bidFarewell(process: ResidentProcess, context: RunContext): Promi
     process.resume()
     process.toContract.destroy()
   }
-  await supervisor.attend(ending, spec.limits, { onStarted }).finally(() => clearTimeout(timer))
+  await supervisor.attend(ending, spec.limits, { onStarted }).finally(cancelTimeout)
   supervisor.settleLogs(process.logs, DONE)
   tools.adapterWarnings.pass(process.logs[1].tail, execution.seq)
 }

@@ -33,6 +33,25 @@ type PartyLine struct {
 	inbox                                   map[string][]*PartyMessage
 	request, round, sentMessages, sentBytes int
 	waited                                  time.Duration
+	// The last reading of now, and the machine's time at that moment.
+	clock, readAt time.Time
+}
+
+const (
+	clockTick    = 100 * time.Millisecond
+	clockStepMax = 250 * time.Millisecond
+)
+
+// now is a clock for timeouts that does not count a pause of the machine. It advances by at most one step from one
+// reading to the next, so whoever waits must read it at every tick.
+func (p *PartyLine) now() time.Time {
+	readAt := time.Now()
+	step := readAt.Sub(p.readAt)
+	if step > clockStepMax {
+		step = clockStepMax
+	}
+	p.clock, p.readAt = p.clock.Add(step), readAt
+	return p.clock
 }
 
 // Send sends a value to all nodes, this one included. They get it from Receive.
@@ -40,7 +59,7 @@ func (p *PartyLine) Send(value any) error { return p.say(fmt.Sprint(p.request, "
 
 // Receive returns the next value that a validator gave to Send, or nil after the timeout. The order differs between nodes.
 func (p *PartyLine) Receive() *PartyMessage {
-	return p.next(fmt.Sprint(p.request, ".0"), time.Now().Add(p.Timeout))
+	return p.next(fmt.Sprint(p.request, ".0"), p.now().Add(p.Timeout))
 }
 
 // Everybody sends a value, and returns every validator's value, sorted by key. It returns a Refusal if any validator does
@@ -81,13 +100,13 @@ const medianUnits = 50
 // number passes math.NaN(). Median returns a Refusal if the validators agree on no number in time.
 func (p *PartyLine) Median(value float64) (result float64, err error) {
 	p.round++
-	topic, start := fmt.Sprint(p.request, ".", p.round), time.Now()
+	topic, start := fmt.Sprint(p.request, ".", p.round), p.now()
 	m := newMedian(value, sortedKeys(p.unl), p.own, p.absent, p.Timeout.Seconds()/medianUnits, func(vote []any) {
 		if err == nil {
 			err = p.say(topic, vote)
 		}
 	})
-	for wake := math.Inf(1); err == nil && !m.isOver && time.Since(start) < p.Timeout && p.waited < MaxPartyWait; {
+	for wake := math.Inf(1); err == nil && !m.isOver && p.now().Sub(start) < p.Timeout && p.waited < MaxPartyWait; {
 		until := start.Add(time.Duration(math.Ceil(math.Min(wake, p.Timeout.Seconds()) * float64(time.Second))))
 		if first := p.next(topic, until); first != nil {
 			for _, message := range append([]*PartyMessage{first}, p.inbox[topic]...) {
@@ -95,7 +114,7 @@ func (p *PartyLine) Median(value float64) (result float64, err error) {
 			}
 			delete(p.inbox, topic)
 		}
-		wake = m.step(time.Since(start).Seconds())
+		wake = m.step(p.now().Sub(start).Seconds())
 	}
 	p.absent = m.silent()
 	if err == nil && math.IsNaN(m.result) {
@@ -106,7 +125,7 @@ func (p *PartyLine) Median(value float64) (result float64, err error) {
 
 func (p *PartyLine) exchange(value any, failure Refusal, isEnough func(*PartyMessage) bool) error {
 	p.round++
-	topic, end := fmt.Sprint(p.request, ".", p.round), time.Now().Add(p.Timeout)
+	topic, end := fmt.Sprint(p.request, ".", p.round), p.now().Add(p.Timeout)
 	if err := p.say(topic, value); err != nil {
 		return err
 	}
@@ -143,20 +162,27 @@ func (p *PartyLine) next(topic string, end time.Time) *PartyMessage {
 	if p.isRead {
 		panic(noPartyLine)
 	}
-	start, own, total := time.Now(), time.After(time.Until(end)), time.After(MaxPartyWait-p.waited)
-	defer func() { p.waited += time.Since(start) }()
+	start := p.now()
+	if last := start.Add(MaxPartyWait - p.waited); last.Before(end) {
+		end = last
+	}
+	defer func() { p.waited += p.now().Sub(start) }()
 	if len(p.inbox[topic]) == 0 {
 		// A request must not be blamed for a validator that is slow or silent.
 		p.marks.write(markWait)
 		defer p.marks.write(markRequest)
 	}
 	for len(p.inbox[topic]) == 0 {
+		wait := end.Sub(p.now())
+		if wait > clockTick {
+			wait = clockTick
+		}
 		select {
 		case message := <-p.line.arrivals():
 			p.take(message)
-		case <-own:
-			return nil
-		case <-total:
+		case <-time.After(wait):
+		}
+		if len(p.inbox[topic]) == 0 && !p.now().Before(end) {
 			return nil
 		}
 	}

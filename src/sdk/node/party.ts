@@ -10,6 +10,7 @@ import { parseExact, toJson } from './exact-json.js'
 import { parseJson } from './json.js'
 import { marks } from './marks.js'
 import { Median, type Vote } from './median.js'
+import { runningNow, setRunningTimeout } from './running-clock.js'
 
 export type Listener = (node: string, message: Buffer) => void
 
@@ -28,13 +29,7 @@ export interface Clock {
   after(ms: number, then: () => void): () => void
 }
 
-const MACHINE_CLOCK: Clock = {
-  now: () => performance.now(),
-  after(ms, then) {
-    const timer = setTimeout(then, ms)
-    return () => clearTimeout(timer)
-  }
-}
+const MACHINE_CLOCK: Clock = { now: runningNow, after: (ms, then) => setRunningTimeout(then, ms) }
 
 /** A median's shortest pause is its timeout divided by this number. */
 const MEDIAN_UNITS = 50

@@ -12,6 +12,8 @@ import os
 import re
 import time
 
+from .running_clock import _running_clock
+
 
 class _DescriptorLine:
     """Carries the party line's messages over the descriptors of one execution."""
@@ -32,7 +34,7 @@ class _DescriptorLine:
 
     def receive(self, seconds: float) -> tuple[str, bytes] | None:
         """The next sender and message, or None after the time."""
-        end = time.monotonic() + seconds
+        end = _running_clock.now() + seconds
         while True:
             head = re.match(rb"Length: (\d+)\nPubkey: (\w+)\n\n", bytes(self._unparsed[:128]))
             if head and len(self._unparsed) >= (size := head.end() + int(head[1])):
@@ -45,10 +47,13 @@ class _DescriptorLine:
 
 
 def _read_until(fd: int, end: float) -> bytes:
-    """Returns no bytes if none come before the monotonic time `end`."""
+    """Returns no bytes if none come before the time `end` of the running clock."""
     import select
 
-    return os.read(fd, 1 << 16) if select.select([fd], [], [], max(0, end - time.monotonic()))[0] else b""
+    while not select.select([fd], [], [], max(0, min(end - _running_clock.now(), _running_clock.TICK_SECONDS)))[0]:
+        if _running_clock.now() >= end:
+            return b""
+    return os.read(fd, 1 << 16)
 
 
 class _Channel:
@@ -69,7 +74,7 @@ class _Channel:
         return None
 
     def receive(self, seconds: float) -> tuple[str, bytes] | None:
-        end = time.monotonic() + seconds
+        end = _running_clock.now() + seconds
         while frame := self._read(end):
             if frame[0] == "party":
                 return frame[1:]

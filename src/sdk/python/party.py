@@ -6,7 +6,6 @@ A contract uses it to agree on data that differs between nodes, such as a fetche
 
 from __future__ import annotations
 
-import time
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterator
 
@@ -14,6 +13,7 @@ from .limits import Limits, Refusal
 from .lines import _Channel, _DescriptorLine
 from .marks import _Marks
 from .median import _Median, _finite_of
+from .running_clock import _running_clock
 from .values import _parse_json, _to_json
 
 
@@ -29,7 +29,7 @@ class PartyLine:
     def __init__(self, line: _DescriptorLine | _Channel | None, unl: list[str], own: str, marks: _Marks | None = None) -> None:
         self._line, self._unl, self._own, self._marks = line, set(unl), own, marks or _Marks({})
         # A test's line has a clock of its own, so that timeouts take no time.
-        self._now: Callable[[], float] = getattr(line, "now", time.monotonic)
+        self._now: Callable[[], float] = getattr(line, "now", _running_clock.now)
         # The validators that said nothing in the last median.
         self._absent: set[str] = set()
         # Unread messages by topic. A topic is the number of a request and of a round within it.
