@@ -9,7 +9,7 @@ import { createKeyPair } from '../../src/crypto/index.js'
 import { WIRE } from '../../src/model/wire.js'
 import { NodeProcess } from './node-process.js'
 import { findFreePort, HOST } from './ports.js'
-import { User } from './user.js'
+import { type ConnectOptions, User } from './user.js'
 import { PATIENCE_MS, waitUntil } from './wait.js'
 
 const FIXTURES = new URL('../fixtures/contracts/', import.meta.url).pathname
@@ -183,11 +183,12 @@ export class Cluster {
   }
 
   /** A user of node `index`; with the key pair of another user it is that user's second connection. */
-  async connect(index: number, options: { as?: User; reconnect?: boolean; notices?: string[] } = {}): Promise<User> {
+  async connect(index: number, options: ConnectOptions & { as?: User } = {}): Promise<User> {
     const user = await User.connect([this.node(index).userUrl], {
       ...(options.as === undefined ? {} : { keyPair: options.as.keyPair }),
       reconnect: options.reconnect ?? false,
       notices: options.notices ?? [],
+      from: options.from,
       context: () => this.describe()
     })
     this.users.push(user)

@@ -1,7 +1,14 @@
 import { EventEmitter, once } from 'node:events'
-import { HotPocketClient, type Notice } from '../../src/client/node.js'
+import { HotPocketClient, type Notice, wsOpener } from '../../src/client/node.js'
 import { createKeyPair, type KeyPair } from '../../src/crypto/index.js'
 import { PATIENCE_MS, waitUntil } from './wait.js'
+
+export interface ConnectOptions {
+  reconnect?: boolean
+  notices?: string[]
+  /** The user's address, for a node whose `pubproxies` lists this machine. */
+  from?: string | undefined
+}
 
 /** A user of the network, with everything that the nodes told them. */
 export class User {
@@ -33,10 +40,12 @@ export class User {
 
   static async connect(
     urls: string[],
-    options: { keyPair?: KeyPair; reconnect?: boolean; notices?: string[]; context?: () => Promise<string> } = {}
+    options: ConnectOptions & { keyPair?: KeyPair; context?: () => Promise<string> } = {}
   ): Promise<User> {
     const { keyPair = createKeyPair(), reconnect = false, notices = [], context = async () => '' } = options
-    const client = await HotPocketClient.connect(urls, { keyPair, reconnect, notices, maxDelayMs: 500 })
+    const socketOptions: object = options.from === undefined ? {} : { headers: { 'X-Forwarded-For': options.from } }
+    const openWebSocket = wsOpener(socketOptions)
+    const client = await HotPocketClient.connect(urls, { keyPair, reconnect, notices, maxDelayMs: 500, openWebSocket })
     return new User(client, keyPair, context)
   }
 

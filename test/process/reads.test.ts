@@ -21,7 +21,7 @@ async function startAlone(cluster: Cluster): Promise<void> {
 }
 
 describe.each(['auto', 'off'])('reads with "sandbox": "%s"', async (sandbox) => {
-  const config = { ...PATIENT, sandbox, reads: 'on', concurrentreads: 3 }
+  const config = { ...PATIENT, sandbox, reads: 'on', concurrentreads: 3, pubproxies: ['127.0.0.1'] }
   const cluster = await Cluster.create({ nodes: 1, contract: 'shell.sh', config })
   const at = (...parts: string[]) => join(cluster.node(0).dir, ...parts)
   const logged = () =>
@@ -91,15 +91,17 @@ describe.each(['auto', 'off'])('reads with "sandbox": "%s"', async (sandbox) => 
 
   it('fail when they write, and leave no trace', async () => {
     await user.ask(store('kept'))
+    // An address whose reads fail gets only one slot for a while.
+    const writer = await cluster.connect(0, { from: '192.0.2.1' })
     for (const harm of ['echo x > state/value', 'mkfifo state/pipe', 'rm -r "$HOME/state"']) {
-      await expect(read(user, harm)).rejects.toMatchObject({ code: 'read_failed' })
-      expect(await read(user, 'ls state; cat state/value')).toBe('value\nkept')
+      await expect(read(writer, harm)).rejects.toMatchObject({ code: 'read_failed' })
+      for (const each of [writer, user]) expect(await read(each, 'ls state; cat state/value')).toBe('value\nkept')
     }
     expect(await user.ask('ls state; cat state/value')).toBe('value\nkept')
   })
 
   it('that never end leave room for others, and go with their connection', async () => {
-    const greedy = await cluster.connect(0)
+    const greedy = await cluster.connect(0, { from: '192.0.2.2' })
     const endless = Promise.allSettled(Array.from({ length: 5 }, () => read(greedy, gate('endless'))))
     await reached('endless', 2)
     expect(await read(user, 'printf served')).toBe('served')

@@ -141,7 +141,7 @@ export class ContractReads implements Reads, OrderedReads {
   }
 
   arrived(user: PublicKey, address: string): void {
-    this.#queue.costs.arrived(user, address)
+    this.#queue.arrived(user, address)
   }
 
   async read(user: PublicKey, content: Uint8Array, signal: AbortSignal): Promise<Uint8Array[]> {
@@ -189,7 +189,7 @@ export class ContractReads implements Reads, OrderedReads {
       return answers.length === jobs.length ? answers : null
     } catch (error) {
       if (!(error instanceof ReadError) || error.code !== 'failed') throw error
-      this.#groupSize.reset()
+      if (!turn.isApart) this.#groupSize.reset()
       if (jobs.length === 1) throw error
       return null
     }
@@ -211,14 +211,14 @@ export class ContractReads implements Reads, OrderedReads {
 
   /** @returns null if the program in bin/ has had no ledger on this state yet */
   async #run(users: ExecutionUser[], { stateDir, version }: Lease, turn: Turn): Promise<Answer[] | null> {
-    const { signal } = turn
+    const { signal, isApart } = turn
     const config = await this.#configOf(version.configHash)
     const firstLedger = await this.#firstLedgers.find(version.seq, config.program)
     if (firstLedger === 'due') return null
     if (firstLedger === 'failed') throw new ReadError('unavailable', NOT_MIGRATED)
     const reads = { users: users.slice(0, 1), following: users.slice(1), continues: true }
     const execution = Object.assign(reads, version.ledger, { unl: config.unl, config, stateRoot: version.root })
-    const outcome = await this.#runners.use(stateDir, (runner) =>
+    const outcome = await this.#runners.use({ stateDir, isApart }, (runner) =>
       this.#options.programs.use(config.program, async (installed) => {
         if (installed.program?.hash !== config.program) return 'switched'
         turn.started()
@@ -231,7 +231,7 @@ export class ContractReads implements Reads, OrderedReads {
       throw new ReadError('failed', `the contract failed in a read-only run: ${outcome.reason}`)
     const { outputs, following, durationMs } = outcome
     if (following === undefined) this.#groupSize.reset()
-    else this.#groupSize.succeeded(users.length, durationMs)
+    else if (!isApart) this.#groupSize.succeeded(users.length, durationMs)
     return [outputs, ...(following ?? [])].map((own) => ({
       outputs: own.flatMap(({ content }) => splitOutput(content, config)),
       seq: version.seq

@@ -5,12 +5,17 @@
  * Anybody can send reads, so the queue is fair and bounded. Users are served round-robin, and the last free slot is
  * kept for users who have nothing running. Reads that are expected to be slow run alone. A full queue drops the newest
  * read of the user who holds the most. While a ledger is under way, turns are spaced out so as not to delay it.
+ *
+ * A read that crashes or hangs ends its program. So the reads of suspects (offenders.ts) run apart: one at a time, in a
+ * program that serves nobody else, and with a rest after each failure. However many they are, they take one slot.
  */
 
 import { setMaxListeners } from 'node:events'
+import { setActiveTimeout } from '../../base/active-clock.js'
 import type { PublicKey } from '../../model/index.js'
 import { COST_LIMITS, CostBook } from '../../users/cost-book.js'
 import { READS_PER_USER, ReadError } from '../../users/index.js'
+import { Offenders } from './offenders.js'
 
 export const QUEUE_LIMITS = {
   /** Waiting reads of all users. */
@@ -30,13 +35,17 @@ export const QUEUE_LIMITS = {
    */
   patienceMs: 20,
   /** The contents of the reads that share a turn. */
-  groupBytes: 64 * 1024
+  groupBytes: 64 * 1024,
+  /** After a suspect's read has failed, the next one waits as long as that has taken, but at most this long. */
+  restMs: 1000
 }
 
 /** The turn of one read, or of a group of reads that share an execution. */
 export interface Turn {
   /** Aborted with a ReadError when all its reads are cancelled, or have waited too long. */
   signal: AbortSignal
+  /** True for a suspect's read, which must not run in a program that serves other users. */
+  isApart: boolean
   /** Ends the limit on waiting, because the contract starts. */
   started(): void
 }
@@ -64,7 +73,7 @@ interface Read<Job, Answer> {
   /** Null while the read waits. */
   group: Group<Job, Answer> | null
   cancelled: ReadError | null
-  timer: NodeJS.Timeout
+  endWaitLimit(): void
   resolve(answer: Answer): void
   reject(error: unknown): void
   unlisten(): void
@@ -73,6 +82,13 @@ interface Read<Job, Answer> {
 interface Group<Job, Answer> {
   reads: Read<Job, Answer>[]
   abort: AbortController
+  isApart: boolean
+  beganMs: number
+}
+
+interface Outcome<Answer> {
+  answers: Answer[] | null
+  error: unknown
 }
 
 interface UserReads<Job, Answer> {
@@ -83,7 +99,8 @@ interface UserReads<Job, Answer> {
 }
 
 export class ReadQueue<Job, Answer> {
-  readonly costs = new CostBook()
+  readonly #costs = new CostBook()
+  readonly #offenders = new Offenders()
   readonly #options: ReadQueueOptions<Job, Answer>
   /** The users who have reads, in the order of their turns. */
   readonly #users = new Map<PublicKey, UserReads<Job, Answer>>()
@@ -92,11 +109,17 @@ export class ReadQueue<Job, Answer> {
   #waitingBytes = 0
   #gap: NodeJS.Timeout | undefined
   #fillTimer: NodeJS.Timeout | undefined
+  #rest: NodeJS.Timeout | undefined
   #gathering: NodeJS.Immediate | undefined
   #isStopped = false
 
   constructor(options: ReadQueueOptions<Job, Answer>) {
     this.#options = options
+  }
+
+  arrived(user: PublicKey, address: string): void {
+    this.#costs.arrived(user, address)
+    this.#offenders.arrived(user, address)
   }
 
   /** Serves `job` in its turn. Rejects with a ReadError if that turn never comes. */
@@ -115,7 +138,7 @@ export class ReadQueue<Job, Answer> {
         isAlone: false,
         group: null,
         cancelled: null,
-        timer: setTimeout(() => this.#cancel(read, this.#explainWait(read)), QUEUE_LIMITS.waitMs),
+        endWaitLimit: setActiveTimeout(() => this.#cancel(read, this.#explainWait(read)), QUEUE_LIMITS.waitMs),
         resolve,
         reject,
         unlisten: () => signal.removeEventListener('abort', onAbort)
@@ -138,6 +161,7 @@ export class ReadQueue<Job, Answer> {
     this.#isStopped = true
     clearTimeout(this.#gap)
     clearTimeout(this.#fillTimer)
+    clearTimeout(this.#rest)
     clearImmediate(this.#gathering)
     const waiting = [...this.#users.values()].flatMap((user) => user.waiting)
     const running = [...this.#running.keys()].flatMap((group) => group.reads)
@@ -164,8 +188,8 @@ export class ReadQueue<Job, Answer> {
     } else if (read.group.reads.every((each) => each.cancelled !== null)) read.group.abort.abort(error)
   }
 
-  #end({ timer, unlisten, user }: Read<Job, Answer>): void {
-    clearTimeout(timer)
+  #end({ endWaitLimit, unlisten, user }: Read<Job, Answer>): void {
+    endWaitLimit()
     unlisten()
     if (user.waiting.length + user.running === 0) this.#users.delete(user.key)
   }
@@ -197,9 +221,8 @@ export class ReadQueue<Job, Answer> {
   }
 
   #startNext(): void {
-    for (let reads = this.#takeGroup(); reads.length > 0; reads = this.#takeGroup()) {
-      const group = { reads, abort: new AbortController() }
-      for (const read of reads) read.group = group
+    for (let group = this.#takeTurn(); group !== null; group = this.#takeTurn()) {
+      for (const read of group.reads) read.group = group
       this.#running.set(group, this.#serve(group))
       clearTimeout(this.#fillTimer)
       this.#fillTimer = setTimeout(() => this.#endFillWait(), QUEUE_LIMITS.patienceMs)
@@ -217,21 +240,53 @@ export class ReadQueue<Job, Answer> {
     this.#startNext()
   }
 
-  /** Takes one read of each user in turn, until the group is full. */
-  #takeGroup(): Read<Job, Answer>[] {
+  #endRest(): void {
+    this.#rest = undefined
+    this.#startNext()
+  }
+
+  #takeTurn(): Group<Job, Answer> | null {
     const free = this.#options.concurrency - this.#running.size
-    if (free === 0 || this.#waiting === 0 || this.#gap !== undefined) return []
+    if (free === 0 || this.#waiting === 0 || this.#gap !== undefined) return null
+    const groupOf = (reads: Read<Job, Answer>[], isApart: boolean): Group<Job, Answer> | null =>
+      reads.length === 0 ? null : { reads, isApart, abort: new AbortController(), beganMs: performance.now() }
+    if (free > 1) return groupOf(this.#takeSuspect(), true) ?? groupOf(this.#takeGroup(free), false)
+    // A suspect gets the last slot only if it is the node's only one, and nobody else wants it.
+    return groupOf(this.#takeGroup(free), false) ?? (this.#running.size > 0 ? null : groupOf(this.#takeSuspect(), true))
+  }
+
+  /** Takes one read of the suspect with the least debt, so that an honest user with bad luck passes an attacker. */
+  #takeSuspect(): Read<Job, Answer>[] {
+    if (this.#rest !== undefined || !this.#offenders.hasSuspects) return []
+    for (const { isApart } of this.#running.keys()) if (isApart) return []
+    let best: { read: Read<Job, Answer>; debt: number } | null = null
+    for (const user of this.#users.values()) {
+      // Whole seconds make the keys of one address equal, so that they keep their order.
+      const debt = Math.ceil(this.#offenders.debtOf(user.key) / 1000)
+      if (debt === 0 || (best !== null && debt >= best.debt)) continue
+      const read = user.waiting.find((each) => this.#checkReady(each) === null)
+      if (read !== undefined) best = { read, debt }
+    }
+    if (best === null) return []
+    this.#take(best.read)
+    return [best.read]
+  }
+
+  /** Takes one read of each user in turn, until the group is full. */
+  #takeGroup(free: number): Read<Job, Answer>[] {
     const size = this.#options.groupSize()
-    if (this.#waiting < size && this.#running.size > 0 && this.#fillTimer !== undefined) return []
+    if (this.#waiting < size && this.#fillTimer !== undefined && this.#expectsFreeRunner()) return []
+    const { hasSuspects } = this.#offenders
     const reads: Read<Job, Answer>[] = []
     const members = new Set<UserReads<Job, Answer>>()
     let bytes = 0
     // A user who is served moves to the map's end, where this loop meets it again.
     for (const user of this.#users.values()) {
+      if (hasSuspects && this.#offenders.debtOf(user.key) > 0) continue
       const read = user.waiting.find((each) => this.#checkReady(each) === null)
       // The last place is for users who have none, so that one user's endless reads cannot shut the others out.
-      if (read === undefined || (user.running > 0 && free === 1 && !members.has(user))) continue
-      if (this.costs.estimate(user.key) > COST_LIMITS.shareMs) {
+      if (read === undefined || (free === 1 && !members.has(user) && this.#holdsSlot(user))) continue
+      if (this.#costs.estimate(user.key) > COST_LIMITS.shareMs) {
         // Keys cost nothing, so slowness is tracked by address. Slow reads get neither the last slot nor a place in a
         // group.
         if (reads.length > 0 || (free === 1 && this.#running.size > 0)) continue
@@ -239,10 +294,7 @@ export class ReadQueue<Job, Answer> {
       }
       bytes += read.bytes
       if (reads.length > 0 && (read.isAlone || bytes > QUEUE_LIMITS.groupBytes)) break
-      this.#dequeue(read)
-      this.#users.delete(user.key)
-      this.#users.set(user.key, user)
-      user.running++
+      this.#take(read)
       members.add(user)
       reads.push(read)
       if (reads.length === size || read.isAlone) break
@@ -250,24 +302,62 @@ export class ReadQueue<Job, Answer> {
     return reads
   }
 
+  #take(read: Read<Job, Answer>): void {
+    const { user } = read
+    this.#dequeue(read)
+    this.#users.delete(user.key)
+    this.#users.set(user.key, user)
+    user.running++
+  }
+
+  /** A turn that has already run for long will not end soon, and no suspect's runner serves anybody else. */
+  #expectsFreeRunner(): boolean {
+    const sinceMs = performance.now() - QUEUE_LIMITS.patienceMs
+    return [...this.#running.keys()].some(({ isApart, beganMs }) => !isApart && beganMs > sinceMs)
+  }
+
+  /** Also true for a new key if those of its address hold all other slots, in which their first reads might hang. */
+  #holdsSlot({ key, running }: UserReads<Job, Answer>): boolean {
+    if (running > 0) return true
+    const origin = this.#offenders.originIfUnproven(key)
+    if (origin === null || this.#running.size === 0) return false
+    return [...this.#running.keys()].every(({ reads }) =>
+      reads.some(({ user }) => this.#offenders.originIfUnproven(user.key) === origin)
+    )
+  }
+
+  /** Records how a turn has ended whose contract had started. A fault of this node counts against nobody. */
+  #judge({ reads, isApart }: Group<Job, Answer>, { answers, error }: Outcome<Answer>, tookMs: number): void {
+    const isServed = answers !== null
+    const hasFailed = error instanceof ReadError && error.code === 'failed'
+    for (const { user, cancelled } of reads) {
+      if (isServed) this.#offenders.succeeded(user.key)
+      // The reads of a failed group are judged when they run alone. A user who has left would escape that.
+      else if (hasFailed || cancelled !== null) this.#offenders.failed(user.key, tookMs)
+    }
+    if (isApart && !isServed && !this.#isStopped)
+      this.#rest = setTimeout(() => this.#endRest(), Math.min(tookMs, QUEUE_LIMITS.restMs))
+  }
+
   async #serve(group: Group<Job, Answer>): Promise<void> {
-    const { reads, abort } = group
+    const { reads, abort, isApart } = group
     let startedMs: number | undefined
     const started = (): void => {
       startedMs = performance.now()
       // A group may fail, and its reads then wait on. Its own time is short.
-      if (reads.length === 1) clearTimeout(reads[0]?.timer)
+      if (reads.length === 1) reads[0]?.endWaitLimit()
     }
     const jobs = reads.map(({ job }) => job)
-    const outcome = await this.#options.serve(jobs, { signal: abort.signal, started }).then(
+    const outcome = await this.#options.serve(jobs, { signal: abort.signal, isApart, started }).then(
       (answers) => ({ answers, error: null }),
       (error: unknown) => ({ answers: null, error })
     )
     this.#running.delete(group)
+    if (startedMs !== undefined) this.#judge(group, outcome, performance.now() - startedMs)
     // A group that has failed does not show whose read was at fault.
     if (startedMs !== undefined && (reads.length === 1 || outcome.answers !== null)) {
       const spent = { requests: 1, ms: (performance.now() - startedMs) / reads.length }
-      this.costs.record(reads.map(({ user }) => [user.key, spent]))
+      this.#costs.record(reads.map(({ user }) => [user.key, spent]))
     }
     for (const [index, read] of reads.entries()) {
       read.user.running--

@@ -2,10 +2,17 @@ import type { ContractRunner } from '../../contract/index.js'
 
 type Runner = Pick<ContractRunner, 'start' | 'stop'>
 
+/** What a runner is bound to. */
+interface Purpose {
+  stateDir: string
+  /** It serves only reads that are likely to end its program. */
+  isApart: boolean
+}
+
 interface Slot<R> {
   /** Names the runner's logs and control group, which no two live runners may share. */
   number: number
-  made: { runner: R; stateDir: string } | null
+  made: (Purpose & { runner: R }) | null
   /** Resolves when the slot's previous runner has stopped. */
   vacated: Promise<void>
 }
@@ -26,12 +33,12 @@ export class RunnerPool<R extends Runner> {
   }
 
   /** At most `size` calls may be under way. The runner is stopped if `work` throws. */
-  async use<T>(stateDir: string, work: (runner: R) => Promise<T>): Promise<T> {
-    const slot = this.#take(stateDir)
+  async use<T>(purpose: Purpose, work: (runner: R) => Promise<T>): Promise<T> {
+    const slot = this.#take(purpose)
     try {
-      if (slot.made?.stateDir !== stateDir) {
+      if (slot.made === null || !fits(slot, purpose)) {
         await vacate(slot)
-        slot.made = { runner: this.#create(slot.number, stateDir), stateDir }
+        slot.made = { ...purpose, runner: this.#create(slot.number, purpose.stateDir) }
         await slot.made.runner.start()
       }
       return await work(slot.made.runner)
@@ -48,11 +55,15 @@ export class RunnerPool<R extends Runner> {
     await Promise.all(this.#idle.filter(({ made }) => made?.stateDir === stateDir).map(vacate))
   }
 
-  #take(stateDir: string): Slot<R> {
-    const fitting = this.#idle.findLastIndex(({ made }) => made?.stateDir === stateDir)
+  #take(purpose: Purpose): Slot<R> {
+    const fitting = this.#idle.findLastIndex((slot) => fits(slot, purpose))
     const at = fitting >= 0 ? fitting : this.#idle.findIndex(({ made }) => made === null)
     return this.#idle.splice(Math.max(0, at), 1)[0] as Slot<R>
   }
+}
+
+function fits({ made }: Slot<Runner>, { stateDir, isApart }: Purpose): boolean {
+  return made?.stateDir === stateDir && made.isApart === isApart
 }
 
 function vacate(slot: Slot<Runner>): Promise<void> {

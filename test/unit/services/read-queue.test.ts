@@ -1,7 +1,9 @@
 import { getEventListeners } from 'node:events'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { OFFENDER_LIMITS } from '../../../src/services/reads/offenders.js'
 import { QUEUE_LIMITS, ReadQueue, type Turn } from '../../../src/services/reads/read-queue.js'
-import { READS_PER_USER, type ReadError } from '../../../src/users/index.js'
+import { RunnerPool } from '../../../src/services/reads/runner-pool.js'
+import { READS_PER_USER, ReadError } from '../../../src/users/index.js'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
@@ -9,14 +11,15 @@ const settle = () => vi.advanceTimersByTimeAsync(0)
 
 /** A queue whose reads run until the test ends them. */
 function rig(concurrency: number, isLedgerUnderWay = false, groupSize = 1) {
-  const turns: (Turn & { user: string; end(): void; fail(): void })[] = []
+  const turns: (Turn & { user: string; end(): void; fail(): void; crash(): void })[] = []
   const queue = new ReadQueue<string, string>({
     concurrency,
     isLedgerUnderWay: () => isLedgerUnderWay,
     groupSize: () => groupSize,
     serve: (users, turn) =>
       new Promise((resolve, reject) => {
-        turns.push({ ...turn, user: users.join(''), end: () => resolve(users), fail: () => resolve(null) })
+        const crash = () => reject(new ReadError('failed', 'it crashed'))
+        turns.push({ ...turn, user: users.join(''), end: () => resolve(users), fail: () => resolve(null), crash })
         turn.signal.addEventListener('abort', () => reject(turn.signal.reason))
       })
   })
@@ -162,8 +165,8 @@ it('lets a read wait for a ledger without a turn, and says what it lacked', asyn
 
 it('keeps the last place from new keys of an address whose reads hang', async () => {
   const { queue, ask, turns, order } = rig(2, false, 4)
-  for (const user of 'abc') queue.costs.arrived(user, '10.0.0.1')
-  queue.costs.arrived('z', '10.0.0.2')
+  for (const user of 'abc') queue.arrived(user, '10.0.0.1')
+  queue.arrived('z', '10.0.0.2')
   ask('a')
   await settle()
   turns[0]?.started()
@@ -173,4 +176,82 @@ it('keeps the last place from new keys of an address whose reads hang', async ()
   for (const user of 'bcz') ask(user)
   await vi.advanceTimersByTimeAsync(100)
   expect(order(' ')).toBe('a b z')
+})
+
+/** The users a to g share one address, and z has another. */
+function rigWithAddresses(concurrency = 4, groupSize = 1) {
+  const made = rig(concurrency, false, groupSize)
+  for (const user of 'abcdefg') made.queue.arrived(user, '10.0.0.1')
+  made.queue.arrived('z', '10.0.0.2')
+  const serve = async (user: string, how: 'end' | 'crash') => {
+    made.ask(user)
+    await settle()
+    const turn = made.turns.at(-1)
+    turn?.started()
+    await vi.advanceTimersByTimeAsync(10)
+    turn?.[how]()
+    await settle()
+    return turn?.isApart
+  }
+  return { ...made, serve }
+}
+
+it('runs the new keys of an address whose reads crash apart, one at a time and with rests', async () => {
+  const { ask, serve, turns, order } = rigWithAddresses(4, 8)
+  expect([await serve('a', 'crash'), await serve('b', 'crash')]).toEqual([false, false])
+  for (const user of 'cdz') ask(user)
+  await settle()
+  expect([order(' '), turns[2]?.isApart, turns[3]?.isApart]).toEqual(['a b c z', true, false])
+  turns[2]?.started()
+  await vi.advanceTimersByTimeAsync(100)
+  turns[2]?.crash()
+  await vi.advanceTimersByTimeAsync(90)
+  expect(order(' ')).toBe('a b c z')
+  await vi.advanceTimersByTimeAsync(20)
+  expect(order(' ')).toBe('a b c z d')
+})
+
+it('spares a key that has read before, until two such keys of its address have failed, and forgives', async () => {
+  const { serve } = rigWithAddresses()
+  for (const user of 'abc') await serve(user, 'end')
+  for (const user of 'de') await serve(user, 'crash')
+  expect([await serve('f', 'end'), await serve('f', 'end')]).toEqual([true, true])
+  expect([await serve('a', 'crash'), await serve('b', 'crash'), await serve('c', 'end')]).toEqual([false, false, true])
+  await vi.advanceTimersByTimeAsync(OFFENDER_LIMITS.debtMsMax)
+  expect(await serve('g', 'end')).toBe(false)
+})
+
+it('counts reads that are abandoned while their group runs as failed', async () => {
+  const { ask, serve, turns } = rigWithAddresses(4, 8)
+  const connection = new AbortController()
+  ask('a', { count: 2, signal: connection.signal })
+  await settle()
+  turns[0]?.started()
+  connection.abort()
+  await settle()
+  expect(await serve('b', 'end')).toBe(true)
+})
+
+it('keeps the last place from the new keys of one address before any of their reads has ended', () => {
+  const { ask, order } = rigWithAddresses()
+  for (const user of 'abcdz') ask(user)
+  expect(order()).toBe('abcz')
+})
+
+it('lets no read wait for the runner of a turn that hangs', async () => {
+  const { ask, serve, order } = rigWithAddresses(4, 8)
+  ask('a')
+  await vi.advanceTimersByTimeAsync(100)
+  await serve('z', 'end')
+  ask('z')
+  await settle()
+  expect(order()).toBe('azz')
+})
+
+it('gives a suspect another runner than the one that serves other users', async () => {
+  const pool = new RunnerPool(2, (slot) => ({ slot, start: async () => {}, stop: async () => {} }))
+  const slots: number[] = []
+  for (const isApart of [false, true, false, true])
+    slots.push(await pool.use({ stateDir: 'replica', isApart }, async ({ slot }) => slot))
+  expect(slots).toEqual([1, 2, 1, 2])
 })
