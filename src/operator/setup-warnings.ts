@@ -50,13 +50,21 @@ function describeWeakValidators(agreed: ConsensusConfig): string[] {
   ]
 }
 
+type StateView = Pick<NodeView, 'executor' | 'stateRepair' | 'state' | 'config'>
+
+/** True if this node's own copies cannot restore its last agreed state. The contract is not to blame for that. */
+export const hasLostState = ({ stateRepair, state }: StateView): boolean => stateRepair.isDamaged || !state.isIntact
+
 /** Why this node lacks the agreed state and cannot copy it; null when it has the state. */
-export function describeDiverged({ executor, stateRepair }: Pick<NodeView, 'executor' | 'stateRepair'>): string | null {
-  const { diverged } = executor
-  const { copyFailure } = stateRepair
-  return diverged === null || copyFailure === null
-    ? diverged
-    : `${diverged}; the last copy failed: ${copyFailure.message}`
+export function describeDiverged(node: StateView): string | null {
+  const { diverged } = node.executor
+  if (diverged === null) return null
+  const { copyFailure, lostFile } = node.stateRepair
+  const lack = copyFailure === null ? diverged : `${diverged}; the last copy failed: ${copyFailure.message}`
+  if (!hasLostState(node)) return lack
+  const what = lostFile === null ? 'the state' : `${JSON.stringify(lostFile)} of the state`
+  const remedy = 'check that disk for faults, and `hp-p2p restore` a backup if no peer has the state'
+  return `${what} is damaged on the disk of ${node.config.dir}, and this node has no sound copy: ${remedy}; ${lack}`
 }
 
 /** Logs the node's role and any setup warnings at its start. */

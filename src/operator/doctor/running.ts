@@ -12,7 +12,7 @@ import { FILE_SYSTEM_ADVICE, StateError } from '../../state/index.js'
 import { describeTimeAhead } from '../agreed-time.js'
 import { adviseOnProgram, describeUnmetNeeds } from '../deploys.js'
 import { type NodeView, recoveryWarnings } from '../node-view.js'
-import { describeDiverged, setupWarnings } from '../setup-warnings.js'
+import { describeDiverged, hasLostState, setupWarnings } from '../setup-warnings.js'
 import { check } from './check.js'
 import {
   examineFileSystem,
@@ -36,7 +36,7 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
   return {
     running: true,
     checks: [
-      examineSync(status),
+      examineSync(status, node),
       ...examineQuorum(status),
       ...recoveryWarnings(node).map((words) => check('recovery', 'problem', words)),
       examineTime(status),
@@ -69,8 +69,9 @@ const SYNC_ADVICE: Record<NodeStatus['sync'], string | null> = {
   diverged: 'see "state"; if this happens again and again, the contract is not deterministic'
 }
 
-function examineSync({ sync, role, seq, version }: NodeStatus): DoctorCheck {
-  const advice = SYNC_ADVICE[sync]
+function examineSync({ sync, role, seq, version }: NodeStatus, node: NodeView): DoctorCheck {
+  const advice =
+    sync === 'diverged' && hasLostState(node) ? 'see "state": it is damaged on this disk' : SYNC_ADVICE[sync]
   const found = `hp-p2p ${version} runs as ${role}, ${sync}, ledger ${seq}`
   const isBad = sync === 'waiting-for-quorum' || sync === 'stalled' || sync === 'diverged'
   if (advice === null) return check('node', 'ok', found)
@@ -85,13 +86,14 @@ function examineTime({ timeAheadMs }: NodeStatus): DoctorCheck {
 }
 
 /** Returns the remedy for a state that differs from the agreed state. */
-function adviceOnState({ chain: { agreed }, publicKey, stateRepair }: NodeView): string {
-  const { copyFailure } = stateRepair
+function adviceOnState(node: NodeView): string {
+  const { agreed } = node.chain
+  const { copyFailure } = node.stateRepair
   if (copyFailure instanceof StateError && copyFailure.code === 'not-kept') return FILE_SYSTEM_ADVICE
-  const isOnly = agreed.unl.length === 1 && agreed.unl[0] === publicKey
+  const isOnly = agreed.unl.length === 1 && agreed.unl[0] === node.publicKey
   if (!isOnly) return 'the node copies it from peers'
   const own =
-    agreed.program === undefined
+    agreed.program === undefined && !hasLostState(node)
       ? 'if the program in bin/ was replaced, put the earlier one back and start the node again; else '
       : ''
   return `this node is the only validator, so probably no peer has the agreed state: ${own}\`hp-p2p restore\` a backup`

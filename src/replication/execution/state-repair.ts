@@ -54,6 +54,8 @@ export class StateRepair {
   copy: { progress: SyncProgress; atMs: number; running: boolean } | null = null
   /** Why the last copy failed; null when it succeeded. */
   copyFailure: Error | null = null
+  /** The file whose damage this node could not repair from its other copy, until a copy from peers succeeds. */
+  lostFile: string | null = null
   readonly #options: StateRepairOptions
   #isDamaged = false
   #isRewritten = false
@@ -111,6 +113,7 @@ export class StateRepair {
     this.#isRewritten ||= copy === 'state'
     if (await state.repair(copy)) return
     log.warn('this node has no sound copy of the state: it executes nothing until it has copied the state from peers')
+    this.lostFile = file
     this.#isDamaged = true
   }
 
@@ -190,6 +193,7 @@ export class StateRepair {
     try {
       await copyState(root, { network, state, log, signal, onProgress })
       this.copyFailure = null
+      this.lostFile = null
       this.#isDamaged = false
       return true
     } catch (error) {

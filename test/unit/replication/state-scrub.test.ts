@@ -1,8 +1,11 @@
 // Slow: hashes and restores states of a few megabytes on a real disk.
+
 import fs from 'node:fs'
 import path from 'node:path'
 import { pino } from 'pino'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import type { NodeView } from '../../../src/operator/node-view.js'
+import { describeDiverged } from '../../../src/operator/setup-warnings.js'
 import { StateRepair, type StateRepairOptions } from '../../../src/replication/execution/state-repair.js'
 import { StateScrub } from '../../../src/replication/execution/state-scrub.js'
 import { BLOCK_BYTES, hashState } from '../../../src/state/index.js'
@@ -115,6 +118,9 @@ describe('a flipped bit', () => {
     for (const dir of [state.stateDir, state.snapshotDir]) flip(path.join(dir, LARGE), LATE_BYTE)
     await scrub()
     expect([stateRepair.isDamaged, state.isIntact]).toEqual([true, false])
+    const node = { state, stateRepair, executor: { diverged: 'no state' }, config: { dir: '/node' } } as NodeView
+    expect(describeDiverged(node)).toContain(`"${LARGE}" of the state is damaged on the disk of /node`)
+    expect(describeDiverged(node)).toContain('`hp-p2p restore` a backup')
   })
 
   it('is found immediately after a differing result', async () => {
