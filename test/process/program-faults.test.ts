@@ -37,3 +37,11 @@ it('`dev --once` fails if onLedger throws an error', async () => {
   const { code, stderr } = await runCli(['dev', project, '--once', '--nodes', '1'], undefined, 'a\n')
   expect([code, stderr]).toEqual([1, expect.stringMatching(/no bell.*onLedger has thrown an error/s)])
 })
+
+it('`check` fails if onLedger throws an error, and only notes a refusal', async () => {
+  const check = () => callCli(['check', project, '--rounds', '1', '--input', 'a'])
+  writeContract("onLedger() { throw new Error('no bell') }")
+  expect(await check()).toMatchObject({ code: 1, stdout: expect.stringMatching(/has thrown an error.*no bell/s) })
+  writeContract("async onLedger() { throw new (await import('./hp-contract.mjs')).Refusal('not today') }")
+  expect(await check()).toMatchObject({ code: 0, stderr: expect.stringContaining('refusal (not today)') })
+})

@@ -6,6 +6,7 @@
  * they agree, it also looks for data that a long-running program keeps only in memory (server-memory.ts and
  * stale-reads.ts).
  */
+
 import { encodeFrame, encodeLine, isFrame, splitFrames } from '../../client/frames.js'
 import { configHashOf } from '../../codec/index.js'
 import type { Comparison, Difference } from '../../compare/compare.js'
@@ -14,6 +15,7 @@ import { describeExit } from '../../contract/process/start.js'
 import { explainProgram } from '../../contract/run/hints.js'
 import { blake3Hex } from '../../crypto/index.js'
 import type { UserOutput } from '../../model/index.js'
+import { describeProgramFault } from '../../model/program-fault.js'
 import { readsCanRemember } from '../../services/reads/checked-reader.js'
 import type { ScratchRun } from '../scratch-node.js'
 import { findLeaks, type Leak } from './attribute.js'
@@ -120,6 +122,7 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
       failureOf(first) ?? ADAPTER_COMPLAINT.exec(printed)?.[1] ?? (webRequest ? checkServerStatus(outputs) : null)
     ledgers.push({ seq: step.seq, about: step.about, failure: reason === null ? null : { reason, printed } })
     if (webRequests !== null) answers.push(first.result.parts.outputs[0])
+    for (const fault of first.outcome.faults ?? []) hints.add(describeProgramFault(fault))
     const hint = explainProgram(printed)
     if (hint !== null) hints.add(hint)
     warning ??= ADAPTER_WARNING.exec(printed)?.[1]
@@ -154,7 +157,9 @@ function fingerprintOf({ status, stateRoot, outputsRoot, outcome, result }: Scra
 /** A `hotpocket` contract that crashes still has a result. Its library stops a healthy contract with SIGINT. */
 function failureOf({ result, outcome }: ScratchRun): string | null {
   const isHealthy = outcome.exitCode === 0 || outcome.signal === 'SIGINT'
-  return result.parts.failure ?? (isHealthy ? null : describeExit(outcome))
+  // A network survives an error of `onLedger`, but nothing that the hook does has been checked.
+  const thrown = outcome.faults?.find(({ kind }) => kind === 'error')?.found ?? null
+  return result.parts.failure ?? (isHealthy ? thrown : describeExit(outcome))
 }
 
 function describeLimits({ hasTracer, sandbox }: Lab): string[] {
