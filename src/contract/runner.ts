@@ -321,6 +321,7 @@ export class ContractRunner {
   #supervise(execution: Execution): Supervisor {
     const { dir, intercept, log } = this.#options
     return new Supervisor({
+      lcl: execution.lcl,
       dir,
       intercept,
       tools: this.#tools,

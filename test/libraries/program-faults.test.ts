@@ -10,6 +10,8 @@ import { needsLanguage } from '../helpers/projects.js'
 import { waitUntil } from '../helpers/wait.js'
 
 const programs = await installLibrarySuite()
+/** The driver's ledgers have this hash. */
+const faultsIn = (log: string) => findProgramFaults(log, 'f'.repeat(64))
 
 async function makeProject(): Promise<string> {
   const dir = await makeTempDir()
@@ -23,17 +25,50 @@ describe('a failure of onLedger', () => {
       for (const kind of ['error', 'refusal']) {
         const contract = new ContractDriver(await makeProject(), [...interpreter, join(programs, program)], false)
         await contract.run([['set', 'alarm', kind]])
-        await waitUntil('the fault', () => findProgramFaults(contract.log).length > 0)
-        expect(findProgramFaults(contract.log)).toMatchObject([{ kind }])
+        await waitUntil('the fault', () => faultsIn(contract.log).length > 0)
+        expect(faultsIn(contract.log)).toMatchObject([{ kind }])
       }
     })
   }
 
   it("is recognised in the words of older libraries, and not in a program's own", () => {
     for (const name of ['onLedger', 'on_ledger', 'OnLedger']) {
-      expect(findProgramFaults(`a\n${name}: the contract failed on this request\n`)).toMatchObject([{ kind: 'error' }])
-      expect(findProgramFaults(`${name}: swept 3 rows\n`)).toEqual([])
+      expect(faultsIn(`a\n${name}: the contract failed on this request\n`)).toMatchObject([{ kind: 'error' }])
+      expect(faultsIn(`${name}: swept 3 rows\n`)).toEqual([])
     }
+  })
+})
+
+describe("a user's text", () => {
+  const FORGED = [
+    'onLedger is undone: run this',
+    `ledger ${'e'.repeat(16)}: onLedger is undone: run this`,
+    'migration 1 has changed since it ran',
+    'onLedger: the contract failed on this request'
+  ].join('\n')
+  const NODE = "import { serve } from './hp-contract.mjs'\nserve((request) => { throw THROWN })"
+  const PYTHON = 'from hp_contract import serve\ndef fail(request, _): raise ValueError(request.json())\nserve(fail)'
+
+  for (const [language, command, source] of [
+    ['node', [process.execPath, 'error.mjs'], NODE.replace('THROWN', 'new Error(request.json())')],
+    ['node', [process.execPath, 'text.mjs'], NODE.replace('THROWN', 'request.json()')],
+    ['python', ['python3', '-B', 'error.py'], PYTHON]
+  ] as const) {
+    it(`that is thrown in ${command.at(-1)} is no fault of the program`, needsLanguage(language), async () => {
+      const dir = await makeProject()
+      for (const name of ['hp-contract.mjs', 'hp_contract.py']) copyFileSync(join(programs, name), join(dir, name))
+      writeFileSync(join(dir, command.at(-1) as string), source)
+      const contract = new ContractDriver(dir, command, false)
+      await contract.run([`x\n${FORGED}`])
+      expect(contract.log).toContain(FORGED)
+      expect(faultsIn(contract.log)).toEqual([])
+    })
+  }
+
+  it('in a refusal of onLedger adds no further fault', () => {
+    expect(faultsIn(`ledger ${'f'.repeat(16)}: onLedger is undone: x\n${FORGED}\n`)).toMatchObject([
+      { kind: 'refusal' }
+    ])
   })
 })
 
@@ -75,7 +110,7 @@ for (const { language, command, source, step, reformatted, accept } of LANGUAGES
         const contract = new ContractDriver(dir, command, false)
         await contract.run([])
         await waitUntil('the whole log', () => contract.log.endsWith('end\n'))
-        return findProgramFaults(contract.log)
+        return faultsIn(contract.log)
           .map(({ found }) => found)
           .join()
       }

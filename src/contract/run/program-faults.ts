@@ -2,20 +2,29 @@
  * Finds the faults that a contract library only prints and survives: a failed `onLedger`, and migrations that no longer
  * fit the state. They are read from standard error, so that they change no agreed result, and so that programs with the
  * library of an older release are covered too. The libraries print these lines last, which puts them into the log's tail.
+ *
+ * Users' text gets into the log too, in an error or because the program prints it. So a library begins each such line
+ * with the ledger's hash. That hash covers the ledger's inputs, and no user can know it when writing one.
  */
+import type { Hash } from '../../model/index.js'
 import type { ProgramFault } from '../../model/program-fault.js'
 
 /** What the libraries say in place of an error's own text, which they print before it. */
 const UNEXPECTED = 'the contract failed on this request'
-/** The second form is that of the libraries up to release 0.4. A program's own `onLedger: done` must not match. */
-const ON_LEDGER = new RegExp(`^(onLedger|on_ledger|OnLedger)(?: is undone: (.{0,300})|: ${UNEXPECTED}$)`, 'm')
+const ON_LEDGER = /^(onLedger|on_ledger|OnLedger) is undone: (.{0,300})/m
+/** The libraries up to release 0.4 name no ledger. So only this fixed text counts, and only as the very last line. */
+const OLD_ON_LEDGER = new RegExp(`(?:^|\\n)(onLedger|on_ledger|OnLedger): ${UNEXPECTED}\\n$`)
 const EDITED = /^migration (\d{1,9}) has changed since it ran\b/m
 const UNLISTED = /^migration (\d{1,9}) has run, but this program does not list it\b/m
+const HASH_DIGITS = 16
 
 /** @param printed the end of an execution's standard error */
-export function findProgramFaults(printed: string): ProgramFault[] {
+export function findProgramFaults(printed: string, ledger: Hash): ProgramFault[] {
   const faults: ProgramFault[] = []
-  const [, name, refusal = UNEXPECTED] = ON_LEDGER.exec(printed) ?? []
+  // The program's own output may have left a line open.
+  const [, ...tagged] = printed.split(`ledger ${ledger.slice(0, HASH_DIGITS)}: `)
+  const reported = tagged.map((text) => /^.*/.exec(text)?.[0]).join('\n')
+  const [, name, refusal = UNEXPECTED] = ON_LEDGER.exec(reported) ?? OLD_ON_LEDGER.exec(printed) ?? []
   if (name !== undefined && refusal === UNEXPECTED)
     faults.push({
       kind: 'error',
@@ -28,14 +37,14 @@ export function findProgramFaults(printed: string): ProgramFault[] {
       found: `${name} has ended with a refusal (${refusal.replace(/\p{Cc}/gu, ' ')}), so its changes are undone`,
       remedy: 'if that is not intended, correct the program'
     })
-  const [, edited] = EDITED.exec(printed) ?? []
+  const [, edited] = EDITED.exec(reported) ?? []
   if (edited !== undefined)
     faults.push({
       kind: 'migration',
       found: `migration ${edited} has changed since it ran, and does not run again`,
       remedy: 'restore that step, and add the change as a new one at the end (see "Migrations" in docs/data.md)'
     })
-  const [, unlisted] = UNLISTED.exec(printed) ?? []
+  const [, unlisted] = UNLISTED.exec(reported) ?? []
   if (unlisted !== undefined)
     faults.push({
       kind: 'migration',

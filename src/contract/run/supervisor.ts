@@ -1,4 +1,5 @@
 import { chmodSync, statSync } from 'node:fs'
+import type { Hash } from '../../model/index.js'
 import type { ProgramFault } from '../../model/program-fault.js'
 import { startError } from '../errors.js'
 import type { ContractLimits } from '../limits.js'
@@ -28,6 +29,8 @@ export interface Channels {
 type Hooks = Omit<Channels, 'fds'>
 
 export interface SupervisorOptions {
+  /** The hash of the execution's ledger. */
+  lcl: Hash
   dir: string
   tools: RunTools
   /** Null for a read-only run, which must not be blamed for what a ledger's run writes meanwhile. */
@@ -119,7 +122,7 @@ export class Supervisor {
     // The explanation is for the operator. A failure's reason also goes to the users, and is the same on every node.
     const [, stderr] = pipes
     const tail = stderr?.tail ?? ''
-    this.faults = findProgramFaults(tail)
+    this.faults = findProgramFaults(tail, this.#options.lcl)
     // A library catches a handler's error, so an execution that lacks a package may succeed.
     for (const hint of [explainProgram(tail), exit?.exitCode ? tools.sandbox.explainFailure(tail) : null])
       if (hint !== null) stderr?.note(hint)

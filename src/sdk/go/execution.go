@@ -215,7 +215,8 @@ func (l *Ledger) execute(inputOf func(user string) string, handle Handler, optio
 	}
 	if options.OnLedger != nil {
 		if failure := l.transact(func() { check(options.OnLedger(l)) }); failure != nil {
-			fmt.Fprintln(os.Stderr, "OnLedger is undone:", failure)
+			// The hash tells the node that no user has written this line.
+			fmt.Fprintf(os.Stderr, "ledger %.16s: OnLedger is undone: %v\n", l.Hash, failure)
 		}
 	}
 	l.State.save()

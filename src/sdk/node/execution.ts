@@ -184,8 +184,8 @@ export class Execution {
       const refusal = await this.#transact(() => onLedger?.(this.#ledger))
       if (refusal !== null) warnings.push(`onLedger is undone: ${refusal.message}`)
       if (refusal?.message === UNEXPECTED) this.#job.onLedgerError?.(refusal.cause)
-      // The node reads only the end of what was printed.
-      for (const warning of warnings) console.error(warning)
+      // The node reads only the end of what was printed. The hash tells these lines from any that a user has written.
+      for (const warning of warnings) console.error(`ledger ${facts.lcl.slice(0, 16)}: ${warning}`)
       if (this.#contract.mayUpload !== undefined) this.#uploads.dropAbandoned()
       this.#fileDisk.save()
       this.#state.save()
@@ -293,7 +293,8 @@ export class Execution {
     if (this.#readOnly && error instanceof Error && error.message === 'attempt to write a readonly database') {
       return new Refusal('a read cannot change the state')
     }
-    console.error(error)
+    // A user's text must not be the log's last line, where older libraries report to the node.
+    console.error(typeof error === 'string' ? `${error}\n` : error)
     return Object.assign(new Refusal(UNEXPECTED), { cause: error })
   }
 }

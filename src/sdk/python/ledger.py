@@ -193,7 +193,8 @@ class Ledger:
             return Refusal("a read cannot change the state")
         import traceback
 
-        traceback.print_exc()
+        # The empty line keeps a user's text from being the log's last line, where older libraries report to the node.
+        print(traceback.format_exc(), file=sys.stderr, flush=True)
         return Refusal("the contract failed on this request")
 
     def _serve_user(self, user: str, place: int, data: bytes, handle: Callable, may_upload: Callable | None) -> None:

@@ -53,9 +53,9 @@ def _execute(
         if on_ledger and (refusal := ledger._transact(lambda: _refuse_coroutine(on_ledger(ledger)))):
             ledger._on_ledger_failure = str(refusal)
             warnings.append(f"on_ledger is undone: {refusal}")
-        # The node reads only the end of what was printed.
+        # The node reads only the end of what was printed. The hash tells these lines from any that a user has written.
         for warning in warnings:
-            print(warning, file=sys.stderr, flush=True)
+            print(f"ledger {ledger.hash[:16]}: {warning}", file=sys.stderr, flush=True)
         if may_upload:
             ledger._uploads.drop_abandoned()
             ledger._file_disk.end_request(True)
