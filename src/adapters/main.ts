@@ -9,7 +9,7 @@
 import { Refusal, serve } from '../sdk/contract.js'
 import { marks } from '../sdk/node/marks.js'
 import { HttpAdapter } from './http/adapter.js'
-import { DEFAULT_OPTIONS, parseArguments } from './options.js'
+import { budgetMsOf, DEFAULT_OPTIONS, parseArguments } from './options.js'
 import { failLedger, flushWarnings } from './program.js'
 import { StdioAdapter } from './stdio.js'
 import { runWasi } from './wasi.js'
@@ -26,7 +26,7 @@ if (options.world === false) world.leave()
 const adapter = new Adapter(command.words, options)
 // Ask the node for more time per request than the adapter allows. The adapter's timeout then fires first, and spares
 // the network a retry.
-marks.proposedMs = 1500 * options.timeout + 500
+marks.proposedMs = budgetMsOf(options.timeout)
 
 /** An error in the adapter itself, such as a full disk, leaves the state unknown, so it fails the whole ledger. */
 function fail(error: unknown): never {

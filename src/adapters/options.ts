@@ -36,6 +36,10 @@ export interface AdapterOptions {
 }
 
 export const DEFAULT_OPTIONS: AdapterOptions = { timeout: 5, requests: 1024, stderr: false, restart: false }
+
+/** The budget that an adapter proposes to the node, for a `timeout` in seconds. */
+export const budgetMsOf = (timeout: number): number => 1500 * timeout + 500
+
 const RANGES = new Map([
   ['timeout', [1, 3600]],
   ['requests', [1, 65_536]],

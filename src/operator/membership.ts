@@ -21,7 +21,7 @@ import { checkKey } from '../crypto/index.js'
 import type { PendingChange } from '../governance/approvals.js'
 import { targetOfApproval } from '../model/approval-target.js'
 import type { ConfigApproval, PublicKey } from '../model/index.js'
-import { prepareApproval } from './deploys.js'
+import { checkExecTimeout, prepareApproval } from './deploys.js'
 import { describeLostGuests } from './guests.js'
 import { type NodeView, quorumStatus } from './node-view.js'
 import { checkApprovalSafety } from './quorum-guard.js'
@@ -105,6 +105,7 @@ export async function approve(
   if (!isFulfilled(wanted, node.chain.agreed)) {
     if (!node.driver.isValidator) return { outcome: 'not-counted', change: null, notes }
     checkPossible(node, wanted)
+    if (wanted.kind === 'set' && wanted.name === 'execTimeoutMs') checkExecTimeout(node, wanted.value)
     if (wanted.kind === 'program') {
       await node.programs.markUsed(wanted.hash)
       await prepareApproval(node, wanted.hash)

@@ -30,7 +30,7 @@ const SERVER = `
     if (request.url === '/debug') return response.end(JSON.stringify(own))
     response.end(fs.existsSync('logins') ? fs.readFileSync('logins') : '')
   }).listen(1)`
-const PROJECT = { adapter: 'http', adapteroptions: { timeout: 60 }, binary: 'node', binargs: ['bin/server.cjs'] }
+const PROJECT = { adapter: 'http', adapteroptions: { timeout: 19 }, binary: 'node', binargs: ['bin/server.cjs'] }
 const [PASSWORD, COOKIE] = ['correct-horse-battery', 'session-of-the-victim']
 
 const base = await makeTempDir()

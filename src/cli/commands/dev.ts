@@ -1,9 +1,11 @@
 /** Declares `hp-p2p dev` and its options. The work is in ../project/dev.ts, which is loaded only when it is needed. */
+
 import type { Command } from 'commander'
 import { DEFAULT_NODES, NODES_MAX } from '../devnet/ports.js'
 import { portNumber, wholeNumber } from '../options.js'
 import { adapterOption } from '../project/adapters/choice.js'
 import type { DevOptions } from '../project/dev.js'
+import { execTimeoutOption } from '../project/exec-timeout.js'
 
 const ABOUT = `
 Each line that you type is a message to the contract. "/read <message>" sends a read, and "/reset" starts afresh.
@@ -25,6 +27,7 @@ export function addDevCommand(program: Command): void {
     .option('-n, --nodes <n>', `how many nodes (default ${DEFAULT_NODES})`, wholeNumber(1, NODES_MAX))
     .option('--base-port <port>', 'the first port; each node takes ten (default 8080, or free ones)', portNumber)
     .addOption(adapterOption())
+    .addOption(execTimeoutOption())
     .addHelpText('after', ABOUT)
     .action(async (project: string, options: DevOptions) =>
       (await import('../project/dev.js')).runDev(project, options)

@@ -3,6 +3,7 @@
  * state: `new` creates it, `rekey` replaces its key, and `forget-votes` lets a validator vote again after it has lost
  * the journal of its votes.
  */
+
 import { existsSync } from 'node:fs'
 import { readdir, realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
@@ -26,12 +27,13 @@ import { findContract, findImportsBehind } from '../operator/own-program.js'
 import { addPortOptions, type JsonOption, type PortOptions, requireContractDir } from '../options.js'
 import { type AdapterChoice, adapterOption, isAdapter } from '../project/adapters/choice.js'
 import { readContractJson } from '../project/contract-json.js'
+import { type ExecTimeoutOption, execTimeoutOption, refuseLongBudget } from '../project/exec-timeout.js'
 import { addGrantOptions, decideOnNeeds, type GrantOptions } from '../project/grants.js'
 import { listSome, type PrepareOptions, type Program, prepareProgram, writeProgram } from '../project/prepare.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
 
-interface NewOptions extends PortOptions, GrantOptions {
+interface NewOptions extends PortOptions, GrantOptions, ExecTimeoutOption {
   binary?: string
   binargs?: string
   adapter?: AdapterChoice
@@ -106,6 +108,7 @@ async function createWithProgram(
       const { binary: _, ...given } = options
       const preparing = paths.map((path) => prepareProgram(path, { ...given, workDir, signal, mayFallBack: true }))
       const program = (await Promise.all(preparing)).reduce(joinFiles)
+      refuseLongBudget(program.manifest, options)
       const { binary, args: binargs, settings } = program.manifest
       const keys = { ...extra, ...(settings && { binsettings: settings }), ...decideOnNeeds(settings, options) }
       await createContractDir(dir, { ...options, binary, binargs, extra: keys })
@@ -134,6 +137,7 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
   const [program, ...brought] = files
   const extra = {
     ...(project !== null && (await foundingKeysOf(project))),
+    ...(options.exectimeout !== undefined && { exectimeout: options.exectimeout }),
     ...(options.closed && { restrict: true }),
     ...(options.contractid !== undefined && { contractid: options.contractid })
   }
@@ -238,6 +242,7 @@ export function addDirectoryCommands(program: Command): void {
     )
   addGrantOptions(addPortOptions(create))
     .option('--closed', 'admit only invited nodes, so that strangers get no ledgers, state or program')
+    .addOption(execTimeoutOption())
     .option('--contractid <text>', "name of the contract, the same on every node (default: the project's name)")
     .option('--json', 'print JSON')
     .addHelpText(

@@ -8,6 +8,7 @@
  * The program comes into force once a quorum has approved it. Its first execution is a trial: if that fails, or the
  * validators disagree on its result, the network rolls back to the previous program, and the deploy is "undone".
  */
+
 import { stat } from 'node:fs/promises'
 import {
   AdminError,
@@ -22,10 +23,11 @@ import { errorCodeOf } from '../../base/thrown.js'
 import { formatNeeds } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { findStoredFaults } from '../../governance/deploy/fault-watch.js'
-import { findLastDeploy, isUndone, withoutUndone } from '../../governance/deploy/history.js'
+import { findLastDeploy, hasRun, isUndone, withoutUndone } from '../../governance/deploy/history.js'
 import { ProgramStore } from '../../governance/deploy/store.js'
 import type { Hash } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
+import { checkBudget, raiseByConfigSet } from '../../programs/budget.js'
 import { CLOSING_ADVICE } from '../../programs/exposure.js'
 import { copyFiles } from '../../programs/files.js'
 import { type FaultyFile, findFaults } from '../../programs/known-faults.js'
@@ -141,6 +143,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
       if (target.wantsSignedOnly && !(await adminRequest(dir, '/v1/config')).agreed.signedOnly)
         printNote(TAKES_UNSIGNED)
       warnIfExposed(target.program.settings, (await adminRequest(dir, '/v1/status')).isClosed !== false, CLOSING_ADVICE)
+      if (!hasRun(deployments, target.hash)) await refuseLongBudget(dir, target.program)
       // Deploying the program in force withdraws an approval, which no check may prevent.
       for (const each of target.hash === inForce ? [] : dirs) {
         refuseDestructive(target.faulty ?? (await findStoredFaults(each, target.hash)), each)
@@ -195,6 +198,13 @@ async function requireDecision(dir: string, { settings }: ProgramView, options: 
   const words = `the program asks for ${open.join(', ')}, which ${dir} does not grant: set ${formatNeeds(open, grants)} in its cfg/hp.cfg and restart the node, or approve the program without that by \`${formatDenial(open)}\``
   if (!options.dryRun) throw new CliError(words)
   printNote(printable(words))
+}
+
+/** The node checks this too, but a dry run never asks it for an approval. */
+async function refuseLongBudget(dir: string, program: ProgramView): Promise<void> {
+  const { agreed } = await adminRequest(dir, '/v1/config')
+  const refusal = checkBudget(program, agreed.execTimeoutMs, raiseByConfigSet)
+  if (refusal !== null) throw new CliError(refusal)
 }
 
 /** Returns null for a path. */

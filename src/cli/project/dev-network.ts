@@ -1,4 +1,5 @@
 /** The local network that `hp-p2p dev` keeps in a project's .devnet folder, so that the state lasts between runs. */
+
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { acquireNodeLock, refuseAsRoot, refuseNewerFormat } from '../../admin/index.js'
@@ -6,17 +7,18 @@ import { removeAll } from '../../base/files.js'
 import { formatCount } from '../../base/format.js'
 import { messageOf } from '../../base/thrown.js'
 import { CONFIG_KEYS, isContractDir } from '../../config/index.js'
-import { contractOf } from '../devnet/contract.js'
+import { type Contract, contractOf } from '../devnet/contract.js'
 import { type Network, openNetwork } from '../devnet/network.js'
 import { DEFAULT_NODES, findFreePorts, findTakenPort, requireFreePorts } from '../devnet/ports.js'
 import { CliError } from '../errors.js'
 import { DEV_NETWORK } from './build.js'
+import { type ExecTimeoutOption, refuseLongBudget } from './exec-timeout.js'
 import type { Project } from './project.js'
 
 /** The manual's clients connect to a single node's default port. */
 const USUAL_BASE_PORT = CONFIG_KEYS.pubport.fallback as number
 
-export interface DevNetworkOptions {
+export interface DevNetworkOptions extends ExecTimeoutOption {
   nodes?: number
   basePort?: number
   reset?: boolean
@@ -38,6 +40,13 @@ async function choosePort(nodes: number, given: number | undefined): Promise<num
   return isFree ? USUAL_BASE_PORT : (await findFreePorts(nodes)).basePort
 }
 
+/** Returns the project's program for a new network. Throws CliError if its budget does not fit. */
+export function foundingContractOf({ program }: Project, { exectimeout }: ExecTimeoutOption): Contract {
+  refuseLongBudget(program.manifest, { exectimeout })
+  const contract = contractOf(program)
+  return exectimeout === undefined ? contract : { ...contract, keys: { ...contract.keys, exectimeout } }
+}
+
 /** Opens the network that a project keeps. A network that is not new still has the program of its last run. */
 export async function openDevNetwork(
   project: Project,
@@ -54,7 +63,7 @@ export async function openDevNetwork(
   if (!isNew && nodes !== kept.length)
     throw new CliError(`${dir} has ${formatCount(kept.length, 'node')}: --reset makes a new network`)
   const basePort = await choosePort(nodes, options.basePort)
+  const prepared = isNew ? foundingContractOf(project, options) : contractOf(project.program)
   if (isNew) await removeAll(dir)
-  const prepared = contractOf(project.program)
   return openNetwork({ dir, nodes, basePort, contract: undefined, prepared, hasColdNode: true, signal })
 }

@@ -10,7 +10,6 @@ import { join, resolve } from 'node:path'
 import { messageOf } from '../../base/thrown.js'
 import { loadOrCreateKeyFile } from '../../client/node.js'
 import { Cluster, runCluster } from '../devnet/cluster.js'
-import { contractOf } from '../devnet/contract.js'
 import { ContractOutput } from '../devnet/contract-output.js'
 import { describeHttp } from '../devnet/http-lines.js'
 import { type Network, openNetwork } from '../devnet/network.js'
@@ -25,7 +24,7 @@ import type { AdapterChoice } from './adapters/choice.js'
 import { adviseOnPrinted } from './advice.js'
 import { awaitColdNode } from './cold-node.js'
 import { Conversation } from './conversation.js'
-import { type DevNetworkOptions, openDevNetwork } from './dev-network.js'
+import { type DevNetworkOptions, foundingContractOf, openDevNetwork } from './dev-network.js'
 import { installProgram, UndoneError } from './install.js'
 import { MergedOutput } from './merged-output.js'
 import { refuseFailedOnLedger } from './on-ledger.js'
@@ -74,7 +73,7 @@ class DevRun {
   async test(dir: string): Promise<void> {
     const { nodes, basePort } = this.options
     const open = (signal: AbortSignal) => {
-      const prepared = contractOf(this.project.program)
+      const prepared = foundingContractOf(this.project, this.options)
       return openNetwork({ dir, nodes, basePort, contract: undefined, prepared, hasColdNode: true, signal })
     }
     await this.#withCluster(open, async (cluster) => {
@@ -103,7 +102,9 @@ class DevRun {
         (abort) => openDevNetwork(this.project, options, abort),
         (cluster) => this.#serve(cluster)
       )
-      next = signal.aborted ? null : { nodes: network.nodes, basePort: network.basePort, reset: this.#isReset }
+      next = signal.aborted
+        ? null
+        : { ...options, nodes: network.nodes, basePort: network.basePort, reset: this.#isReset }
     }
   }
 

@@ -52,3 +52,8 @@ export function selectKept(deployments: Deployment[], firstSeq: number): Hash[] 
   const kept = [...withoutUndone(deployments).slice(-RECENT_KEPT), ...deployments.slice(Math.max(0, oldest))]
   return [...new Set(kept.sort((a, b) => a.seq - b.seq).map(({ hash }) => hash))]
 }
+
+/** True if the program is in force or has been, so that a deploy of it only goes back. */
+export function hasRun(deployments: Deployment[], hash: Hash): boolean {
+  return withoutUndone(deployments).some((deployment) => deployment.hash === hash)
+}

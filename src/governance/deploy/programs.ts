@@ -69,8 +69,12 @@ export class Programs {
 
   /** The settings of the deployed program in bin/, or else `original`. */
   settingsOr(original: string[] | undefined): string[] {
-    const program = this.#installed?.program
-    return (program === undefined ? original : program.settings) ?? []
+    return this.installedOr({ settings: original }).settings ?? []
+  }
+
+  /** The deployed program in bin/, or else `original`. */
+  installedOr<Original>(original: Original): DeployedProgram | Original {
+    return this.#installed?.program ?? original
   }
 
   /** Puts a program into bin/, between two executions. Returns null if that is not possible yet. */
