@@ -141,7 +141,9 @@ export function closeLedger(tip: LedgerTip, proposals: Proposal[], config: Conse
     reports: candidate.map((proposal) => proposal.result.report),
     needed: safeFaults(config.unl.length, quorumOf(config.unl.length, config.threshold)) + 1,
     timeMs,
-    execTimeoutMs: config.execTimeoutMs
+    lastTimeMs: tip.timeMs,
+    execTimeoutMs: config.execTimeoutMs,
+    wire: wireOf(config)
   })
   // The trial ledger of a new program has no inputs, so that no request can make the trial fail or be lost with it. The
   // inputs wait for the next ledger.

@@ -20,6 +20,7 @@
  */
 
 import { RETRY_LIMITS } from '../codec/limits.js'
+import { REQUEST_BATCH } from '../codec/request-batch.js'
 import type { AgreedResult, Ledger, LedgerInput, Proposal, PublicKey } from '../model/index.js'
 import { requestsIn } from '../model/inputs/index.js'
 import {
@@ -32,9 +33,15 @@ import {
   type Stop,
   workOf
 } from '../model/retry.js'
+import { WIRE } from '../model/wire.js'
 
-/** A group gets its last turn after this time, or after twice the limit of an execution if that is longer. */
+/** Executions without effect may take this long before a group is over, or twice their limit if that is longer. */
 const PATIENCE_MS = 60_000
+/**
+ * From wire version 8 on, other time counts only a fifth as much. A halt or a backlog then ends a group only after the
+ * longest life of a request, while a flood of hanging requests is still over in a minute.
+ */
+const PATIENCE_FACTOR = REQUEST_BATCH.lifeMs / PATIENCE_MS
 /** While this many families wait, a ledger takes no new inputs. A family is the groups of one ledger's inputs. */
 export const CROWDED_FAMILIES = 8
 /** While this many families from one validator wait, its proposal gives no new inputs. */
@@ -72,7 +79,11 @@ export interface Findings {
   needed: number
   /** The time of the ledger that is being built. */
   timeMs: number
+  /** The time of the ledger before it. */
+  lastTimeMs: number
   execTimeoutMs: number
+  /** The wire version in force. */
+  wire: number
 }
 
 export interface RetryPlan extends Retry {
@@ -83,15 +94,20 @@ export interface RetryPlan extends Retry {
 
 export function planRetries(last: Unsettled = NOTHING, findings: Findings): RetryPlan {
   const { ran, waiting, proposer } = last
-  const { timeMs, execTimeoutMs } = findings
-  const untilMs = timeMs + Math.max(PATIENCE_MS, 2 * execTimeoutMs)
-  const group = last.group ?? { inputs: ran, count: ran.length, stops: [], untilMs, credit: creditOf(ran), proposer }
+  const { timeMs, lastTimeMs, execTimeoutMs, wire } = findings
   const isKept = hasEffect(findings.status)
+  const factor = wire < WIRE.patientGroups ? 1 : PATIENCE_FACTOR
+  // What exceeds the limit of an execution was a halt. All deadlines move alike, so they still tell families apart.
+  const lostMs = isKept || ran.length === 0 ? 0 : Math.min(timeMs - lastTimeMs, execTimeoutMs)
+  const advanceMs = (factor - 1) * lostMs
+  // A family's time begins with its first result, so the execution that has led to it does not count.
+  const untilMs = timeMs + advanceMs + factor * Math.max(PATIENCE_MS, 2 * execTimeoutMs)
+  const group = last.group ?? { inputs: ran, count: ran.length, stops: [], untilMs, credit: creditOf(ran), proposer }
   // Reserve one slot of the queue for each family that may still come, so that splitting cannot fill the queue.
   const room = RETRY_LIMITS.groups - waiting.length - (CROWDED_FAMILIES - countFamilies([...waiting, group]))
   const repeated = isKept || ran.length === 0 ? null : repeat(group, findings, room)
   const groups = [...waiting, ...(repeated ?? restOf(group, isKept, findings))]
-    .map(charge)
+    .map((each) => charge(each, advanceMs))
     .map((each) => (isOver(each, timeMs) ? { ...each, count: each.inputs.length } : each))
   // New inputs and groups alternate, so neither can starve the other.
   const ranNew = last.group === undefined && ran.length > 0
@@ -126,9 +142,13 @@ function creditOf(inputs: LedgerInput[]): number {
   return Math.max(CREDIT.bytes, CREDIT.copies * weightOf(inputs))
 }
 
-/** Every ledger that carries a group stores it once more. */
-function charge(group: RetryGroup): RetryGroup {
-  return { ...group, credit: Math.max(0, group.credit - weightOf(group.inputs)) }
+/** Every ledger that carries a group stores it once more. @param ms how much earlier the deadline comes */
+function charge(group: RetryGroup, ms: number): RetryGroup {
+  return {
+    ...group,
+    untilMs: Math.max(0, group.untilMs - ms),
+    credit: Math.max(0, group.credit - weightOf(group.inputs))
+  }
 }
 
 /** True if the group has used up its time or its credit. It then runs one last time, with all its inputs. */

@@ -36,7 +36,8 @@ export const WIRE = {
   strictAnswers: 7,
   idempotentBatches: 7,
   declaredFrames: 7,
-  privateEvents: 8
+  privateEvents: 8,
+  patientGroups: 8
 } as const
 
 /** A network whose validators are all connected raises its version within this many ledgers of its genesis. */
