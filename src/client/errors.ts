@@ -63,6 +63,7 @@ export interface ClientErrorDetails {
   cause?: unknown
   seq?: number | undefined
   receipt?: Receipt | undefined
+  retryAfterMs?: number | undefined
   /** A ticket may be large, so it is made when it is asked for. */
   makeTicket?: () => string
 }
@@ -82,6 +83,8 @@ export class HotPocketClientError extends Error {
   readonly seq: number | undefined
   /** Proves a `contract_error` or `no_answer`, if a receipt was asked for. */
   readonly receipt: Receipt | undefined
+  /** Set if the network was overloaded. After `no_effect`, you may send the request again when this time has passed. */
+  readonly retryAfterMs: number | undefined
   readonly #makeTicket: (() => string) | undefined
 
   constructor(code: ClientErrorCode, message: string, details: ClientErrorDetails = {}) {
@@ -92,6 +95,7 @@ export class HotPocketClientError extends Error {
     this.closeReason = details.closeReason
     this.seq = details.seq
     this.receipt = details.receipt
+    this.retryAfterMs = details.retryAfterMs
     this.#makeTicket = details.makeTicket
   }
 

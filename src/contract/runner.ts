@@ -232,7 +232,7 @@ export class ContractRunner {
     }
     const hasUsedPartyLine = this.#hasUsedPartyLine
     const budget = budgetOf(execution.config, (program ?? options).settings)
-    const clock = budget && new RequestClock(execution, budget)
+    const clock = budget && new RequestClock(execution, budget, () => partyLine.sentMessages > 0)
     const tools = this.#tools
     const context = { options, tools, spec, execution, supervisor, partyLine, clock, hasUsedPartyLine, onStarted }
     const result = await this.#runInterface(context)

@@ -134,8 +134,8 @@ export interface ExecutionOutcome {
   faults?: ProgramFault[]
   /** Present if the program has marked a request. */
   report?: RequestReport | undefined
-  /** The program has ended the run to have its request undone. `ledgerMs` is the time that all runs may take. */
-  undo?: { note: string; ledgerMs: number }
+  /** The program has ended the run to have its request undone. `limitMs` is the time that all runs may take. */
+  undo?: { note: string; limitMs: number }
   /** The failure may come from what an earlier execution has left in a resident program. A new process would show it. */
   mayBeInherited?: boolean
   /** Roughly how long each user's marked requests took, in ms. Quick requests are missing. */

@@ -1,4 +1,5 @@
 import type { PublicKey } from './ids.js'
+import type { RequestAnswer } from './receipt.js'
 
 /**
  * Why an execution was aborted: a request used up its budget, the program crashed, it broke another limit, or the
@@ -19,4 +20,18 @@ export interface RequestReport {
 export interface Stop {
   index: number
   cause: StopCause
+}
+
+/** The errors with which a program answers stopped requests. They are agreed, so all releases must have the same. */
+export const STOP_REASONS: Record<StopCause, string> = {
+  time: 'the request took longer than its budget, and had no effect',
+  crash: 'the request crashed the program, and had no effect',
+  limit: 'the request broke a limit of the program, and had no effect',
+  full: 'not run, because your earlier requests used up the time of this ledger: send it again'
+}
+
+/** True if the answer says that its request was stopped for lack of time. A program could give it to any request. */
+export function saysNotRun(answer: RequestAnswer | null): boolean {
+  const isAlike = answer?.kind === 'error' && answer.payload.length === STOP_REASONS.full.length
+  return isAlike && answer.payload.every((byte, at) => byte === STOP_REASONS.full.charCodeAt(at))
 }

@@ -21,6 +21,7 @@ import { hasSession, requestsIn, rulesOf } from '../model/inputs/index.js'
 import { CostBook } from './cost-book.js'
 import { createShareFilter, FAIR_SHARE, type FairShare } from './fair-share.js'
 import { type InputOutcome, InputWatchers } from './input-outcomes.js'
+import { LedgerTime } from './ledger-time.js'
 import { DEFAULT_PENDING_LIMITS, type PendingLimits } from './limits.js'
 import { PipeliningThrottle } from './pipelining-throttle.js'
 import { inputIdOf } from './proof.js'
@@ -38,7 +39,8 @@ const CROWDED_INPUTS = 16
 
 /** The queues of all users, and the selection of a proposal from them. */
 export class PendingInputs {
-  readonly costs = new CostBook()
+  readonly costs = new CostBook(() => this.#now())
+  readonly time = new LedgerTime(this.costs, () => this.#now())
   readonly watchers = new InputWatchers()
   #limits: PendingLimits
   /** The first user has waited longest for a ledger, and is served first. */
@@ -322,7 +324,7 @@ export class PendingInputs {
       this.#throttle.hasSeveralSenders || this.#queues.size > 1
         ? createShareFilter(this.#share, this.#factor)
         : () => true
-    const hasTime = this.costs.createFilter()
+    const hasTime = this.time.createFilter(this.#heldRequests())
     const mustWait = this.#pipelinedWaitMs() > 0
     let bytesLeft = maxBytes
     let inputsLeft = maxInputs
@@ -345,6 +347,13 @@ export class PendingInputs {
       })
     }
     return chosen
+  }
+
+  *#heldRequests(): Generator<[PublicKey, number]> {
+    for (const [user, { held, entries }] of this.#queues) {
+      if (held === 0) continue
+      for (const { isHeld, input } of entries) if (isHeld) yield [user, requestsIn(input)]
+    }
   }
 
   #listUsers(

@@ -136,12 +136,11 @@ describe('the node', () => {
     expect((await run('crash\n', {}, execute)).report?.suspect).toEqual({ user: SECOND, index: 0, cause: 'crash' })
   })
 
-  it('ends an execution whose requests take two budgets together, unless the network has kept it', async () => {
+  it('finishes an execution whose requests take many budgets together', async () => {
     const { run } = await start('node', true, 500)
-    const { report } = await run('slow\n'.repeat(100))
-    expect(report?.suspect?.cause).toBe('full')
-    expect(report?.fits).toBeLessThan(10)
-    expect(await run('slow\n'.repeat(13), { isUntimed: true })).toMatchObject({ status: 'ok' })
+    const { status, costs } = await run('slow\n'.repeat(20))
+    expect(status).toBe('ok')
+    expect(costs?.get(SECOND)).toBeGreaterThan(1000)
   })
 
   it('gives requests no budget before the wire version of retries', async () => {

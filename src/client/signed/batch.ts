@@ -12,6 +12,7 @@ import { buildReceipts } from '../../codec/receipts/receipt.js'
 import { encodeRequestBatch, REQUEST_BATCH } from '../../codec/request-batch.js'
 import type { Receipt, RequestAnswer } from '../../model/index.js'
 import { bareIdOf } from '../../model/network-id.js'
+import { STOP_REASONS, saysNotRun } from '../../model/stop.js'
 import type { Calls } from '../calls/calls.js'
 import { HotPocketClientError, withTicket } from '../errors.js'
 import type { KeyPair } from '../keys.js'
@@ -28,6 +29,8 @@ const REQUEST_CALL = 1
 const BATCH_AT = 65
 /** With this flag, the user's key follows the batch. */
 const NAMES_USER = 2
+/** With this flag, the answer says `fits` and `notRunFrom`. Only a node that has said `fits` knows it. */
+const WANTS_ADVICE = 4
 
 /** What the network made of one request. */
 export interface Executed {
@@ -35,6 +38,8 @@ export interface Executed {
   /** The ledger. An unsigned request does not learn it. */
   seq?: number
   receipt?: Receipt | undefined
+  /** The ledger had no time left for the request. The answer is then not the program's own. */
+  isNotRun?: boolean
 }
 
 export interface BatchParts {
@@ -128,6 +133,8 @@ export class SignedBatch {
   /** On the monotonic clock. */
   readonly #madeMs = performance.now()
   #submissions = 0
+  /** Set once a node has refused the batch because of an overload. */
+  #retryAfterMs: number | undefined
   /** True once the batch may be sent. */
   isSigned = false
 
@@ -139,7 +146,6 @@ export class SignedBatch {
   ) {
     const key = facts.isForeign ? hexToBytes(user) : new Uint8Array()
     this.#call = concatBytes(new Uint8Array(BATCH_AT), content, key)
-    this.#call[0] = Number(facts.wantsReceipts) + (facts.isForeign ? NAMES_USER : 0)
     this.content = this.#call.subarray(BATCH_AT, BATCH_AT + content.length)
   }
 
@@ -183,11 +189,19 @@ export class SignedBatch {
   /** Submits the batch to a node. Returns a function that cancels the call. */
   submit(calls: Calls, take: (reply: Reply) => void, loss: (error: HotPocketClientError) => void): () => void {
     this.#submissions++
+    const terms = Terms.of(calls)
+    const { wantsReceipts, isForeign, count } = this.facts
+    this.#call[0] = Number(wantsReceipts) + (isForeign ? NAMES_USER : 0) + (terms?.fits ? WANTS_ADVICE : 0)
     return calls.open(REQUEST_CALL, this.#call, {
-      answer: (body) => take(decodeAnswers(body, this.facts.count)),
+      answer: (body) => {
+        const reply = decodeAnswers(body, count)
+        if (reply.status === 'answered' && terms?.fits) terms.hearFits(reply.fits)
+        take(reply)
+      },
       refusal: (refusal) => {
-        Terms.of(calls)?.hearTime(refusal.timeMs)
+        terms?.hearTime(refusal.timeMs)
         const reply = readRefusal(refusal)
+        this.#retryAfterMs = reply.retryAfterMs ?? this.#retryAfterMs
         take(
           this.#verifyNoEffect(this.#cameTooLate(reply) ? { ...reply, status: 'not_executed', code: 'expired' } : reply)
         )
@@ -220,7 +234,15 @@ export class SignedBatch {
   }
 
   /** Returns each request's result, with its verified receipt if receipts are wanted, or why the reply does not count. */
-  check({ seq, answers, proof, noProof }: Answers): Executed[] | NoAnswers {
+  check(reply: Answers): Executed[] | NoAnswers {
+    const results = this.#verify(reply)
+    if (!Array.isArray(results) || typeof reply.notRunFrom !== 'number') return results
+    // The node's word alone could make a request run twice. The answer must say so too, and a receipt proves that.
+    for (const result of results.slice(reply.notRunFrom)) result.isNotRun = saysNotRun(result.answer)
+    return results
+  }
+
+  #verify({ seq, answers, proof, noProof }: Answers): Executed[] | NoAnswers {
     if (!this.facts.wantsReceipts) return answers.map((answer) => ({ answer, seq }))
     if (proof === null) return { status: 'unknown', code: 'no_receipt', reason: noProof ?? 'it sent no receipt', seq }
     const { user, content } = this
@@ -246,7 +268,7 @@ export class SignedBatch {
   explain({ code, reason, seq, ...reply }: NoAnswers, url: string): HotPocketClientError {
     const status = reply.status === 'refused' && this.distrustsRefusals ? 'unknown' : reply.status
     const fail = (own: HotPocketClientError['code'], message: string) =>
-      new HotPocketClientError(own, message, { url, seq: seq ?? undefined })
+      new HotPocketClientError(own, message, { url, seq: seq ?? undefined, retryAfterMs: this.#retryAfterMs })
     const isLagging = this.facts.lagMs > this.facts.lifeMs / 2
     const lag = `this machine's clock is ${Math.round(this.facts.lagMs / 1000)} s behind that of ${url}`
     if (status === 'not_executed' && code === 'expired' && isLagging) {
@@ -258,7 +280,8 @@ export class SignedBatch {
     if (status === 'refused' && code === 'not_updated') return fail('unsupported', reason)
     if (status === 'refused') return fail('input_refused', `the node refused the request: ${reason}`)
     if (status === 'not_executed') {
-      return fail('no_effect', `the request had no effect${seq === null ? '' : ` in ledger ${seq}`}: ${reason}`)
+      const cause = code === 'expired' && this.#retryAfterMs !== undefined ? ', because the network was overloaded' : ''
+      return fail('no_effect', `the request had no effect${seq === null ? '' : ` in ledger ${seq}`}: ${reason}${cause}`)
     }
     if (code === 'answers_dropped') return fail('answer_dropped', `in ledger ${seq}, ${reason}`)
     const needsKey = code === 'malformed' && this.facts.isForeign
@@ -271,7 +294,8 @@ export class SignedBatch {
 }
 
 /** The answer, which a request must have unless it is raw. */
-export function answerOf({ answer, seq, receipt }: Executed): RequestAnswer {
+export function answerOf({ answer, seq, receipt, isNotRun }: Executed): RequestAnswer {
+  if (isNotRun) throw new HotPocketClientError('no_effect', STOP_REASONS.full, { seq, receipt, retryAfterMs: 0 })
   if (answer !== null) return answer
   const remedy = 'use `requestRaw` or `send` for a contract that has no contract library, or give it an adapter'
   throw new HotPocketClientError('no_answer', `ledger ${seq} gave no answer to the request: ${remedy}`, {

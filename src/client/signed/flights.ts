@@ -19,7 +19,7 @@ import type { Calls } from '../calls/calls.js'
 import type { CallLine } from '../calls/line.js'
 import { HotPocketClientError, isUncertain } from '../errors.js'
 import type { Notice } from '../messages.js'
-import type { SignedBatch } from './batch.js'
+import type { Executed, SignedBatch } from './batch.js'
 import type { NoAnswers, Reply } from './outcome.js'
 import type { Caller } from './request-queue.js'
 import { Terms } from './terms.js'
@@ -35,6 +35,10 @@ export interface Flight {
   readonly callers: (Caller | undefined)[]
   /** The ledgers that the client had heard of before the batch existed. */
   readonly heardBefore: readonly number[]
+  /** It counts the client's own batches from 1. A batch from a ticket has none. */
+  readonly number: number | null
+  /** The requests of this batch and of all earlier ones that were under way when it was made. */
+  readonly underWay: number
   /** Set while a node has the batch and has not replied. */
   cancel: (() => void) | null
   sends: number
@@ -53,6 +57,8 @@ export interface Flight {
 export interface FlightEvents {
   /** A batch has ended, or wants to be sent again. */
   changed(): void
+  /** A batch has its answers. `notRun` are its callers whose requests must be signed again, before all that wait. */
+  answered(flight: Flight, notRun: Caller[]): void
   /** A ledger with a batch was void or failed. */
   lostLedger(notice: Notice): void
   /** A caller has got a ticket in place of an outcome. */
@@ -62,6 +68,8 @@ export interface FlightEvents {
 /** The batches in flight, oldest first. */
 export class Flights {
   readonly #flights = new Set<Flight>()
+  /** How many batches this client has made. */
+  #made = 0
 
   /** @param nodes how many nodes the client can move between */
   constructor(
@@ -74,6 +82,13 @@ export class Flights {
     return this.#flights.size
   }
 
+  /** The requests of all batches that are not set aside. */
+  get underWay(): number {
+    let count = 0
+    for (const { callers, isAside } of this.#flights) if (!isAside) count += callers.length
+    return count
+  }
+
   get oldest(): Flight | undefined {
     return this.#flights.values().next().value
   }
@@ -83,6 +98,8 @@ export class Flights {
       batch,
       callers,
       heardBefore: batch.isResumed ? [] : this.line.seen.heard,
+      number: batch.isResumed ? null : ++this.#made,
+      underWay: this.underWay + callers.length,
       cancel: null,
       sends: 0,
       mayRun: batch.isResumed,
@@ -194,8 +211,7 @@ export class Flights {
     if (Array.isArray(results)) {
       this.line.seen.correct(flight.heardBefore, results[0]?.seq ?? 0)
       this.#overtake(flight, url)
-      this.#flights.delete(flight)
-      for (const [index, result] of results.entries()) flight.callers[index]?.resolve(result)
+      this.#answer(flight, results)
       return
     }
     if (results.code === 'answers_dropped') this.line.seen.raise(results.seq)
@@ -209,6 +225,20 @@ export class Flights {
     else this.#retry(flight, results)
   }
 
+  /** Requests that were not run are sent again, unless they would then run after a later request. */
+  #answer(flight: Flight, results: Executed[]): void {
+    const mayRepeat = results.at(-1)?.isNotRun === true && flight.number === this.#made
+    const notRun: Caller[] = []
+    this.#flights.delete(flight)
+    for (const [index, result] of results.entries()) {
+      const caller = flight.callers[index]
+      // A lone request may have handed out its ticket, which must stay true.
+      if (caller !== undefined && mayRepeat && result.isNotRun && results.length > 1) notRun.push(caller)
+      else caller?.resolve(result)
+    }
+    this.events.answered(flight, notRun)
+  }
+
   #isFinal(flight: Flight, { status, code }: NoAnswers): boolean {
     if (status === 'not_executed' || code === 'answers_dropped') return true
     if (TRANSIENT_CODES.has(code)) return false
@@ -220,7 +250,10 @@ export class Flights {
   #retry(flight: Flight, reply: NoAnswers): void {
     if (reply.seq !== null) flight.isAside = true
     else if (!flight.isAside) flight.setback = reply
-    flight.notBeforeMs = performance.now() + Math.min(RETRY_MS.first * 2 ** (flight.sends - 1), RETRY_MS.most)
+    const backoffMs = Math.min(RETRY_MS.first * 2 ** (flight.sends - 1), RETRY_MS.most)
+    // Without jitter, the clients that an overload has turned away would all return together.
+    const pauseMs = reply.retryAfterMs === undefined ? backoffMs : reply.retryAfterMs * (0.5 + Math.random())
+    flight.notBeforeMs = performance.now() + pauseMs
     const isOtherBetter = !TRANSIENT_CODES.has(reply.code) || reply.code === 'catching_up'
     if (isOtherBetter && this.nodes > 1) this.line.leave(`it could not say what became of a request: ${reply.reason}`)
   }

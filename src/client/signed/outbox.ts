@@ -20,6 +20,7 @@ import { type Flight, Flights } from './flights.js'
 import { InDoubtBatches } from './in-doubt-batches.js'
 import { type OutcomeOptions, outcomeOf } from './request.js'
 import { type Caller, type Outgoing, RequestQueue, type Sender } from './request-queue.js'
+import { SendWindow } from './send-window.js'
 import { cannotSign, Terms } from './terms.js'
 
 /** Further requests wait, and then share a batch. */
@@ -49,6 +50,7 @@ export class Outbox {
   readonly #queue = new RequestQueue()
   readonly #flightOf = new WeakMap<Caller, Flight>()
   readonly #flights: Flights
+  readonly #window = new SendWindow()
   readonly #changes = new Changes()
   #ending: HotPocketClientError | null = null
   #isPumpDue = false
@@ -73,6 +75,12 @@ export class Outbox {
       lostLedger: options.lostLedger,
       leftInDoubt: (batch) => {
         if (!batch.isResumed) this.inDoubt.add(batch)
+      },
+      answered: ({ underWay }, notRun) => {
+        this.#window.answered(underWay)
+        for (const caller of notRun) this.#flightOf.delete(caller)
+        // Only a batch from a ticket has callers without a request.
+        if (notRun.length > 0) this.#queue.putBack(notRun as Sender[])
       },
       changed: () => this.#pumpSoon()
     })
@@ -206,11 +214,13 @@ export class Outbox {
       } else if (batchBytesOf(payload) > terms.batchBytes)
         this.#queue.shift().reject(tooLarge(payload, terms, calls.url))
       else {
-        if (this.#flights.size >= FLIGHTS_MAX) break
+        // A closing client hands over all that it can.
+        const window = this.#isFlushing ? terms.batchMessages : this.#window.roomBeside(this.#flights.underWay, terms)
+        if (this.#flights.size >= FLIGHTS_MAX || window < 1) break
         const gatherMs = isRaw || this.#isFlushing ? 0 : this.#flights.size * GATHER_MS
         const waitMs = Math.max(this.#queue.waitMs, this.#sealedMs + gatherMs - performance.now())
         if (waitMs > 0) return waitMs
-        if (!this.#awaitsTime(calls, terms, head.request.lifeMs)) void this.#seal(terms)
+        if (!this.#awaitsTime(calls, terms, head.request.lifeMs)) void this.#seal(terms, window)
         break
       }
     }
@@ -232,8 +242,8 @@ export class Outbox {
     return this.#isAskingTime
   }
 
-  async #seal(terms: Terms): Promise<void> {
-    const callers = this.#queue.takeBatch(terms)
+  async #seal(terms: Terms, window: number): Promise<void> {
+    const callers = this.#queue.takeBatch(terms, window)
     const { isRaw, lifeMs, wantsReceipt: wantsReceipts, onTicket } = (callers[0] as Sender).request
     const messages = callers.map(({ request }) => request.payload)
     const { maker } = this.options

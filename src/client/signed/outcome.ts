@@ -11,6 +11,9 @@ const ANSWER_KINDS: (AnswerKind | null)[] = [null, 'text', 'json', 'bytes', 'err
 /** Limits on a proof's JSON. They are far above what the largest batch needs, with one Merkle path per request. */
 const PROOF_BOUNDS: JsonBounds = { structure: 1024 * 1024, depth: 8 }
 
+/** A node can neither make a client spin, nor park it for long. */
+const RETRY_AFTER_MS = { least: 100, most: 10_000 }
+
 export interface Answers {
   status: 'answered'
   seq: number
@@ -18,6 +21,9 @@ export interface Answers {
   /** Its shape is unchecked until a receipt of it has been verified. */
   proof: BatchProof | null
   noProof: string | null
+  /** The node's advice, not yet checked. See protocols/users.md. */
+  fits?: unknown
+  notRunFrom?: unknown
 }
 
 export interface NoAnswers {
@@ -28,6 +34,8 @@ export interface NoAnswers {
   seq: number | null
   /** The no-effect proof for `not_executed`, not yet verified. */
   verdict?: unknown
+  /** Set if the node has refused the batch because the network is overloaded. */
+  retryAfterMs?: number
 }
 
 export type Reply = Answers | NoAnswers
@@ -46,15 +54,26 @@ export function decodeAnswers(body: Uint8Array, count: number): Reply {
       at = end
     }
     const rest = at === body.length ? {} : parseJson(decodeText(body.subarray(at)), PROOF_BOUNDS)
-    const { proof = null, noProof } = rest as { proof?: BatchProof; noProof?: unknown }
+    const { proof = null, noProof, fits, notRunFrom } = rest as { proof?: BatchProof } & Record<string, unknown>
     const seq = Number(view.getBigUint64(0))
-    return { status: 'answered', seq, answers, proof, noProof: typeof noProof === 'string' ? noProof : null }
+    return {
+      status: 'answered',
+      seq,
+      answers,
+      proof,
+      noProof: typeof noProof === 'string' ? noProof : null,
+      fits,
+      notRunFrom
+    }
   } catch {
     return { status: 'unknown', code: 'bad_answer', reason: 'its answer is malformed', seq: null }
   }
 }
 
-export function readRefusal({ status = 'refused', code, reason, seq, verdict }: Refusal): NoAnswers {
+export function readRefusal({ status = 'refused', code, reason, seq, verdict, retryAfterMs }: Refusal): NoAnswers {
   const own = status === 'not_executed' || status === 'refused' ? status : 'unknown'
-  return { status: own, code, reason, seq: Number.isSafeInteger(seq) ? (seq as number) : null, verdict }
+  const overload = typeof retryAfterMs === 'number' && {
+    retryAfterMs: Math.max(RETRY_AFTER_MS.least, Math.min(retryAfterMs, RETRY_AFTER_MS.most))
+  }
+  return { ...overload, status: own, code, reason, seq: Number.isSafeInteger(seq) ? (seq as number) : null, verdict }
 }

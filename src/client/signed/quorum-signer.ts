@@ -11,6 +11,7 @@ import type { Settings } from '../options.js'
 import { type Ending, Waiters } from '../waiting.js'
 import { BatchMaker, type Executed, type SignedBatch } from './batch.js'
 import { InDoubtBatches } from './in-doubt-batches.js'
+import { backoffOf } from './node-backoff.js'
 import type { Reply } from './outcome.js'
 import type { Outgoing } from './request-queue.js'
 import { Terms } from './terms.js'
@@ -150,15 +151,20 @@ function requireUnanimousRefusal(outcomes: Promise<Executed>[]): Promise<Execute
 function carry(batch: SignedBatch, { calls, terms }: Carrier, ending: Ending, index = 0): Promise<Executed> {
   return new Promise((resolve, reject) => {
     ending.throwIfAborted()
+    let cancel = (): void => {}
+    const turn = backoffOf(calls).createTurn(() => {
+      if (!ending.aborted) cancel = batch.submit(calls, take, reject)
+    })
     const take = (reply: Reply): void => {
       const results = reply.status === 'answered' ? batch.check(reply) : reply
       if (Array.isArray(results)) resolve(results[index] as Executed)
+      else if (results.retryAfterMs !== undefined) turn.repeatAfter(results.retryAfterMs)
       else reject(batch.explain(results, calls.url))
     }
     if (batch.bytes > terms.batchBytes) {
       return take({ status: 'refused', code: 'too_large', reason: 'it is too large', seq: null })
     }
-    const cancel = batch.submit(calls, take, reject)
+    turn.send()
     ending.addEventListener('abort', () => {
       cancel()
       reject(ending.reason)

@@ -91,11 +91,10 @@ export class RequestQueue {
   }
 
   /** Takes the head, and as many of the next requests as may share its signature. */
-  takeBatch(terms: Terms): Sender[] {
+  takeBatch(terms: Terms, window: number): Sender[] {
     const taken = [this.shift()]
     const { payload, isRaw, lifeMs, wantsReceipt, onTicket } = (taken[0] as Sender).request
-    const most =
-      isRaw || onTicket !== undefined ? 1 : Math.min(terms.batchMessages, this.#rate?.left ?? terms.batchMessages)
+    const most = isRaw || onTicket !== undefined ? 1 : Math.min(terms.batchMessages, window, this.#rate?.left ?? window)
     let room = Math.min(terms.batchBytes, SHARED_BYTES) - batchBytesOf(payload)
     while (taken.length < most) {
       const next = this.head?.request

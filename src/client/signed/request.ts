@@ -61,7 +61,12 @@ export function resultOf(executed: Executed, options: RequestOptions): unknown {
     return options.receipt === true ? { answer, receipt } : answer
   } catch (error) {
     if (receipt === undefined || !(error instanceof HotPocketClientError)) throw error
-    throw new HotPocketClientError(error.code, error.message, { seq, receipt, cause: error.cause })
+    throw new HotPocketClientError(error.code, error.message, {
+      seq,
+      receipt,
+      cause: error.cause,
+      retryAfterMs: error.retryAfterMs
+    })
   }
 }
 

@@ -25,15 +25,18 @@ export class Terms {
   readonly signedOnly: boolean
   readonly batchBytes: number
   readonly batchMessages: number
+  /** How many requests the node last advised to sign together. It is null for a node of release 0.4 or older. */
+  fits: number | null = null
   #heard = { nodeMs: 0, wallMs: 0, steadyMs: 0 }
 
-  private constructor({ network, timeMs, takesRequests, signedOnly, batchBytes, batchMessages }: Notice) {
+  private constructor({ network, timeMs, takesRequests, signedOnly, batchBytes, batchMessages, fits }: Notice) {
     this.network = network as string
     this.takesRequests = takesRequests === true
     this.signedOnly = signedOnly === true
     this.batchBytes = batchBytes as number
     this.batchMessages = Math.max(1, Math.min(batchMessages as number, REQUEST_BATCH.messages))
     this.hearTime(timeMs)
+    this.hearFits(fits)
   }
 
   /** Null for a node that knows no signed requests. The first call must follow the node's notice immediately. */
@@ -61,6 +64,10 @@ export class Terms {
     const signedBytes = REQUEST_BATCH.headBytes + REQUEST_BATCH.lengthBytes + payload.length
     if (this.signedOnly || signedBytes <= this.batchBytes) return false
     return unsignedBytesOf(payload) <= this.batchBytes + CALL_BYTES
+  }
+
+  hearFits(fits: unknown): void {
+    if (isWhole(fits)) this.fits = Math.max(1, fits)
   }
 
   hearTime(nodeMs: unknown): void {

@@ -6,6 +6,8 @@ import { weighMemory } from './process-tree.js'
 /** Most executions are over before the first poll. */
 const FIRST_POLL_MS = 15
 const POLL_EVERY_MS = 50
+/** A longer gap between two polls means that the machine was paused. That is no time of the program. */
+const GAP_MS_MAX = 1000
 
 export interface WatchdogOptions {
   processes: Processes
@@ -23,7 +25,8 @@ export interface WatchdogOptions {
  */
 export class Watchdog {
   readonly #options: WatchdogOptions
-  readonly #deadlineMs: number
+  #deadlineMs: number
+  #polledMs = performance.now()
   #timer: NodeJS.Timeout
   #isWeighing = false
   #isStopped = false
@@ -56,6 +59,9 @@ export class Watchdog {
   }
 
   #tick(): void {
+    const nowMs = performance.now()
+    this.#deadlineMs += Math.max(0, nowMs - this.#polledMs - GAP_MS_MAX)
+    this.#polledMs = nowMs
     let reason: string | null = null
     try {
       reason = this.#poll()

@@ -74,7 +74,7 @@ export class ResidentInterface {
       })
       const reason = supervisor.failure ?? (last.isDone ? null : (checkExit(exit, spec.binary) ?? EARLY_EXIT))
       const note = reason === UNDO ? last.undoNote?.toString('base64') : undefined
-      const undo = note !== undefined && clock !== null && { undo: { note, ledgerMs: clock.ledgerMs } }
+      const undo = note !== undefined && clock !== null && { undo: { note, limitMs: clock.undoMs } }
       if (reason !== null) return { ...exit, reason, outputs: [], ...undo }
       const [outputs = [], ...following] = readers.map((reader) => reader.outputs)
       return { ...exit, reason, outputs, following, written, sqliteVersion: last.sqliteVersion }

@@ -5,10 +5,11 @@
  * - A mark is a 12-byte record that the program appends to a file: its kind, the user, the index of that user's
  *   request, and a proposed budget. The kinds say that a request runs, waits or has ended, or that leftover work such
  *   as a timer runs.
- * - The budget is the time that one request may take. All requests of an execution may take twice that.
+ * - The budget is the time that one request may take. Together, the requests are bound only by the limits of the
+ *   execution, so honest work is not discarded because there was more of it than the nodes expected.
  * - The suspect is the request that was running or waiting when the execution failed.
  *
- * Only the last mark is read, at each of the watchdog's polls, so times are samples and differ between nodes. The
+ * The marks are read at each of the watchdog's polls, so times are samples and differ between nodes. The
  * report is therefore only this node's opinion, which the network still has to agree on.
  *
  * For example, with a budget of 2 s a program marks Alice's request 0, then Bob's request 0, and hangs. Once the polls
@@ -22,8 +23,8 @@ import type { RequestReport, StopCause } from '../../model/retry.js'
 import { WIRE, wireOf } from '../../model/wire.js'
 import type { Execution } from '../types.js'
 
-/** The requests of one execution may take this many budgets together. */
-const LEDGER_BUDGETS = 2
+/** The runs that an adapter asks to undo may take this many budgets together. */
+const UNDO_BUDGETS = 2
 /**
  * If the node was stalled, it cannot know whether the program ran meanwhile. A gap between two polls counts at most
  * this much.
@@ -67,17 +68,25 @@ export class RequestClock {
   #keys: PublicKey[] | undefined
   #fd: number | null = null
   #last: Mark | null = null
+  readonly #usesPartyLine: () => boolean
+  /** The marks that were read, and the requests that they have begun. */
   #count = 0
+  #begun = 0
+  /** The time since `follow`, and the part of it before the request of the last sample began. */
+  #elapsedMs = 0
+  #beforeRequestMs = 0
   #polledMs = 0
   #requestMs = 0
   #totalMs = 0
   #unmarkedMs = 0
   /** The number of users with input, if the same process has marked requests in earlier executions. Otherwise 0. */
   #laterSenders = 0
-  /** Why this clock has aborted the execution, and at which mark. */
-  #aborted: { cause: StopCause; mark: Mark } | null = null
+  /** The mark at which a budget ran out. */
+  #overdue: Mark | null = null
 
-  constructor(execution: Execution, budget: Budget) {
+  /** @param usesPartyLine whether the program has written to the party line in this execution */
+  constructor(execution: Execution, budget: Budget, usesPartyLine = (): boolean => false) {
+    this.#usesPartyLine = usesPartyLine
     this.#execution = execution
     this.#budget = budget
   }
@@ -104,6 +113,7 @@ export class RequestClock {
     const nowMs = performance.now()
     const passedMs = Math.min(nowMs - this.#polledMs, GAP_MS_MAX)
     this.#polledMs = nowMs
+    this.#elapsedMs += passedMs
     const mark = this.#read()
     if (this.#count * MARK_BYTES > FILE_BYTES_MAX) return `limit of ${FILE_BYTES_MAX} bytes of marks`
     if (mark === null) return this.#awaitFirstMark(passedMs)
@@ -112,19 +122,17 @@ export class RequestClock {
     const isRunning = mark.kind === KINDS.request || mark.kind === KINDS.leftover
     if (!isSame || (mark.kind === KINDS.leftover && before.kind !== mark.kind)) this.#requestMs = 0
     else if (isRunning && before.kind === mark.kind) this.#requestMs += passedMs
-    if (mark.kind === KINDS.request && mark.user !== undefined) {
+    if (!isSame) this.#beforeRequestMs = this.#elapsedMs
+    // Each request of this kind will wait for the party line again. A wait for a server's start does not recur.
+    const isCost = mark.kind === KINDS.request || (mark.kind === KINDS.wait && this.#usesPartyLine())
+    if (isCost && mark.user !== undefined) {
       this.#totalMs += passedMs
       this.costs.set(mark.user, (this.costs.get(mark.user) ?? 0) + passedMs)
     }
-    if (!isRunning || this.#execution.isUntimed) return null
-    const budgetMs = this.#budgetMs
-    if (this.#requestMs >= budgetMs) {
-      const what = mark.kind === KINDS.leftover ? 'a timer or other work that was left running' : 'a request'
-      return this.#end(mark, 'time', `${what} took longer than the budget of ${budgetMs} ms`)
-    }
-    // A request that has begun keeps its whole budget, or one that hangs late in a ledger would never be found.
-    if (isSame || mark.kind !== KINDS.request || this.#totalMs < LEDGER_BUDGETS * budgetMs) return null
-    return this.#end(mark, 'full', `the requests took longer than ${LEDGER_BUDGETS * budgetMs} ms together`)
+    if (!isRunning || this.#execution.isUntimed || this.#requestMs < this.#budgetMs) return null
+    this.#overdue = mark
+    const what = mark.kind === KINDS.leftover ? 'a timer or other work that was left running' : 'a request'
+    return `${what} took longer than the budget of ${this.#budgetMs} ms`
   }
 
   /** Reads the last mark, once the program has exited or is suspended. */
@@ -143,13 +151,13 @@ export class RequestClock {
     if (this.#last === null) return undefined
     // Without a budget, a retry that aimed at the whole limit of an execution would break that limit again.
     const aimMs = this.#budget.isSet || this.#last.budgetMs > 0 ? this.#budgetMs : this.#budget.ms / 4
-    const estimate = this.#totalMs === 0 ? RETRY_LIMITS.requests : (this.#count * aimMs) / this.#totalMs
+    const estimate = this.#totalMs === 0 ? RETRY_LIMITS.requests : (this.#begun * aimMs) / this.#totalMs
     const fits = Math.max(1, Math.min(RETRY_LIMITS.requests, Math.floor(estimate)))
     // The program may have gone on to the next request before it was killed.
-    const { kind, user, index } = this.#aborted?.mark ?? this.#last
+    const { kind, user, index } = this.#overdue ?? this.#last
     const isInRequest = (kind === KINDS.request || kind === KINDS.wait) && index <= RETRY_LIMITS.index
     if (failure === null || !isInRequest || user === undefined) return { fits }
-    return { fits, suspect: { user, index, cause: this.#aborted?.cause ?? failure } }
+    return { fits, suspect: { user, index, cause: this.#causeOf(failure) } }
   }
 
   /**
@@ -169,38 +177,46 @@ export class RequestClock {
     return `a timer or other work of an earlier execution took longer than the budget of ${this.#budget.ms} ms`
   }
 
-  /** The time that the requests of the execution may take together. */
-  get ledgerMs(): number {
-    return LEDGER_BUDGETS * this.#budgetMs
+  /** The time that the undone runs of the execution may take together. */
+  get undoMs(): number {
+    return UNDO_BUDGETS * this.#budgetMs
   }
 
   get #budgetMs(): number {
     return (!this.#budget.isSet && this.#last?.budgetMs) || this.#budget.ms
   }
 
-  #end(mark: Mark, cause: StopCause, reason: string): string {
-    this.#aborted = { cause, mark }
-    return reason
+  #causeOf(failure: 'crash' | 'limit'): StopCause {
+    if (this.#overdue !== null) return 'time'
+    // A request is not to blame for a limit if those before it have used up most of the execution's time.
+    const isLate = this.#begun > 1 && 2 * this.#beforeRequestMs > (this.#execution.config?.execTimeoutMs ?? Infinity)
+    return failure === 'limit' && isLate ? 'full' : failure
   }
 
+  /** Reads the marks that are new, and returns the last one. */
   #read(): Mark | null {
     if (this.#fd === null) return null
     const count = Math.floor(fstatSync(this.#fd).size / MARK_BYTES)
     if (count === this.#count || count === 0) return this.#last
-    const bytes = Buffer.alloc(MARK_BYTES)
+    // Of a file that has shrunk or is too large, only the last mark is of use.
+    const first = count < this.#count || count * MARK_BYTES > FILE_BYTES_MAX ? count - 1 : this.#count
+    const bytes = Buffer.alloc((count - first) * MARK_BYTES)
     try {
-      readSync(this.#fd, bytes, 0, MARK_BYTES, (count - 1) * MARK_BYTES)
+      readSync(this.#fd, bytes, 0, bytes.length, first * MARK_BYTES)
     } catch {
       // The program shares the open file, and has made it unreadable. It then marks nothing.
       return this.#last
     }
     this.#keys ??= this.#execution.users.map(({ key }) => key).sort()
     this.#count = count
-    this.#last = {
-      kind: bytes.readUInt16BE(0),
-      user: this.#keys[bytes.readUInt16BE(2)],
-      index: bytes.readUInt32BE(4),
-      budgetMs: bytes.readUInt32BE(8)
+    for (let at = 0; at < bytes.length; at += MARK_BYTES) {
+      const kind = bytes.readUInt16BE(at)
+      const user = this.#keys[bytes.readUInt16BE(at + 2)]
+      const index = bytes.readUInt32BE(at + 4)
+      // A request is marked again when it goes on after a wait.
+      const isNew = user !== this.#last?.user || index !== this.#last?.index
+      if (isNew && (kind === KINDS.request || kind === KINDS.wait)) this.#begun++
+      this.#last = { kind, user, index, budgetMs: bytes.readUInt32BE(at + 8) }
     }
     return this.#last
   }

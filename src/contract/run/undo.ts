@@ -32,7 +32,7 @@ export async function executeUndoing(
     // The other nodes must not hear a second run on the party line.
     if (undo === undefined || user === undefined || nplMessages > 0) return withCosts(outcome, wasted, spentMs)
     const times = undone.filter((each) => each.user === user && each.index === index).length
-    const hasTime = execution.isUntimed === true || spentMs + durationMs < undo.ledgerMs
+    const hasTime = execution.isUntimed === true || spentMs + durationMs < undo.limitMs
     if (!hasTime || times >= PER_REQUEST_MAX || undone.length >= UNDONE_MAX || !(await rollBack()))
       return withCosts(outcome, wasted, spentMs)
     spentMs += durationMs

@@ -23,7 +23,7 @@ import { NodeError } from '../errors.js'
 import { pause } from '../pause.js'
 import { AgreedState } from './agreed-state.js'
 import { CoordinatedRestart } from './coordinated-restart.js'
-import { spentIn } from './costs.js'
+import { lostIn, spentIn } from './costs.js'
 import type { ExecutionObserver, ExecutorOptions, LastExecution } from './executor-options.js'
 import { describeRetry, Failures } from './failures.js'
 import { LedgerRuns } from './ledger-runs.js'
@@ -202,6 +202,7 @@ export class Executor implements LedgerListener {
     backlog.executed(seq)
     ledgers.holdFrom(seq)
     if (seq === ledgers.tip().seq) pending.ledgerExecuted()
+    pending.time.executed(spentIn(run))
     driver.executed(seq, run.result)
     this.#answerIfCertain()
   }
@@ -232,7 +233,7 @@ export class Executor implements LedgerListener {
     await this.#options.differences?.settling(run, agreed)
     const { ledger, result, reason } = run
     const { seq } = ledger.header
-    if (result.report !== undefined) this.#options.pending.costs.record(spentIn(run, next.header))
+    this.#options.pending.costs.record(lostIn(run, next.header))
     if (!run.isSkipped) this.isInAgreement = isConfirmed(result, agreed)
     if (this.#certain?.seq === seq && !isConfirmed(this.#certain.result, agreed))
       log.error(

@@ -24,7 +24,7 @@ import { taggedHash } from '../../crypto/index.js'
 import type { ConsensusConfig, Hash, Ledger, PublicKey, RequestAnswer, UserOutput } from '../../model/index.js'
 import { isBatch } from '../../model/inputs/index.js'
 import { ANSWERS_KEY, EVENTS_KEY } from '../../model/reserved-keys.js'
-import { runningGroupOf, type StopCause, workOf } from '../../model/retry.js'
+import { runningGroupOf, STOP_REASONS, saysNotRun, workOf } from '../../model/retry.js'
 import { WIRE, wireOf } from '../../model/wire.js'
 import { type AnswerFrame, RequestFrames, readAnswer } from './request-frames.js'
 
@@ -47,14 +47,6 @@ interface OpenedBatch extends BatchPlace {
   messages: Uint8Array[]
   /** A `hotpocket` contract knows no frames, so all its requests are raw. */
   isRaw: boolean
-}
-
-/** These texts become answers, so all releases must have the same. */
-const STOP_REASONS: Record<StopCause, string> = {
-  time: 'the request took longer than its budget, and had no effect',
-  crash: 'the request crashed the program, and had no effect',
-  limit: 'the request broke a limit of the program, and had no effect',
-  full: 'not run, because your earlier requests used up the time of this ledger: send it again'
 }
 
 /** The messages that the program must refuse in this ledger. */
@@ -203,6 +195,8 @@ export class RecordedAnswers {
   readonly #contents: Map<PublicKey, Uint8Array>
   /** The users who sent other inputs too. */
   readonly #mixed = new Set<PublicKey>()
+  /** The user whose last requests were stopped for lack of time. */
+  readonly #cutShort: PublicKey | undefined
   readonly #rawAnswers = new Map<PublicKey, RequestAnswer | null>()
 
   /** Returns null for outputs without a record. */
@@ -223,6 +217,8 @@ export class RecordedAnswers {
         first += batch.requests
       }
     }
+    const group = runningGroupOf(ledger)
+    this.#cutShort = group?.stops.some(({ cause }) => cause === 'full') ? group.inputs[0]?.user : undefined
     this.record = record
     this.outputs = outputs
     this.#config = config
@@ -239,6 +235,12 @@ export class RecordedAnswers {
       answers.push(answer && { kind: answer.kind, payload: answer.payload })
     }
     return answers
+  }
+
+  /** The index from which the batch's requests were not run for lack of time, if there is one. */
+  notRunFrom(place: BatchPlace): number | undefined {
+    const index = place.user === this.#cutShort ? this.answersOf(place).findIndex(saysNotRun) : -1
+    return index < 0 ? undefined : index
   }
 
   /** The part of a user's output that answers no signed request. Only this goes to the user's connections. */

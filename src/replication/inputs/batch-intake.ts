@@ -23,12 +23,14 @@ import type { Hash, Input, Ledger, PublicKey } from '../../model/index.js'
 import { isBatch } from '../../model/inputs/index.js'
 import type { PendingInputs } from '../../users/index.js'
 import { type DropCause, type InputOutcome, STOPPING } from '../../users/input-outcomes.js'
+import { type Charge, LoadShedder } from './load-shedder.js'
 import { OriginShares } from './origin-shares.js'
 
 /** A batch that expires too late for this many ledgers is dropped: this node's clock is then ahead of the network's. */
 const PREMATURE_LEDGERS = 16
 const UPDATED = 'the network was updated while the request waited'
 
+const OVERLOADED = 'the network is overloaded, and the request was not run: send it again in a few seconds'
 const NOT_UPDATED = 'signed requests must wait until all validators are updated and connected'
 
 export type RefusalCode =
@@ -73,7 +75,7 @@ export type OfferResult =
   /** One of the three events will follow. A batch that is offered again while it waits is not queued twice. */
   | ({ status: 'queued' } & Offered)
   | (Exclude<BatchStatus, { status: 'open' }> & Offered)
-  | { status: 'refused'; code: RefusalCode; reason: string }
+  | { status: 'refused'; code: RefusalCode; reason: string; retryAfterMs?: number }
 
 /** Each queued batch ends with one of these. */
 export interface BatchEvents {
@@ -115,6 +117,7 @@ interface Waiting {
   isOneTime: boolean
   /** The last ledger when it came. */
   sinceSeq: number
+  charge: Charge
 }
 
 export class BatchIntake {
@@ -124,6 +127,7 @@ export class BatchIntake {
   readonly #options: BatchIntakeOptions
   readonly #waiting = new Map<Hash, Waiting>()
   readonly #shares = new OriginShares()
+  readonly #shedder: LoadShedder
   #partners!: BatchPartners
   /** The last stored ledger. */
   #last: { seq: number; timeMs: number }
@@ -132,6 +136,7 @@ export class BatchIntake {
 
   constructor(options: BatchIntakeOptions) {
     this.#options = options
+    this.#shedder = new LoadShedder(options.pending.costs, options.pending.time)
     this.#last = { seq: options.tip.seq, timeMs: options.tip.timeMs }
     options.pending.watchers.add('batch', {
       findOutcome: (input) => this.#findOutcome(input),
@@ -242,9 +247,15 @@ export class BatchIntake {
   #queue(input: BatchInput, origin: string, isOneTime: boolean): OfferResult | null {
     const { kind, user, id, content, batch } = input
     const pending = { kind, user, ordinal: 0, id, content, batch, ...(isOneTime && { account: origin }) }
+    const admission = this.#shedder.admit(input, origin)
+    if (!('charge' in admission)) return { status: 'refused', code: 'busy', reason: OVERLOADED, ...admission }
+    const { charge } = admission
     const added = this.#options.pending.addInput(pending, null)
-    if (!added.taken) return refuse('busy', added.reason)
-    this.#waiting.set(loggedIdOf(input), { origin, isOneTime, sinceSeq: this.#last.seq })
+    if (!added.taken) {
+      this.#shedder.release(charge)
+      return refuse('busy', added.reason)
+    }
+    this.#waiting.set(loggedIdOf(input), { origin, isOneTime, sinceSeq: this.#last.seq, charge })
     this.#shares.count(origin, content.length, 1)
     this.#options.onQueued()
     return null
@@ -269,6 +280,7 @@ export class BatchIntake {
     const waiting = this.#waiting.get(id)
     if (waiting === undefined) return
     this.#waiting.delete(id)
+    this.#shedder.release(waiting.charge)
     this.#shares.count(waiting.origin, input.content.length, -1)
     if (outcome.status === 'taken') this.events.emit('taken', { id, seq: this.#last.seq })
     else if (outcome.status === 'expired') this.events.emit('expired', { id })

@@ -79,6 +79,7 @@ export class UserInputs {
   constructor(options: UserInputsOptions) {
     this.#options = options
     this.pending = new PendingInputs({ inputBytes: this.inputBytes })
+    this.pending.time.configure(options.chain.agreed)
     for (const kind of ['unsigned', 'signed'] as const)
       this.pending.watchers.add(kind, { onOutcome: (input, outcome) => this.#notify(input, outcome) })
     this.signed = new SignedInputs(
@@ -121,7 +122,8 @@ export class UserInputs {
       signedOnly: chain.agreed.signedOnly === true,
       inputBytes: this.inputBytes,
       messageBytes,
-      messagesPerMinute
+      messagesPerMinute,
+      fits: (user) => this.pending.time.fits(user)
     }
   }
 
@@ -182,7 +184,10 @@ export class UserInputs {
     if (this.pending.ledgerClosed(inputs, beganMs) > 0) this.#unanswered.add(ledger.header.seq)
     this.#unanswered.delete(ledger.header.seq - AWAITED_LEDGERS)
     // The inputs of this ledger have left the queue by now: they are executed however large they are.
-    if (config !== null) this.pending.setInputBytes(this.inputBytes)
+    if (config !== null) {
+      this.pending.setInputBytes(this.inputBytes)
+      this.pending.time.configure(config)
+    }
     this.server?.readOn((user) => this.pending.isRelieved(user))
   }
 

@@ -77,14 +77,15 @@ def _parse_answers(reply: bytes, count: int, is_raw: bool, wants_receipts: bool)
     results: list[object] = []
     if len(fields["answers"]) != count or len(receipts) != count:
         raise ValueError("the answers do not match the requests")
-    for answer, receipt in zip(fields["answers"], receipts):
+    for index, (answer, receipt) in enumerate(zip(fields["answers"], receipts)):
         spelled = answer or {"kind": None, "text": ""}
         payload = spelled["text"].encode() if "text" in spelled else base64.b64decode(spelled["base64"], validate=True)
         if not is_raw and answer is None:
             reason = "the contract gave no answer: if it has no contract library, use request_raw"
             results.append(ClientError("no_answer", reason, receipt))
         elif not is_raw and spelled["kind"] == "error":
-            results.append(ClientError("contract_error", payload.decode(errors="replace"), receipt))
+            code = "no_effect" if index >= fields.get("notRunFrom", count) else "contract_error"
+            results.append(ClientError(code, payload.decode(errors="replace"), receipt))
         else:
             value = _decode("bytes" if is_raw else spelled["kind"], payload)
             results.append((value, receipt) if wants_receipts else value)

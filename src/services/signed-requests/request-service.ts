@@ -233,6 +233,8 @@ export class RequestService implements Requests, LedgerListener {
       return
     }
     const answered: Answered = { status: 'answered', seq, answers: answers.answersOf(place) }
+    const notRunFrom = answers.notRunFrom(place)
+    if (notRunFrom !== undefined) answered.notRunFrom = notRunFrom
     if (isRaw(answers, place) && this.#endIfCopiedTooOften(waiter, answered, answers, place)) return
     const { secret } = waiter
     if (secret === null) {

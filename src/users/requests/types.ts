@@ -28,6 +28,8 @@ export interface Answered {
   seq: number
   /** One for each request; null if the contract gave no answer. Payloads share memory with others, and must not be changed. */
   answers: (RequestAnswer | null)[]
+  /** The requests from this index on were not run, for lack of time. Their errors are not the program's own. */
+  notRunFrom?: number
   /** Only if receipts were wanted. */
   proof?: BatchProof
   /** Why there is no `proof` although receipts were wanted. The batch has run all the same. */
@@ -49,6 +51,8 @@ export interface Refused {
   status: 'refused'
   code: string
   reason: string
+  /** Set if the reason is an overload. */
+  retryAfterMs?: number
 }
 
 /** This node cannot tell what became of the batch, or lacks its answers. Another node may know. */

@@ -5,13 +5,15 @@
  */
 import { CodecError } from '../../codec/error.js'
 import { decodeRequestBatch, REQUEST_BATCH } from '../../codec/request-batch.js'
-import type { Hash } from '../../model/index.js'
+import type { Hash, PublicKey } from '../../model/index.js'
 import type { Answered, Outcome, Requests } from '../requests/types.js'
 import type { Call, CallService } from './calls.js'
 
 const WANTS_RECEIPTS = 1
 /** The batch is of another user than the connection, and that user's key follows it. */
 const NAMES_USER = 2
+/** The answer is to say `fits` and `notRunFrom`. Older clients expect no JSON after the answers, except for receipts. */
+const WANTS_ADVICE = 4
 const KEY_BYTES = 32
 /** The flags and the signature precede the batch. */
 const BATCH_AT = 65
@@ -30,6 +32,8 @@ export interface RequestTerms {
   inputBytes: number
   messageBytes: number
   messagesPerMinute: number
+  /** How many requests this user, or else a new one, should sign together. */
+  fits(user?: PublicKey): number
 }
 
 export class RequestCalls implements CallService {
@@ -42,7 +46,8 @@ export class RequestCalls implements CallService {
   ) {}
 
   describe() {
-    const { networkId, timeMs, takesRequests, signedOnly, inputBytes, messageBytes, messagesPerMinute } = this.terms()
+    const { networkId, timeMs, takesRequests, signedOnly, inputBytes, messageBytes, messagesPerMinute, fits } =
+      this.terms()
     return {
       network: networkId,
       timeMs,
@@ -51,7 +56,8 @@ export class RequestCalls implements CallService {
       batchBytes: Math.max(0, Math.min(inputBytes, messageBytes - CALL_OVERHEAD_BYTES)),
       // A batch is accepted before the rate limit applies, so a larger one would let a new key exceed a whole minute's
       // allowance.
-      batchMessages: Math.min(REQUEST_BATCH.messages, messagesPerMinute)
+      batchMessages: Math.min(REQUEST_BATCH.messages, messagesPerMinute),
+      fits: fits()
     }
   }
 
@@ -61,6 +67,7 @@ export class RequestCalls implements CallService {
     const own = new Uint8Array(body)
     const end = endOfBatch(body)
     const wantsReceipts = ((own[0] ?? 0) & WANTS_RECEIPTS) !== 0
+    const wantsAdvice = ((own[0] ?? 0) & WANTS_ADVICE) !== 0
     const submission = {
       user: end < body.length ? body.toString('hex', end) : call.user,
       content: own.subarray(BATCH_AT, end),
@@ -70,13 +77,13 @@ export class RequestCalls implements CallService {
       origin: call.link.address,
       signal: call.signal
     }
-    void this.requests.submit(submission).then((outcome) => this.#reply(call, outcome))
+    void this.requests.submit(submission).then((outcome) => this.#reply(call, outcome, wantsAdvice))
   }
 
   /** Counts each request against the user's rate. Returns what is wrong with the call, if anything. */
   #count(call: Call, body: Buffer): { code: string; reason: string } | null {
     const flags = body[0] ?? 0
-    if (flags > WANTS_RECEIPTS + NAMES_USER)
+    if (flags > WANTS_RECEIPTS + NAMES_USER + WANTS_ADVICE)
       return { code: 'malformed', reason: `the flags ${flags} of a call are not known` }
     let count: number
     try {
@@ -92,10 +99,13 @@ export class RequestCalls implements CallService {
     return null
   }
 
-  #reply(call: Call, outcome: Outcome): void {
+  #reply(call: Call, outcome: Outcome, wantsAdvice = false): void {
     // Answers may be large, and a connection that has closed may have had many calls open.
     if (call.signal.aborted) return
-    if (outcome.status === 'answered') return void call.answer(encodeAnswers(outcome))
+    if (outcome.status === 'answered') {
+      const advice = wantsAdvice ? { fits: this.terms().fits(call.user), notRunFrom: outcome.notRunFrom } : undefined
+      return void call.answer(encodeAnswers(outcome, advice))
+    }
     const { code, reason, ...details } = outcome
     call.refuse(code, reason, { ...details, timeMs: this.terms().timeMs })
   }
@@ -103,8 +113,8 @@ export class RequestCalls implements CallService {
 
 const endOfBatch = (body: Buffer): number => Math.max(0, body.length - ((body[0] ?? 0) & NAMES_USER ? KEY_BYTES : 0))
 
-export function encodeAnswers({ seq, answers, proof, noProof }: Answered): Buffer {
-  const json = proof === undefined && noProof === undefined ? '' : JSON.stringify({ proof, noProof })
+export function encodeAnswers({ seq, answers, proof, noProof }: Answered, advice?: object): Buffer {
+  const json = (proof ?? noProof ?? advice) === undefined ? '' : JSON.stringify({ proof, noProof, ...advice })
   const answerBytes = answers.reduce((sum, answer) => sum + 5 + (answer?.payload.length ?? 0), 0)
   const bytes = Buffer.allocUnsafe(8 + answerBytes + Buffer.byteLength(json))
   let at = bytes.writeBigUInt64BE(BigInt(seq))

@@ -32,7 +32,7 @@ const LIMITS = { inputBytes: 4096, messageBytes: 4096, messagesPerMinute: 8 }
 
 function openCalls(link: Partial<ProtocolLink>, submit: (submission: Submission) => void): OpenCalls {
   const requests = { submit: (submission: Submission) => new Promise<never>(() => submit(submission)) }
-  const service = new RequestCalls(requests, () => ({ ...TERMS, ...LIMITS }))
+  const service = new RequestCalls(requests, () => ({ ...TERMS, ...LIMITS, fits: () => 1024 }))
   return new OpenCalls(link as ProtocolLink, [service], USER, TAG)
 }
 

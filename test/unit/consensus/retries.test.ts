@@ -15,7 +15,7 @@ import type { ConsensusConfig, ExecutionResult, Ledger, LedgerInput } from '../.
 import { carriedIn, type RequestReport, STOP_CAUSES, workOf } from '../../../src/model/retry.js'
 import { WIRE } from '../../../src/model/wire.js'
 import { wireNeededBy } from '../../../src/model/wire-needs.js'
-import { spentIn } from '../../../src/replication/execution/costs.js'
+import { lostIn, spentIn } from '../../../src/replication/execution/costs.js'
 import { stoppedIn } from '../../../src/replication/execution/ledger-requests.js'
 import { hashOf, makeConfig, makeProposal, RESULT, TIP } from './helpers.js'
 
@@ -40,7 +40,7 @@ interface Ran {
 
 /** The real `closeLedger` between four validators, whose contract is a few lines. The last validator may lie. */
 class Network {
-  readonly config: ConsensusConfig = { ...makeConfig(4), ledgerInputBytes: 1e6, wireVersion: WIRE.retries }
+  readonly config: ConsensusConfig = { ...makeConfig(4), ledgerInputBytes: 1e6, wireVersion: WIRE.newest }
   readonly ledgers: Ledger[] = []
   /** What each request's user was told, and when. */
   readonly told = new Map<string, { outcome: string; afterMs: number }>()
@@ -48,6 +48,8 @@ class Network {
   /** Chooses the validator whose proposal misses a ledger, or none. */
   absent = (): number => -1
   isMarking = true
+  /** The time after which an execution fails as `full`. By default it is that of release 0.4, which is the shortest. */
+  fullMs = 2 * BUDGET_MS
   nowMs = 2000
   readonly #queues: LedgerInput[][] = [[], [], [], []]
   readonly #sentMs = new Map<string, number>()
@@ -121,7 +123,7 @@ class Network {
         .entries()) {
         const stop = stopped.find((each) => each.user === user && each.first <= index && index <= each.last)
         const [kind] = stop === undefined ? request.split(' ') : []
-        if (ms >= 2 * BUDGET_MS) return end({ user, index, cause: 'full' })
+        if (ms >= this.fullMs) return end({ user, index, cause: 'full' })
         ms += kind === 'slow' ? SLOW_MS : kind === 'hang' || kind === 'edge' ? BUDGET_MS : 0
         if (kind === 'hang' || (kind === 'edge' && node % 2 === 0)) return end({ user, index, cause: 'time' })
         if (kind === 'crash' || isPoisoned) return end({ user, index, cause: 'crash' })
@@ -215,6 +217,35 @@ describe('a ledger takes no more work than fits', () => {
     network.settle()
     expectCrowdServed(network, 3 * BUDGET_MS)
     expect(network.outcomes()).toMatchObject({ 'slow 0': 'done', 'slow 15': 'done', 'slow 589': 'not run' })
+  })
+})
+
+describe.each([
+  [WIRE.retries, false],
+  [WIRE.patientGroups, true]
+])('under wire version %i, no honest request fails: %s', (wireVersion, isServed) => {
+  const allAreDone = (network: Network, kind: string): boolean =>
+    [...network.told].every(([request, { outcome }]) => !request.startsWith(kind) || outcome === 'done')
+
+  it('if the network halts for two minutes while it isolates bad requests', () => {
+    const network = withCrowd()
+    network.config.wireVersion = wireVersion
+    for (const index of range(3)) network.send(0, `bad ${index}`, `crash ${index}`)
+    for (const _ of range(2)) network.close()
+    network.nowMs += 120_000
+    network.settle()
+    expect(allAreDone(network, 'fine')).toBe(isServed)
+  })
+
+  it('if one ledger has taken three minutes of work', () => {
+    const network = new Network()
+    network.config.wireVersion = wireVersion
+    network.config.execTimeoutMs = 30_000
+    network.fullMs = 30_000
+    for (const user of range(180))
+      network.send(0, `heavy ${user}`, ...range(20).map((index) => `slow ${user} ${index}`))
+    network.settle()
+    expect(allAreDone(network, 'slow')).toBe(isServed)
   })
 })
 
@@ -361,16 +392,16 @@ describe('stored ledgers', () => {
   }
 
   it('charge a hang to its user alone, whose record a quick refusal does not clear', () => {
-    const [user, after] = [hashOf('bad'), network.ledgers[3] as Ledger]
+    const user = hashOf('bad')
     const result = { ...RESULT, report: { fits: 1 } }
     const failed = { ...result, report: { fits: 1, suspect: { user, index: 0, cause: 'time' as const } } }
     const costs = new Map([[user, BUDGET_MS]])
-    expect([...spentIn({ ledger: taking, result: failed, costs }, repeating.header)]).toEqual([
-      [user, { requests: 1, ms: BUDGET_MS }]
+    expect([...lostIn({ ledger: taking, result: failed, costs }, repeating.header)]).toEqual([
+      [user, { requests: 1, ms: BUDGET_MS, isLost: true }]
     ])
-    expect(spentIn({ ledger: taking, result }, repeating.header).size).toBe(0)
-    expect(spentIn({ ledger: repeating, result }, last.header).size).toBe(20)
-    expect(spentIn({ ledger: last, result }, after.header).size).toBe(0)
+    expect(lostIn({ ledger: taking, result }, repeating.header).size).toBe(0)
+    expect(spentIn({ ledger: repeating, result }).size).toBe(20)
+    expect(spentIn({ ledger: last, result }).size).toBe(0)
   })
 
   it('cannot have their groups changed', () => {

@@ -1,6 +1,9 @@
 import { closeSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { DEFAULT_LIMITS } from '../../../src/contract/limits.js'
+import type { Processes } from '../../../src/contract/process/process-group.js'
+import { Watchdog } from '../../../src/contract/process/watchdog.js'
 import { budgetOf, RequestClock } from '../../../src/contract/run/marks.js'
 import { TempFiles } from '../../../src/contract/temp-files.js'
 import { WIRE } from '../../../src/model/wire.js'
@@ -12,11 +15,18 @@ const [REQUEST, WAIT, END] = [1, 2, 3]
 beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }))
 afterEach(() => void vi.useRealTimers())
 
-function start(isSet = true) {
+function start(isSet = true, usesPartyLine = false) {
   const fd = new TempFiles(tmpdir()).openAppend()
   onTestFinished(() => closeSync(fd))
-  const execution = { seq: 1, lcl: USER, timeMs: 0, unl: [], users: [{ key: USER, inputs: [] }] }
-  const clock = new RequestClock(execution, { ms: 1000, isSet })
+  const execution = {
+    seq: 1,
+    lcl: USER,
+    timeMs: 0,
+    config: { ...makeConfig(1), execTimeoutMs: 30_000 },
+    unl: [],
+    users: [{ key: USER, inputs: [] }]
+  }
+  const clock = new RequestClock(execution, { ms: 1000, isSet }, () => usesPartyLine)
   clock.follow(fd)
   return {
     clock,
@@ -62,15 +72,31 @@ describe('the clock of requests', () => {
     expect(pass(5000)).toBeNull()
   })
 
-  it("ends a ledger's time only between two requests", () => {
+  it('lets requests within their budgets go on, and blames none of them if the execution runs out of time', () => {
     const { clock, mark, pass } = start()
-    for (const index of [0, 1, 2]) {
+    for (let index = 0; index < 33; index++) {
       mark(REQUEST, index)
       expect(pass(900)).toBeNull()
+      if (index === 3) expect(clock.report('limit')?.suspect?.cause).toBe('limit')
     }
-    mark(REQUEST, 3)
-    expect(pass(50)).toMatch(/2000 ms together/)
-    expect(clock.report('limit')).toEqual({ fits: 1, suspect: { user: USER, index: 3, cause: 'full' } })
+    expect(clock.report('limit')).toEqual({ fits: 1, suspect: { user: USER, index: 32, cause: 'full' } })
+    expect(clock.report('crash')?.suspect?.cause).toBe('crash')
+  })
+
+  it.each([
+    ['the party line', true, 1950, 2],
+    ["a server's start", false, 350, 11]
+  ])('counts each request once, and a wait only if it will recur: %s', (_, usesPartyLine, ms, fits) => {
+    const { clock, mark, pass } = start(true, usesPartyLine)
+    for (const index of [0, 1, 2, 3]) {
+      mark(REQUEST, index)
+      pass(50)
+      mark(WAIT, index)
+      pass(400)
+      mark(REQUEST, index)
+      pass(50)
+    }
+    expect([clock.costs.get(USER), clock.report(null)?.fits]).toEqual([ms, fits])
   })
 
   it.each([
@@ -107,4 +133,22 @@ it('a request may take as long as an execution, unless the project sets a budget
   const config = { ...makeConfig(1), execTimeoutMs: 2000, wireVersion: WIRE.retries }
   expect([budgetOf(config)?.ms, budgetOf(config, ['budget=1500'])?.ms]).toEqual([2000, 1500])
   expect(budgetOf({ ...config, interface: 'hotpocket' })).toBeNull()
+})
+
+it("a pause of the machine does not count against an execution's wall time", () => {
+  let nowMs = 0
+  vi.useRealTimers()
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  const now = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+  onTestFinished(() => now.mockRestore())
+  const onLimit = vi.fn()
+  const measure = () => ({ pids: [], count: 0, residentBytes: 0, largestBytes: 0, cpuSeconds: 0 })
+  new Watchdog({ processes: { measure } as unknown as Processes, limits: DEFAULT_LIMITS, check: () => null, onLimit })
+  nowMs += 35_000
+  while (onLimit.mock.calls.length === 0) {
+    nowMs += 50
+    vi.advanceTimersByTime(50)
+  }
+  expect(Math.round(nowMs / 1000)).toBe(64)
+  expect(onLimit).toHaveBeenCalledWith('wall time limit of 30000 ms')
 })

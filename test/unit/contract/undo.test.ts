@@ -12,7 +12,7 @@ const undoing = (index: number, more: Partial<ExecutionOutcome> = {}): Execution
   ...RUN,
   status: 'failed',
   reason: 'undone',
-  undo: { note: `note ${index}`, ledgerMs: 1000 },
+  undo: { note: `note ${index}`, limitMs: 1000 },
   report: { fits: 1, suspect: { user: 'ann', index, cause: 'limit' } },
   ...more
 })

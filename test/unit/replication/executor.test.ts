@@ -15,6 +15,7 @@ import { FastForward, type FastForwardOptions } from '../../../src/replication/e
 import { StateRepair, type StateRepairOptions } from '../../../src/replication/execution/state-repair.js'
 import { Lifecycle } from '../../../src/replication/lifecycle.js'
 import { StateError } from '../../../src/state/index.js'
+import { PendingInputs } from '../../../src/users/index.js'
 
 const USER = 'ab'.repeat(32)
 const hashOf = (seq: number): Hash => seq.toString(16).padStart(64, '0')
@@ -117,7 +118,7 @@ class Rig {
       }),
       runner: { ...fakes.contract, setLimits: () => {}, stop: async () => {} },
       driver: { executed: fakes.onExecuted, isDeferring: fakes.isDeferring },
-      pending: { ledgerExecuted: () => {}, usersAnswered: () => {} },
+      pending: new PendingInputs(),
       network: fakes,
       peers: fakes,
       answers: this,

@@ -22,7 +22,7 @@ function connect(outcome?: Outcome) {
   const link = { address: '192.0.2.1', signal: closing.signal, count: vi.fn(), close: vi.fn(), send }
   const submit = (submission: Submission) =>
     new Promise<Outcome>((resolve) => void (got.push(submission) && outcome && resolve(outcome)))
-  const services = [new RequestCalls({ submit }, () => ({ ...TERMS, ...LIMITS }))]
+  const services = [new RequestCalls({ submit }, () => ({ ...TERMS, ...LIMITS, fits: () => 1024 }))]
   const calls = new OpenCalls(link as unknown as ProtocolLink, services, 'ab'.repeat(32), Buffer.from(TAG, 'hex'))
   const call = (id: number, hex: string) => calls.take(Buffer.from(TAG + id.toString(16).padStart(8, '0') + hex, 'hex'))
   const refusals = () => sent.map((reply) => JSON.parse(String(reply.subarray(21))).code)

@@ -1,54 +1,146 @@
 import { describe, expect, it } from 'vitest'
-import { CostBook } from '../../../src/users/cost-book.js'
 import { PendingInputs } from '../../../src/users/index.js'
 
 const keyOf = (number: number): string => number.toString(16).padStart(64, '0')
 const PROOF = { expiryMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }
+const range = (from: number, length: number): number[] => Array.from({ length }, (_, index) => from + index)
 
-describe('the share of a ledger’s time', () => {
-  function queue(): { pending: PendingInputs; send(user: number, address: string): void; selected(): number[] } {
-    const pending = new PendingInputs()
-    let ordinal = 0
-    return {
-      pending,
-      send: (user, address) =>
-        void pending.add(
-          { user: keyOf(user), proof: PROOF, sessionId: keyOf(0), ordinal: ordinal++, address },
-          Buffer.of(1)
-        ),
-      selected: () => pending.select(1e6, []).inputs.map(({ user }) => Number.parseInt(user, 16))
+/** A node's queue in a network of four validators. By default, each user has an address of its own. */
+function queue(minRoundtimeMs = 0) {
+  const clock = { ms: 0 }
+  const pending = new PendingInputs({}, undefined, () => clock.ms)
+  pending.time.configure({ unl: range(0, 4).map(keyOf), execTimeoutMs: 30_000, minRoundtimeMs })
+  const addressOf = (user: number) => `10.0.${user >> 8}.${user & 255}`
+  let ordinal = 0
+  const select = () => pending.select(1e6, []).inputs
+  return {
+    pending,
+    clock,
+    select,
+    selected: () => select().map(({ user }) => Number.parseInt(user, 16)),
+    send(users: number[], address?: string): void {
+      for (const user of users) {
+        const source = { user: keyOf(user), proof: PROOF, sessionId: keyOf(0), ordinal: ordinal++ }
+        pending.add({ ...source, address: address ?? addressOf(user) }, Buffer.of(1))
+      }
+    },
+    /** One execution, in which each of these users of this node has had one request. */
+    ran(users: number[], ms: number, address?: string, othersMs = 0): void {
+      for (const user of users) pending.costs.arrived(keyOf(user), address ?? addressOf(user))
+      const spent = new Map(users.map((user) => [keyOf(user), { requests: 1, ms }]))
+      pending.time.executed(spent.set('ff'.repeat(32), { requests: 1, ms: othersMs }))
+    },
+    hung(user: number, address: string): void {
+      pending.costs.arrived(keyOf(user), address)
+      pending.costs.record([[keyOf(user), { requests: 1, ms: 2000, isLost: true }]])
     }
   }
+}
 
-  it('does not grow with new keys at an address whose requests hang', () => {
-    const { pending, send, selected } = queue()
-    pending.costs.arrived(keyOf(1), '10.0.0.1')
-    pending.costs.record([[keyOf(1), { requests: 1, ms: 2000 }]])
-    for (const user of [2, 3, 4]) send(user, '10.0.0.1')
-    for (const user of [5, 6, 7]) send(user, '10.0.0.2')
+describe('the share of one address', () => {
+  it('does not grow with new keys if its requests hang', () => {
+    const { send, selected, hung } = queue()
+    hung(1, '10.9.9.9')
+    send([2, 3, 4], '10.9.9.9')
+    send([5, 6, 7], '10.9.9.8')
     expect(selected()).toEqual([2, 5, 6, 7])
   })
 
   it('stays with a key of that address whose requests were quick, until it hangs too', () => {
-    const { pending, send, selected } = queue()
-    for (const user of [1, 2, 3, 4]) send(user, '10.0.0.1')
-    pending.costs.record([3, 4].map((user) => [keyOf(user), { requests: 1, ms: 0 }] as const))
-    pending.costs.record([[keyOf(1), { requests: 1, ms: 2000 }]])
+    const { send, selected, ran, hung } = queue()
+    send([1, 2, 3, 4], '10.9.9.9')
+    ran([3, 4], 0, '10.9.9.9')
+    hung(1, '10.9.9.9')
     expect(selected()).toEqual([1, 3, 4])
-    pending.costs.record([[keyOf(3), { requests: 1, ms: 2000 }]])
-    expect(selected()).toEqual([1, 4])
+    hung(3, '10.9.9.9')
+    expect(selected()).toEqual([1])
   })
 
   it('holds as many slow requests as fit, and comes back with quick ones', () => {
-    const book = new CostBook()
-    const countAdmitted = (): number => {
-      const admits = book.createFilter()
-      return Array.from({ length: 1000 }).filter(() => admits(keyOf(1), 1)).length
+    const { send, selected, ran } = queue()
+    ran([1], 50, '10.9.9.9')
+    send(range(100, 200), '10.9.9.9')
+    expect(selected()).toHaveLength(10)
+    for (const user of range(2, 3)) ran([user], 0, '10.9.9.9')
+    expect(selected()).toHaveLength(200)
+  })
+
+  it('comes back after a hang only when ten times its time has passed', () => {
+    const { send, selected, ran, hung, clock } = queue()
+    hung(1, '10.9.9.9')
+    send(range(100, 50), '10.9.9.9')
+    for (const user of range(2, 8)) ran([user], 0, '10.9.9.9')
+    expect(selected()).toHaveLength(1)
+    clock.ms += 20_000
+    for (const user of range(10, 8)) ran([user], 0, '10.9.9.9')
+    expect(selected()).toHaveLength(50)
+  })
+
+  it('counts what an observer has forwarded already', () => {
+    const { pending, send, select, selected, hung } = queue()
+    hung(1, '10.9.9.9')
+    send([2, 3], '10.9.9.9')
+    const forwarded = select()
+    pending.hold(forwarded.map(({ id }) => id))
+    send([4])
+    expect(selected()).toEqual([4])
+    pending.ledgerClosed(forwarded)
+    expect(selected()).toEqual([3, 4])
+  })
+})
+
+describe('the time of a proposal', () => {
+  it.each([
+    [0, 10],
+    [1000, 5],
+    [60_000, 3]
+  ])('is what the other nodes leave, and at least an equal part: they took %i ms', (othersMs, count) => {
+    const { send, selected, ran } = queue()
+    ran([1], 200, undefined, othersMs)
+    send(range(100, 50))
+    expect(selected()).toEqual(range(100, count))
+  })
+
+  it('grows where ledgers are slow, but not after pauses without a backlog', () => {
+    const paced = queue(3000)
+    paced.ran([1], 200)
+    paced.send(range(100, 50))
+    expect(paced.selected()).toHaveLength(15)
+
+    const { send, selected, ran, clock } = queue()
+    const runLedgers = (count: number): void => {
+      for (const user of range(clock.ms, count)) {
+        selected()
+        clock.ms += 600
+        ran([user % 65_536], 200)
+      }
     }
-    book.arrived(keyOf(1), '10.0.0.1')
-    for (let turn = 0; turn < 2; turn++) book.record([[keyOf(1), { requests: 10, ms: 500 }]])
-    expect(countAdmitted()).toBe(10)
-    for (let turn = 0; turn < 4; turn++) book.record([[keyOf(1), { requests: 10, ms: 0 }]])
-    expect(countAdmitted()).toBe(1000)
+    runLedgers(5)
+    send(range(100, 50))
+    expect(selected()).toHaveLength(10)
+    runLedgers(3)
+    expect(selected()).toHaveLength(18)
+  })
+
+  it('always holds one request, however slow', () => {
+    const { send, selected, ran } = queue()
+    ran([1], 20_000)
+    send([2, 3])
+    expect(selected()).toEqual([2])
+  })
+
+  it('is not taken from quick users by slow addresses that have waited longer', () => {
+    const { send, selected, ran, hung } = queue()
+    ran([1], 2)
+    for (const user of range(10, 5)) hung(user, `10.0.0.${user}`)
+    send([...range(10, 5), ...range(100, 50)])
+    expect(selected()).toEqual([10, ...range(100, 50)])
+  })
+
+  it('tells a client how many requests to sign together', () => {
+    const { pending, ran } = queue()
+    expect(pending.time.fits()).toBe(1024)
+    ran([1], 200)
+    expect([pending.time.fits(), pending.time.fits(keyOf(1))]).toEqual([2, 2])
   })
 })

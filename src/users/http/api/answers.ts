@@ -53,8 +53,8 @@ export async function sendReceipt(exchange: Exchange, { proof, ...answered }: An
 
 /** Sends the answers to a signed batch. */
 export function sendAnswers(exchange: Exchange, { proof, ...answered }: AnsweredBatch): Promise<void> {
-  const { seq, answers, noProof } = answered
+  const { seq, answers, notRunFrom, noProof } = answered
   const receipts = proof && buildReceipts({ ...answered, proof })
   const spelled = answers.map((answer) => answer && { kind: answer.kind, ...toReceiptBytes(answer.payload) })
-  return exchange.sendJson(200, { seq, answers: spelled, receipts, noReceipts: noProof })
+  return exchange.sendJson(200, { seq, answers: spelled, notRunFrom, receipts, noReceipts: noProof })
 }

@@ -23,7 +23,12 @@ export function errorOfOutcome(outcome: Exclude<Outcome, Answered>, repeat: stri
   const { code, reason } = outcome
   if (outcome.status === 'refused') {
     const status = STATUS_OF_REFUSAL[code] ?? 503
-    return new HttpError(status, code, reason, status === 503 ? RETRY : {})
+    return new HttpError(
+      status,
+      code,
+      reason,
+      status === 503 ? { retryAfterMs: outcome.retryAfterMs ?? RETRY.retryAfterMs } : {}
+    )
   }
   const headers = outcome.seq === undefined ? {} : { 'HP-Ledger': outcome.seq }
   if (outcome.status === 'not_executed') {

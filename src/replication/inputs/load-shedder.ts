@@ -1,0 +1,90 @@
+/**
+ * Refuses signed requests while more work waits at this node than the network can do in a few seconds. A longer queue
+ * would add no throughput. It would only delay every answer, until requests expire after their users have waited in vain.
+ *
+ * - Each waiting batch is charged its expected time. Each pool of `CostBook` has a queue of its own, so slow requests
+ *   never get quick ones refused.
+ * - One address may fill only four fifths of a queue, and less when others wait too.
+ * - A refusal must not reorder a user's requests. A client may have sent later batches before it hears of the refusal,
+ *   so those are refused too.
+ *
+ * See "Load" in protocols/retries.md.
+ */
+import { BoundedMap } from '../../base/collections/index.js'
+import type { Input, PublicKey } from '../../model/index.js'
+import type { CostBook, Pool } from '../../users/cost-book.js'
+import type { LedgerTime } from '../../users/ledger-time.js'
+
+/** The part of a queue that a single address may fill. */
+const ORIGIN_SHARE = 0.8
+/** Half of the queue has drained by then, so the network does not run idle while its users back off. */
+const RETRY_AFTER_MS = 3000
+/** Charges are multiples of this power of two, so that their sums are exact and return to 0. */
+const STEP_MS = 1 / 1024
+const REFUSED_USERS = 65_536
+
+/** What a waiting batch has added to its queue. */
+export interface Charge {
+  pool: Pool
+  origin: string
+  ms: number
+}
+
+export type Admission = { charge: Charge } | { retryAfterMs: number }
+
+interface Queue {
+  ms: number
+  byOrigin: Map<string, number>
+}
+
+const createQueue = (): Queue => ({ ms: 0, byOrigin: new Map() })
+
+export class LoadShedder {
+  readonly #costs: Pick<CostBook, 'sustained'>
+  readonly #time: Pick<LedgerTime, 'queueMs'>
+  readonly #queues: Record<Pool, Queue> = { known: createQueue(), new: createQueue(), slow: createQueue() }
+  /** The earliest refused batch of each user. */
+  readonly #refused = new BoundedMap<PublicKey, { nonce: string; untilMs: number }>(REFUSED_USERS)
+
+  constructor(costs: Pick<CostBook, 'sustained'>, time: Pick<LedgerTime, 'queueMs'>) {
+    this.#costs = costs
+    this.#time = time
+  }
+
+  /** Charges a batch whose signature is valid, or refuses it. Each charge must be released. */
+  admit({ user, batch }: Pick<Input<'batch'>, 'user' | 'batch'>, origin: string): Admission {
+    const nowMs = performance.now()
+    const earlier = this.#refused.get(user)
+    if (earlier !== undefined && nowMs < earlier.untilMs && batch.nonce > earlier.nonce)
+      return { retryAfterMs: RETRY_AFTER_MS }
+    this.#refused.delete(user)
+
+    const { pool, ms } = this.#costs.sustained(user)
+    const queue = this.#queues[pool]
+    const roomMs = this.#time.queueMs
+    // The address may hold four times what is still free. Alone, it reaches that bound at four fifths of the room.
+    const ownMs = queue.byOrigin.get(origin) ?? 0
+    const leftMs = ORIGIN_SHARE * (roomMs - queue.ms + ownMs) - ownMs
+    if (leftMs < 1) {
+      this.#refused.set(user, { nonce: batch.nonce, untilMs: nowMs + RETRY_AFTER_MS })
+      return { retryAfterMs: RETRY_AFTER_MS }
+    }
+    // The cap keeps one huge batch from closing the queue to others.
+    const chargeMs = Math.min(ms * batch.requests, Math.max(leftMs, ms))
+    const charge = { pool, origin, ms: Math.round(chargeMs / STEP_MS) * STEP_MS }
+    this.#add(charge, 1)
+    return { charge }
+  }
+
+  release(charge: Charge): void {
+    this.#add(charge, -1)
+  }
+
+  #add({ pool, origin, ms }: Charge, sign: 1 | -1): void {
+    const queue = this.#queues[pool]
+    const ownMs = (queue.byOrigin.get(origin) ?? 0) + sign * ms
+    queue.ms += sign * ms
+    if (ownMs === 0) queue.byOrigin.delete(origin)
+    else queue.byOrigin.set(origin, ownMs)
+  }
+}

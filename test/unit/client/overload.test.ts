@@ -1,0 +1,118 @@
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { QuorumClient } from '../../../src/client/node.js'
+import { STOP_REASONS } from '../../../src/model/stop.js'
+import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.js'
+import { connect, PaperNodes, textsOf } from './paper-nodes.js'
+
+const OVERLOADED: Outcome = { status: 'refused', code: 'busy', reason: 'it is overloaded', retryAfterMs: 1 }
+const NOT_RUN = { kind: 'error', payload: Buffer.from(STOP_REASONS.full) } as const
+const numbers = (length: number): string[] => Array.from({ length }, (_, index) => String(index))
+
+/** Answers each request with its own text, up to `most` of a batch. */
+function echo(submission: Submission, most = Number.POSITIVE_INFINITY): Answered {
+  const texts = textsOf(submission)
+  const answers = texts.map((text, index) =>
+    index < most ? { kind: 'text' as const, payload: Buffer.from(text) } : NOT_RUN
+  )
+  return { status: 'answered', seq: 1, answers, ...(texts.length > most && { notRunFrom: most }) }
+}
+
+describe('many simultaneous calls', () => {
+  it('leave in growing steps while the node reports no cost', async () => {
+    const node = await new PaperNodes().start(echo, { fits: () => 1024 })
+    const client = await connect([node])
+    expect(await Promise.all(numbers(1000).map((text) => client.request(text)))).toEqual(numbers(1000))
+    expect(node.got.map((batch) => textsOf(batch).length)).toEqual([64, 936])
+  })
+
+  it('are signed only a few ledgers ahead once the node finds them slow', async () => {
+    let open = 0
+    let mostOpen = 0
+    const carry = async (submission: Submission) => {
+      mostOpen = Math.max(mostOpen, ++open)
+      await new Promise((resolve) => setTimeout(resolve, 20))
+      open--
+      return echo(submission)
+    }
+    const node = await new PaperNodes().start(carry, { fits: (user) => (user === undefined ? 1024 : 2) })
+    const client = await connect([node])
+    await Promise.all(numbers(100).map((text) => client.request(text)))
+    expect(node.got.flatMap(textsOf)).toEqual(numbers(100))
+    expect(new Set(node.got.slice(1).map((batch) => textsOf(batch).length))).toEqual(new Set([2]))
+    expect(mostOpen).toBeLessThanOrEqual(4)
+  })
+})
+
+describe('requests that a ledger had no time for', () => {
+  it('are sent again, before those that wait', async () => {
+    const ran: string[] = []
+    const carry = (submission: Submission) => {
+      ran.push(...textsOf(submission).slice(0, 30))
+      return echo(submission, 30)
+    }
+    const client = await connect([await new PaperNodes().start(carry, { fits: () => 1024 })])
+    expect(await Promise.all(numbers(100).map((text) => client.request(text)))).toEqual(numbers(100))
+    expect(ran).toEqual(numbers(100))
+  })
+
+  it('fail without effect if a later request may have run', async () => {
+    let noteLater = (): void => {}
+    const later = new Promise<void>((resolve) => {
+      noteLater = resolve
+    })
+    const carry = async (submission: Submission) => {
+      if (textsOf(submission)[0] === '0') await later
+      else noteLater()
+      return echo(submission, 1)
+    }
+    const client = await connect([await new PaperNodes().start(carry, { fits: () => 2 })])
+    const results = await Promise.all(numbers(3).map((text) => client.request(text).catch((error) => error)))
+    expect(results).toMatchObject(['0', { code: 'no_effect', retryAfterMs: 0 }, '2'])
+  })
+
+  it.each([
+    ['the program', (answered: Answered) => ({ ...answered, notRunFrom: undefined }), 'contract_error'],
+    [
+      'the node',
+      (answered: Answered) => ({ ...answered, notRunFrom: 0, answers: [answered.answers[0], answered.answers[0]] }),
+      '0'
+    ]
+  ])('are not sent again if only %s says so', async (_, forge, second) => {
+    const node = await new PaperNodes().start((each) => forge(echo(each, 1)) as Answered, { fits: () => 1024 })
+    const client = await connect([node])
+    const results = await Promise.all(numbers(2).map((text) => client.request(text).catch(({ code }) => code)))
+    expect([results, node.got.length]).toEqual([['0', second], 1])
+  })
+})
+
+describe('a request that an overloaded node refuses', () => {
+  it('says so if it expires meanwhile', async () => {
+    const replies: Outcome[] = [OVERLOADED, { status: 'not_executed', code: 'expired', reason: 'it expired' }]
+    const client = await connect([await new PaperNodes().start(() => replies.shift() as Outcome)])
+    const message = expect.stringContaining('overloaded')
+    await expect(client.request('a')).rejects.toMatchObject({ code: 'no_effect', retryAfterMs: 100, message })
+  })
+
+  it('is sent again by a QuorumClient, in the order of the calls', async () => {
+    const paper = new PaperNodes()
+    const startNode = async () => {
+      const taken: string[] = []
+      let offersOfFirst = 0
+      const node = await paper.start((submission) => {
+        if (textsOf(submission)[0] === '0') offersOfFirst++
+        if (offersOfFirst < 3) return OVERLOADED
+        taken.push(...textsOf(submission))
+        return echo(submission)
+      })
+      return { url: node.url, taken }
+    }
+    const nodes = [await startNode(), await startNode()]
+    const client = await QuorumClient.connect(
+      nodes.map(({ url }) => url),
+      { agree: 2 }
+    )
+    onTestFinished(() => client.close())
+    expect(await Promise.all(numbers(5).map((text) => client.request(text)))).toEqual(numbers(5))
+    expect(nodes.map(({ taken }) => taken)).toEqual([numbers(5), numbers(5)])
+  })
+})
