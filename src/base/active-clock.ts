@@ -11,8 +11,9 @@ const MAX_STEP_MS = 150
 
 let users = 0
 let timer: NodeJS.Timeout | null = null
-let tickedMs = performance.now()
-let activeMs = tickedMs
+/** The first start sets both. */
+let tickedMs = 0
+let activeMs = 0
 
 function read(nowMs: number): number {
   return activeMs + Math.min(Math.max(0, nowMs - tickedMs), MAX_STEP_MS)
