@@ -14,6 +14,7 @@ const PARTS = [
   'median',
   'frames',
   'ledger',
+  'jobs',
   'execution',
   'interfaces'
 ]

@@ -70,7 +70,7 @@ export interface ExecutionStatus {
   /** Why it failed, in words. */
   reason: string | null
   durationMs: number
-  /** Present if it succeeded although `onLedger` failed, or the migrations do not fit the state. */
+  /** Present if it succeeded although a job or `onLedger` failed, or the migrations do not fit the state. */
   faults?: ProgramFault[]
 }
 

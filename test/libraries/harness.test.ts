@@ -6,6 +6,7 @@ import { PACKAGE_DIR } from '../../src/base/package.js'
 import { renderLibraries } from '../../src/cli/project/libraries.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { needsLanguage } from '../helpers/projects.js'
+import { readSample } from '../helpers/samples.js'
 
 const project = await makeTempDir()
 cpSync(join(PACKAGE_DIR, 'test/fixtures/harness'), join(project, 'bin'), { recursive: true })
@@ -48,6 +49,26 @@ describe('the test harness for Node.js', () => {
     await network.advance(1)
     expect(network.events).toEqual([{ topic: 'alarm', value: 1060 }])
     await expect(network.advance(-1)).rejects.toThrow('never goes back')
+  })
+
+  it("moves the clock to a job of the manual's contract, and rejects if one fails", async () => {
+    const sample = await readSample('docs/jobs.md', 'Schedule a job')
+    const network = await startNetwork(write('bin/jobs.mjs', sample), { time: 0, validators: 2 })
+    for (const message of ['bill 7', 'bill 8', 'pay 8']) await network.user('north').request(message)
+    await network.advanceToJob('remind/7')
+    expect([network.time, network.events]).toEqual([30 * 86_400, [{ topic: 'overdue', value: '7' }]])
+    expect(await network.inspect(({ state }) => state.get('closed until'))).toBe(29 * 86_400 + 7200)
+    await expect(network.advanceToJob('remind/8')).rejects.toThrow('no job remind/8 is scheduled')
+    await network.deploy(write('bin/no-jobs.mjs', sample.replace('nightly:', 'other:')))
+    await expect(network.advanceToJob('nightly')).rejects.toThrow(/the job nightly has failed.*no function/)
+  })
+
+  it('shows the users of a private event', async () => {
+    const source =
+      "import { serve } from './hp-contract.mjs'\nserve(({ user }, ledger) => ledger.emitTo(user, 'a', 'b c'))"
+    const network = await startNetwork(write('bin/private.mjs', source))
+    await network.user('ada').request('')
+    expect(network.events).toEqual([{ topic: 'a', value: 'b c', users: [network.user('ada').key] }])
   })
 
   it('rejects if onLedger throws an error, but not for a refusal', async () => {
@@ -132,6 +153,6 @@ describe('the test harness for Node.js', () => {
 
 it('the test harness for Python passes its tests', needsLanguage('python'), () => {
   const { status, stderr } = spawnSync('python3', ['-B', '-m', 'unittest', 'bin/test_harness.py'], { cwd: project })
-  expect(String(stderr)).toMatch(/Ran 8 tests.*OK/s)
+  expect(String(stderr)).toMatch(/Ran 9 tests.*OK/s)
   expect(status).toBe(0)
 })

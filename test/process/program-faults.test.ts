@@ -1,9 +1,10 @@
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { callCli } from '../helpers/call-cli.js'
 import { runCli } from '../helpers/cli.js'
 import { Cluster } from '../helpers/cluster.js'
+import { waitUntil } from '../helpers/wait.js'
 
 const cluster = await Cluster.start({ contract: 'echo.sh', nodes: 1 })
 const { dir } = cluster.node(0)
@@ -30,6 +31,20 @@ it('the dry run, the deploy, status and doctor name a failing onLedger and an ed
   writeContract(SOUND)
   await deploy()
   expect((await callCli(['status', dir])).stdout).not.toMatch(/onLedger|migration/)
+})
+
+it('status names a failed job across a crash, and jobs run without a request', async () => {
+  const schedule = "(ledger) => { for (const kind of ['good', 'bad']) ledger.schedule(kind, { at: ledger.time + 1 }) }"
+  const good = "good: (_, { state }) => state.set('runs', state.get('runs', 0) + 1)"
+  writeContract(`${SOUND.slice(0, -1)}, ${schedule}], jobs: { ${good}, bad() { throw new Error('no bell') } }`)
+  expect(await deploy()).toMatchObject({ code: 0 })
+  const isNamed = async () => (await callCli(['status', dir])).stdout.includes('the job bad has failed')
+  await waitUntil('the warning', isNamed)
+  await cluster.node(0).kill()
+  await cluster.node(0).start()
+  await waitUntil('the warning after the crash', isNamed)
+  await cluster.node(0).stop()
+  expect(readFileSync(join(dir, 'state/kv.tree/root'), 'utf8')).toContain('runs\t1\n')
 })
 
 it('`dev --once` fails if onLedger throws an error', async () => {

@@ -43,6 +43,7 @@ const LIBRARIES: Record<string, Library> = {
         'Serve requests': ['serve', 'ServeOptions', 'Handler', 'Request', 'Refusal', 'Ledger'],
         'Keep data': ['State', 'RangeOptions', 'Range', 'Database', 'Statement'],
         'Take and serve files': ['UploadedFile', 'Files', 'FileAnswer'],
+        'Schedule jobs': ['Schedule', 'Job'],
         'Talk to the other nodes': ['PartyLine'],
         'Stay within limits': ['limits'],
         'Test a contract': ['startNetwork', 'TestOptions', 'TestNetwork', 'TestUser', 'TestValidator']
@@ -60,6 +61,7 @@ const LIBRARIES: Record<string, Library> = {
           'Serve requests': ['serve', 'Request', 'Refusal', 'Ledger'],
           'Keep data': ['State'],
           'Take and serve files': ['Files', 'FileAnswer'],
+          'Schedule jobs': ['Job'],
           'Talk to the other nodes': ['PartyLine'],
           'Stay within limits': ['Limits']
         }),
@@ -80,6 +82,7 @@ const LIBRARIES: Record<string, Library> = {
       describeDeclarations('go', readGo(read('dist/sdk/hp.go')), {
         'Serve requests': ['Serve', 'ServeWith', 'Options', 'Handler', 'Request', 'Refusal', 'Ledger'],
         'Keep data': ['State', 'Range', 'Entry'],
+        'Schedule jobs': ['Job'],
         'Talk to the other nodes': ['PartyLine', 'PartyMessage'],
         'Stay within limits': ['Variables']
       })

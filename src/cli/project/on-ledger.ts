@@ -2,7 +2,8 @@ import type { Cluster } from '../devnet/cluster.js'
 import { CliError } from '../errors.js'
 
 /**
- * Fails `dev --once` if the contract's `onLedger` hook threw an error in the last ledger. No answer would show that.
+ * Fails `dev --once` if the contract's `onLedger` hook threw an error in the last ledger, or if a job has failed. No
+ * answer would show that.
  */
 export async function refuseFailedOnLedger({ nodes }: Cluster): Promise<void> {
   for (const node of nodes) {

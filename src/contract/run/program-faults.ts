@@ -1,7 +1,8 @@
 /**
- * Finds the faults that a contract library only prints and survives: a failed `onLedger`, and migrations that no longer
- * fit the state. They are read from standard error, so that they change no agreed result, and so that programs with the
- * library of an older release are covered too. The libraries print these lines last, which puts them into the log's tail.
+ * Finds the faults that a contract library only prints and survives: a failed job or `onLedger`, and migrations that no
+ * longer fit the state. They are read from standard error, so that they change no agreed result, and so that programs
+ * with the library of an older release are covered too. The libraries print these lines last, which puts them into the
+ * log's tail.
  *
  * Users' text gets into the log too, in an error or because the program prints it. So a library begins each such line
  * with the ledger's hash. That hash covers the ledger's inputs, and no user can know it when writing one.
@@ -14,6 +15,7 @@ const UNEXPECTED = 'the contract failed on this request'
 const ON_LEDGER = /^(onLedger|on_ledger|OnLedger) is undone: (.{0,300})/m
 /** The libraries up to release 0.4 name no ledger. So only this fixed text counts, and only as the very last line. */
 const OLD_ON_LEDGER = new RegExp(`(?:^|\\n)(onLedger|on_ledger|OnLedger): ${UNEXPECTED}\\n$`)
+const JOB = /^job [\w./:-]{1,200} has failed(?:, as have others)?, and is tried again every minute$/m
 const EDITED = /^migration (\d{1,9}) has changed since it ran\b/m
 const UNLISTED = /^migration (\d{1,9}) has run, but this program does not list it\b/m
 const HASH_DIGITS = 16
@@ -36,6 +38,13 @@ export function findProgramFaults(printed: string, ledger: Hash): ProgramFault[]
       kind: 'refusal',
       found: `${name} has ended with a refusal (${refusal.replace(/\p{Cc}/gu, ' ')}), so its changes are undone`,
       remedy: 'if that is not intended, correct the program'
+    })
+  const [job] = JOB.exec(reported) ?? []
+  if (job !== undefined)
+    faults.push({
+      kind: 'error',
+      found: `the ${job}`,
+      remedy: 'correct the program, or let it unschedule the job; a node keeps the error in log/contract.stderr.log'
     })
   const [, edited] = EDITED.exec(reported) ?? []
   if (edited !== undefined)

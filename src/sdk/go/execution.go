@@ -1,6 +1,6 @@
-// This file runs the contract's handler for one ledger or read: the migrations, each user's messages in the agreed
-// order, and OnLedger. It also reports each request to the node before it runs, and logs the stacks of an execution
-// that hangs.
+// This file runs the contract's handler for one ledger or read: the migrations, the due jobs, each user's messages
+// in the agreed order, and OnLedger. It also reports each request to the node before it runs, and logs the stacks of an
+// execution that hangs.
 
 package hp
 
@@ -60,6 +60,9 @@ type Options struct {
 	// Migrations set up or change your data. Each runs once, before the requests of the first ledger whose program lists it.
 	// Add new ones at the end, and never remove one. If a migration fails, the whole ledger fails.
 	Migrations []func(ledger *Ledger) error
+	// Jobs has the functions of the jobs that Ledger.Schedule names. Due jobs run before a ledger's requests. If one fails,
+	// its changes are undone, and it is tried again every minute.
+	Jobs map[string]func(job Job, ledger *Ledger) error
 }
 
 // Serve runs the contract: it calls handle for each message in the agreed order, and sends its result as the answer. In a
@@ -120,8 +123,8 @@ func (m *marks) write(kind byte) {
 
 func newLedger(given facts, users []string, store *tree, party *line, raw bool) *Ledger {
 	l := &Ledger{Time: time.Unix(given.Time, 0).UTC(), Hash: given.Lcl, UNL: given.UNL, Node: given.Pubkey, Users: users}
-	l.State = &State{readOnly: given.ReadOnly, tree: store, files: listKeyFiles()}
-	l.State.changes, l.State.undo, l.State.unsortedKeys = map[string]string{}, map[string]*string{}, map[string]bool{}
+	l.State = newState(given.ReadOnly, store, listKeyFiles())
+	l.jobs = jobs{now: given.Time, readOnly: given.ReadOnly}
 	l.Party = &PartyLine{isRead: given.ReadOnly, line: party, marks: &given.marks, own: given.Pubkey, unl: map[string]bool{}, inbox: map[string][]*PartyMessage{}}
 	l.raw, l.mayEmit, l.outputs = raw, given.Events != nil, map[string][]byte{}
 	l.mayEmitTo = given.PrivateEvents
@@ -197,10 +200,14 @@ func watch(budgetMs int) func() {
 // execute serves all requests and saves the state.
 func (l *Ledger) execute(inputOf func(user string) string, handle Handler, options Options) {
 	defer watch(l.Party.marks.Budget)()
+	l.jobs.functions = options.Jobs
 	if !l.migrate(options.Migrations) {
 		handle = func(*Request, *Ledger) (any, error) {
 			return nil, Refusal("the state is not migrated yet: read again after the next ledger")
 		}
+	}
+	if !l.State.readOnly {
+		l.jobs.runDue(l)
 	}
 	users := append([]string{}, l.Users...)
 	for _, place := range l.order {
@@ -220,4 +227,5 @@ func (l *Ledger) execute(inputOf func(user string) string, handle Handler, optio
 		}
 	}
 	l.State.save()
+	l.jobs.finish(l.Hash)
 }

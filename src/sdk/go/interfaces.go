@@ -15,7 +15,7 @@ import (
 )
 
 func serveOnce(given facts, npl [2]uintptr, users map[string][2]uintptr, handle Handler, options Options) {
-	l := newLedger(given, sortedKeys(users), &tree{cache: map[string]*node{}}, lineOfDescriptors(npl), options.Raw)
+	l := newLedger(given, sortedKeys(users), newTree(treeDir), lineOfDescriptors(npl), options.Raw)
 	l.execute(func(user string) string {
 		return string(must(io.ReadAll(os.NewFile(users[user][0], "input"))))
 	}, handle, options)
@@ -50,7 +50,7 @@ func serveResident(fds [2]uintptr, handle Handler, options Options) {
 		fmt.Fprintf(target, "party - %d\n%s", len(message), message)
 		check(target.Flush())
 	}}
-	store, inputs, seen := &tree{cache: map[string]*node{}}, map[string]string{}, ""
+	store, inputs, seen := newTree(treeDir), map[string]string{}, ""
 	for next := range frames {
 		if next.kind == "input" {
 			inputs[next.key] = next.body

@@ -30,6 +30,7 @@ type Ledger struct {
 	draws, outputBytes, eventCount int
 	events                         []byte
 	order                          []int
+	jobs                           jobs
 	// Outputs are held back, so that a failed request can put back what they were before it.
 	outputs, before map[string][]byte
 }
@@ -139,6 +140,7 @@ func (l *Ledger) transact(work func()) (failure error) {
 			failure, l.outputBytes, l.events, l.eventCount = refusal, outputBytes, events, eventCount
 		}
 		l.State.endRequest(failure == nil)
+		l.jobs.endRequest(failure == nil)
 	}()
 	work()
 	return nil

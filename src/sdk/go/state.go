@@ -27,6 +27,10 @@ type State struct {
 	unsortedKeys map[string]bool
 }
 
+func newState(readOnly bool, store *tree, files *keyFiles) *State {
+	return &State{readOnly: readOnly, tree: store, files: files, changes: map[string]string{}, undo: map[string]*string{}, unsortedKeys: map[string]bool{}}
+}
+
 // Get reads a value into target, as Request.JSON does. It returns false and leaves target alone if the key is missing.
 func (s *State) Get(key string, target any) bool {
 	s.checkInTime("State.Get")

@@ -59,15 +59,15 @@ type node struct {
 	cachedBytes     int
 }
 
-func damaged(name string) string {
-	return treeDir + name + " is damaged: it is cut short, or is no file of the store"
+func damaged(path string) string {
+	return path + " is damaged: it is cut short, or is no file of the store"
 }
 
-func parseNode(name, text string) *node {
+func parseNode(path, text string) *node {
 	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 	count, err := strconv.ParseUint(lines[0], 10, 31)
 	if err != nil || int(count) >= len(lines) || !strings.HasSuffix(text, "\n") {
-		panic(damaged(name))
+		panic(damaged(path))
 	}
 	return &node{children: lines[1 : 1+count], lines: lines[1+count:]}
 }
@@ -133,6 +133,7 @@ const (
 
 // tree is a B-epsilon tree of small files: changes wait in inner nodes, and move down in batches.
 type tree struct {
+	dir string
 	// Only the root's file ever changes, and no name is used twice. So the cache stays true from ledger to ledger.
 	cache                        map[string]*node
 	cachedBytes, loads, nextName int
@@ -142,13 +143,15 @@ type tree struct {
 
 var headOfRoot = regexp.MustCompile(`^kv\d+ `)
 
-func readRoot() string {
-	if isThere(treeDir + "root") {
-		return string(must(os.ReadFile(treeDir + "root")))
+func newTree(dir string) *tree { return &tree{dir: dir, cache: map[string]*node{}} }
+
+func (t *tree) readRoot() string {
+	if isThere(t.dir + "root") {
+		return string(must(os.ReadFile(t.dir + "root")))
 	}
-	for _, entry := range listIfThere(treeDir) {
+	for _, entry := range listIfThere(t.dir) {
 		if strings.Trim(entry.Name(), "0123456789") == "" {
-			panic(treeDir + "root is missing, although the store has other files")
+			panic(t.dir + "root is missing, although the store has other files")
 		}
 	}
 	return "kv1 1\n0\n"
@@ -156,17 +159,17 @@ func readRoot() string {
 
 func (t *tree) getRoot() *node {
 	if t.root == nil {
-		head, text, _ := strings.Cut(readRoot(), "\n")
+		head, text, _ := strings.Cut(t.readRoot(), "\n")
 		// The library for Node.js begins the second format. A store keeps the one that it has.
 		format, next, _ := strings.Cut(head, " ")
 		if headOfRoot.MatchString(head) && format != "kv1" && format != "kv2" {
-			panic(treeDir + "root has a later format: use a newer library")
+			panic(t.dir + "root has a later format: use a newer library")
 		}
 		nextName, err := strconv.Atoi(next)
 		if err != nil || !headOfRoot.MatchString(head) {
-			panic(damaged("root"))
+			panic(damaged(t.dir + "root"))
 		}
-		t.format, t.nextName, t.root = format, nextName, parseNode("root", text)
+		t.format, t.nextName, t.root = format, nextName, parseNode(t.dir+"root", text)
 	}
 	return t.root
 }
@@ -219,14 +222,14 @@ func (t *tree) apply(lines []string) {
 	if len(changes) == 0 {
 		return
 	}
-	check(os.MkdirAll(treeDir, 0o755))
+	check(os.MkdirAll(t.dir, 0o755))
 	nodes := t.update(t.getRoot(), changes)
 	for len(nodes) > 1 {
 		nodes = (&node{children: t.store(nodes, "\t")}).split()
 	}
 	t.root = append(nodes, &node{})[0]
 	// ext4 writes a file to the disk immediately if it was truncated to zero, so the old text is overwritten instead.
-	file := must(os.OpenFile(treeDir+"root", os.O_WRONLY|os.O_CREATE, 0o644))
+	file := must(os.OpenFile(t.dir+"root", os.O_WRONLY|os.O_CREATE, 0o644))
 	check(file.Truncate(int64(must(fmt.Fprintf(file, "%s %d\n%s", t.format, t.nextName, t.root.format())))))
 	check(file.Close())
 }
@@ -246,7 +249,7 @@ func (t *tree) update(old *node, changes []string) []*node {
 		start, name, _ := strings.Cut(part.children[0], "\t")
 		nodes := t.update(t.load(part.children[0]), part.lines)
 		t.forget(name)
-		check(os.Remove(treeDir + name))
+		check(os.Remove(t.dir + name))
 		excess -= bytesOf(part.lines)
 		part.children, part.lines = t.store(nodes, start+"\t"), nil
 	}
@@ -262,7 +265,7 @@ func (t *tree) store(nodes []*node, start string) (children []string) {
 	for index, n := range nodes {
 		name, text := strconv.Itoa(t.nextName), n.format()
 		t.nextName++
-		check(os.WriteFile(treeDir+name, []byte(text), 0o644))
+		check(os.WriteFile(t.dir+name, []byte(text), 0o644))
 		// Lines that are cut from this text keep no older text in memory.
 		t.remember(name, text)
 		if index > 0 {
@@ -281,16 +284,16 @@ func (t *tree) load(child string) *node {
 	// A process that only reads is not told which files the ledgers have replaced.
 	if t.loads++; t.loads%loadsPerSweep == 0 {
 		for old := range t.cache {
-			if _, err := os.Stat(treeDir + old); err != nil {
+			if _, err := os.Stat(t.dir + old); err != nil {
 				t.forget(old)
 			}
 		}
 	}
-	return t.remember(strings.Clone(name), string(must(os.ReadFile(treeDir+name))))
+	return t.remember(strings.Clone(name), string(must(os.ReadFile(t.dir+name))))
 }
 
 func (t *tree) remember(name, text string) *node {
-	n := parseNode(name, text)
+	n := parseNode(t.dir+name, text)
 	n.cachedBytes = len(text) + lineOverhead*len(n.lines)
 	for old := range t.cache {
 		if t.cachedBytes+n.cachedBytes <= cacheBytes {

@@ -19,6 +19,8 @@ export const limits = {
   eventBytes: 65_536,
   /** The most bytes of all events in a ledger: 4 MiB. */
   allEventBytes: 4 * 1024 * 1024,
+  /** The most scheduled jobs that one ledger runs: 1,000. The rest wait for the next ledgers. */
+  jobs: 1000,
   /** The most messages that one node sends on the party line in a ledger: 4,096. */
   partyMessages: 4096,
   /** The most bytes of one message on the party line: 128 KiB. */
@@ -123,6 +125,32 @@ export interface Ledger {
    * count towards the event's size, with 65 bytes each.
    */
   emitTo(users: string | readonly string[], topic: string, value?: unknown): void
+  /**
+   * Makes a job run at a time, or at an interval. The name, up to its first slash, chooses the function in the option `jobs`.
+   * It has the characters of a topic, and replaces a job of the same name. A request that fails schedules nothing.
+   */
+  schedule(name: string, when: Schedule): void
+  /** Removes a job, if it is scheduled. */
+  unschedule(name: string): void
+}
+
+/** When a job runs. Give either field, or both. */
+export interface Schedule {
+  /** A time in whole seconds since 1970, like `ledger.time`. */
+  at?: number
+  /**
+   * An interval of at least 60 seconds. The job runs at each of `at`, `at + every` and so on that lies after `ledger.time`.
+   * `at` is then 0 by default, so 86,400 means midnight UTC.
+   */
+  every?: number
+}
+
+/** One run of a scheduled job. */
+export interface Job {
+  /** What follows the first slash in the job's name: `7` for `remind/7`. It may be empty. */
+  id: string
+  /** The time for which this run was scheduled. `ledger.time` may be later. */
+  time: number
 }
 
 /**
@@ -140,6 +168,11 @@ export interface ServeOptions {
   raw?: boolean
   /** Runs after the requests of each execution, even if there were none. If it throws, its changes are undone. */
   onLedger?: (ledger: Ledger) => unknown
+  /**
+   * The functions of the jobs that `ledger.schedule` names. Due jobs run before a ledger's requests. If one throws, its changes
+   * are undone, and it is tried again every minute.
+   */
+  jobs?: Record<string, (job: Job, ledger: Ledger) => unknown>
   /**
    * Returns true to allow an upload. It is asked before the first byte is stored, and again before the handler gets the
    * message with the whole file. Without it, the contract takes no uploads.

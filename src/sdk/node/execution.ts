@@ -1,7 +1,7 @@
 /**
  * The core of the contract library: runs the contract's handler for one ledger, or for one read.
  *
- * A ledger runs the pending migrations, then each user's messages in the agreed order, then `onLedger`, and finally
+ * A ledger runs the pending migrations, then the due jobs, then each user's messages in the agreed order, then `onLedger`, and finally
  * saves the state. A read answers a message on one node and changes nothing.
  *
  * Each request is atomic. If its handler throws, its changes to the key-value state, the database, the files, the
@@ -20,6 +20,7 @@ import { FileDisk } from './file-disk.js'
 import { encodeFileOfRead, openPartQuestion } from './file-parts.js'
 import { FileStore } from './files.js'
 import { encode, type Message, splitMessages } from './framing.js'
+import { Jobs } from './jobs.js'
 import { type BudgetFacts, marks } from './marks.js'
 import { checkMigrations } from './migration-sums.js'
 import { Outputs, SHARE } from './outputs.js'
@@ -63,6 +64,8 @@ export interface Job {
   cache?: Cache | undefined
   /** Tells the test harness that `onLedger` has thrown something other than a refusal. */
   onLedgerError?: (error: unknown) => void
+  /** Tells the test harness that a scheduled job has failed. */
+  onJobError?: (name: string, error: unknown) => void
 }
 
 export interface Contract extends ServeOptions {
@@ -105,6 +108,7 @@ export class Execution {
   readonly #fileDisk: FileDisk
   readonly #uploads: Uploads
   readonly #party: Party
+  readonly #jobs: Jobs
   readonly #ledger: Ledger
   #request: object | null = null
 
@@ -126,6 +130,7 @@ export class Execution {
     this.#fileDisk = new FileDisk(this.#readOnly)
     const files = new FileStore(this.#fileDisk, checkInTime)
     this.#uploads = new Uploads(this.#fileDisk, files, Number(facts.time))
+    this.#jobs = new Jobs(Number(facts.time), this.#readOnly, contract.jobs)
     const addEvent = (line: string): void => {
       if (!this.#outputs.addEvent(line)) throw new Refusal('too many events in one ledger')
     }
@@ -161,6 +166,14 @@ export class Execution {
         if (facts.privateEvents !== true) throw new Refusal('private events need wire version 8: update all validators')
         const readers = encodeReaders(users)
         if (readers !== null) addEvent(encodeEvent(topic, value, readers))
+      },
+      schedule: (name, when) => {
+        checkInTime('ledger.schedule')
+        this.#jobs.schedule(name, when)
+      },
+      unschedule: (name) => {
+        checkInTime('ledger.unschedule')
+        this.#jobs.unschedule(name)
       }
     }
     Object.defineProperty(ledger, TRANSACTION, { value: transaction })
@@ -177,6 +190,7 @@ export class Execution {
     const { facts, users, cache = {} } = this.#job
     const isMigrated = await this.#migrate(cache)
     const warnings = this.#readOnly ? [] : checkMigrations(this.#contract.migrations ?? [], cache.migrations)
+    if (!this.#readOnly) await this.#runJobs()
     for (const place of facts.order ?? users.keys()) await this.#serveUser(users[place] as string, place, isMigrated)
     marks.endRequests()
     const { onLedger } = this.#contract
@@ -184,11 +198,13 @@ export class Execution {
       const refusal = await this.#transact(() => onLedger?.(this.#ledger))
       if (refusal !== null) warnings.push(`onLedger is undone: ${refusal.message}`)
       if (refusal?.message === UNEXPECTED) this.#job.onLedgerError?.(refusal.cause)
+      warnings.push(...this.#jobs.warnings())
       // The node reads only the end of what was printed. The hash tells these lines from any that a user has written.
       for (const warning of warnings) console.error(`ledger ${facts.lcl.slice(0, 16)}: ${warning}`)
       if (this.#contract.mayUpload !== undefined) this.#uploads.dropAbandoned()
       this.#fileDisk.save()
       this.#state.save()
+      this.#jobs.save()
     }
     this.#transaction.commit(this.#job.leaveToNode)
     return this.#outputs.byUser()
@@ -215,6 +231,16 @@ export class Execution {
     })
     fs.writeFileSync(MIGRATIONS, `${migrations.length}\n`)
     return true
+  }
+
+  #runJobs(): Promise<void> {
+    return this.#jobs.runDue(
+      (work) => this.#transact(() => work(this.#ledger)),
+      (name, refusal) => {
+        console.error(`job ${name} is undone: ${refusal.message}`)
+        this.#job.onJobError?.(name, refusal.cause ?? refusal)
+      }
+    )
   }
 
   async #serveUser(user: string, place: number, isMigrated: boolean): Promise<void> {
@@ -283,6 +309,7 @@ export class Execution {
     }
     this.#request = null
     this.#state.endRequest(refusal === null)
+    this.#jobs.endRequest(refusal === null)
     this.#fileDisk.endRequest(refusal === null)
     this.#transaction.endRequest(refusal === null)
     return refusal

@@ -20,8 +20,8 @@ export class KeyFiles {
   readonly keys: string[]
   readonly #names = new Map<string, string>()
 
-  constructor() {
-    for (const name of listIfThere(DIR).sort()) {
+  constructor(names = listIfThere(DIR)) {
+    for (const name of names.sort()) {
       if (!name.endsWith('.json')) continue
       const escaped = toBytes(name.slice(0, -'.json'.length))
       const key = escaped.replace(/%([0-7][0-9A-F])/g, (_, hex: string) =>

@@ -11,8 +11,6 @@ import { fs } from './builtins.js'
 import { bisect, bytesOf, keyOfLine, merge } from './lines.js'
 import { listIfThere, readIfThere } from './state-files.js'
 
-const DIR = 'state/kv.tree'
-const ROOT = `${DIR}/root`
 const FORMAT = 'kv1'
 /** The store has this format from its first bigint or Buffer on. Older libraries would alter those, and so must refuse it. */
 const TYPED_FORMAT = 'kv2'
@@ -83,6 +81,8 @@ function splitInner({ children, lines }: Node): Node[] {
 }
 
 export class Tree {
+  readonly #dir: string
+  readonly #rootPath: string
   /** Only the root's file ever changes, and no name is used twice. So these stay true from ledger to ledger. */
   readonly #cache = new Map<string, { node: Node; bytes: number }>()
   #cachedBytes = 0
@@ -90,6 +90,11 @@ export class Tree {
   #root: Node | undefined
   #nextName = 1
   #format = FORMAT
+
+  constructor(dir = 'state/kv.tree') {
+    this.#dir = dir
+    this.#rootPath = `${dir}/root`
+  }
 
   /** Another process may have changed the tree. */
   refresh(): void {
@@ -123,14 +128,14 @@ export class Tree {
   apply(lines: string[]): void {
     const changes = lines.flatMap((line) => (line.endsWith('\t') ? this.#markOf(line) : line))
     if (changes.length === 0) return
-    fs.mkdirSync(DIR, { recursive: true })
+    fs.mkdirSync(this.#dir, { recursive: true })
     let nodes = this.#update(this.#getRoot(), changes)
     while (nodes.length > 1) nodes = splitInner({ children: this.#store(nodes, '\t'), lines: [] })
     this.#root = nodes[0] ?? { children: [], lines: [] }
     if (changes.some((line) => line.includes('\r'))) this.#format = TYPED_FORMAT
     const text = `${this.#format} ${this.#nextName}\n${format(this.#root)}`
     // ext4 writes a file to the disk immediately if it was truncated to zero, so the old text is overwritten instead.
-    const fd = fs.openSync(ROOT, fs.constants.O_WRONLY | fs.constants.O_CREAT, 0o644)
+    const fd = fs.openSync(this.#rootPath, fs.constants.O_WRONLY | fs.constants.O_CREAT, 0o644)
     fs.writeFileSync(fd, text, 'latin1')
     fs.ftruncateSync(fd, text.length)
     fs.closeSync(fd)
@@ -158,7 +163,7 @@ export class Tree {
         const child = part.children[0] as string
         const nodes = this.#update(this.#load(child), part.lines)
         this.#forget(nameOf(child))
-        fs.unlinkSync(`${DIR}/${nameOf(child)}`)
+        fs.unlinkSync(`${this.#dir}/${nameOf(child)}`)
         part.children = this.#store(nodes, keyOfLine(child))
         part.lines = []
         excess -= part.bytes
@@ -175,7 +180,7 @@ export class Tree {
     return nodes.map((node, index) => {
       const name = `${this.#nextName++}`
       const text = format(node)
-      fs.writeFileSync(`${DIR}/${name}`, text, 'latin1')
+      fs.writeFileSync(`${this.#dir}/${name}`, text, 'latin1')
       this.#remember(name, node, text.length)
       return (index === 0 ? start : keyOfLine((node.children[0] ?? node.lines[0]) as string)) + name
     })
@@ -183,18 +188,18 @@ export class Tree {
 
   #getRoot(): Node {
     if (this.#root !== undefined) return this.#root
-    const stored = readIfThere(ROOT)
-    if (stored === null && listIfThere(DIR).some((name) => /^\d+$/.test(name)))
-      throw new Error(`${ROOT} is missing, although the store has other files`)
+    const stored = readIfThere(this.#rootPath)
+    if (stored === null && listIfThere(this.#dir).some((name) => /^\d+$/.test(name)))
+      throw new Error(`${this.#rootPath} is missing, although the store has other files`)
     const text = stored ?? `${FORMAT} 1\n0\n`
     const [head = ''] = text.split('\n', 1)
-    if (!/^kv\d+ /.test(head)) throw damaged(ROOT)
+    if (!/^kv\d+ /.test(head)) throw damaged(this.#rootPath)
     this.#format = head.slice(0, head.indexOf(' '))
     if (this.#format !== FORMAT && this.#format !== TYPED_FORMAT)
-      throw new Error(`${ROOT} has a later format: use a newer library`)
-    if (!/^kv\d+ \d+$/.test(head)) throw damaged(ROOT)
+      throw new Error(`${this.#rootPath} has a later format: use a newer library`)
+    if (!/^kv\d+ \d+$/.test(head)) throw damaged(this.#rootPath)
     this.#nextName = Number(head.slice(FORMAT.length))
-    this.#root = parse(ROOT, text.slice(head.length + 1))
+    this.#root = parse(this.#rootPath, text.slice(head.length + 1))
     return this.#root
   }
 
@@ -204,10 +209,10 @@ export class Tree {
     if (cached !== undefined) return cached.node
     // A process that only reads is not told which files the ledgers have replaced.
     if (++this.#loads % LOADS_PER_SWEEP === 0) {
-      for (const old of this.#cache.keys()) if (!fs.existsSync(`${DIR}/${old}`)) this.#forget(old)
+      for (const old of this.#cache.keys()) if (!fs.existsSync(`${this.#dir}/${old}`)) this.#forget(old)
     }
-    const text = fs.readFileSync(`${DIR}/${name}`, 'latin1')
-    const node = parse(`${DIR}/${name}`, text)
+    const text = fs.readFileSync(`${this.#dir}/${name}`, 'latin1')
+    const node = parse(`${this.#dir}/${name}`, text)
     this.#remember(name, node, text.length)
     return node
   }

@@ -6,9 +6,10 @@ docs/contracts.md of hp-p2p is the manual, and protocols/messages.md has the for
 """
 
 from .file_answer import FileAnswer
+from .jobs import Job
 from .ledger import Ledger
 from .limits import Limits, Refusal
 from .request import Request
 from .serving import serve
 
-__all__ = ["FileAnswer", "Ledger", "Limits", "Refusal", "Request", "serve"]
+__all__ = ["FileAnswer", "Job", "Ledger", "Limits", "Refusal", "Request", "serve"]

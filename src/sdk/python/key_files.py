@@ -22,9 +22,9 @@ class _KeyFiles:
     # Stands for a file that is not JSON in UTF-8. It is no JSON either, so `get` names the key. Such a file is not moved.
     UNREADABLE = b"?"
 
-    def __init__(self) -> None:
+    def __init__(self, names: list[bytes] | None = None) -> None:
         self.names: dict[bytes, bytes] = {}
-        for name in sorted(_list_if_there(self.DIR)):
+        for name in sorted(_list_if_there(self.DIR) if names is None else names):
             if name.endswith(b".json"):
                 key = re.sub(rb"%([0-7][0-9A-F])", lambda match: bytes([int(match[1], 16)]), name[: -len(".json")])
                 self.names[_stored_key_of(key)] = name

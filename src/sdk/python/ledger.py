@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Sequence
 from .file_answer import FileAnswer, _encode_file_of_read, _open_part_question
 from .files import Files, _FileDisk
 from .framing import _encode, _encode_event, _encode_readers, _split_messages
+from .jobs import Job, _Jobs
 from .limits import Limits, Refusal
 from .lines import _Channel, _DescriptorLine
 from .marks import _Marks
@@ -53,6 +54,7 @@ class Ledger:
         self._file_disk = _FileDisk(self._read_only)
         self.files: Files = Files(self._file_disk, self._check_in_time)  # The files that users have uploaded.
         self._uploads = _Uploads(self._file_disk, self.files, self.time)
+        self._jobs = _Jobs(self.time, self._read_only)
         self._raw = raw
         self._order: list[int] | range = facts.get("order", range(len(users)))
         self._transaction = _Transaction(self._read_only, self.time, self._check_in_time, cache)
@@ -121,6 +123,31 @@ class Ledger:
         if readers := _encode_readers(users):
             self._add_event(_encode_event(topic, value, readers))
 
+    def schedule(self, name: str, *, at: int | None = None, every: int | None = None) -> None:
+        """Makes a job run at a time, or at an interval. A request that fails schedules nothing.
+
+        The name, up to its first slash, chooses the function in the option `jobs`. It has the characters of a topic, and
+        replaces a job of the same name.
+
+        `at` is a time in whole seconds since 1970, like `time`. With an interval `every` of at least 60 seconds, the job runs
+        at each of `at`, `at + every` and so on that lies after `time`. `at` is then 0 by default, so 86400 means midnight UTC.
+        """
+        self._check_in_time("ledger.schedule")
+        self._jobs.schedule(name, at, every)
+
+    def unschedule(self, name: str) -> None:
+        """Removes a job, if it is scheduled."""
+        self._check_in_time("ledger.unschedule")
+        self._jobs.unschedule(name)
+
+    def _run_jobs(self) -> None:
+        def call(function: Callable, job: Job) -> None:
+            # A returned error fails, as it does from a handler.
+            if isinstance(result := _refuse_coroutine(function(job, self)), Exception):
+                raise result
+
+        self._jobs.run_due(self._transact, call, lambda line: print(line, file=sys.stderr, flush=True))
+
     def _add_event(self, line: bytes) -> None:
         room = min(Limits.all_event_bytes - len(self._events), _SEND_SHARE * Limits.output_bytes - self._output_bytes)
         if len(line) > room or self._event_count >= Limits.events:
@@ -181,6 +208,7 @@ class Ledger:
             refusal = self._refusal_of(error)
         self._is_in_request = False
         self.state._end_request(refusal is None)
+        self._jobs.end_request(refusal is None)
         self._file_disk.end_request(refusal is None)
         self._transaction.end_request(refusal is None)
         return refusal

@@ -1,7 +1,7 @@
 """`serve`, the library's entry point, which reads the JSON on standard input and chooses the interface.
 
 The process either serves one ledger or read and exits, or is resident and serves one after another. A ledger runs the
-pending migrations, then each user's messages in the agreed order, then `on_ledger`, and finally saves the state.
+pending migrations, the due jobs, each user's messages in the agreed order and `on_ledger`, and finally saves the state.
 """
 
 from __future__ import annotations
@@ -9,8 +9,9 @@ from __future__ import annotations
 import faulthandler
 import json
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
+from .jobs import Job
 from .ledger import Ledger
 from .limits import Refusal
 from .lines import _Channel, _DescriptorLine
@@ -37,12 +38,16 @@ def _execute(
     on_ledger: Callable | None,
     migrations: Sequence,
     may_upload: Callable | None = None,
+    jobs: Mapping[str, Callable] | None = None,
 ) -> None:
     """Serves all requests and saves the state."""
+    ledger._jobs.functions = dict(jobs or {})
     if not ledger._migrate(migrations):
         handle = _refuse_unmigrated
     # A program without migrations does not read their count.
     warnings = [] if ledger._read_only else _check_migrations(migrations, ledger._cache.migrations if migrations else None)
+    if not ledger._read_only:
+        ledger._run_jobs()
     users = list(ledger._outputs)
     for place in ledger._order:
         user = users[place]
@@ -54,13 +59,14 @@ def _execute(
             ledger._on_ledger_failure = str(refusal)
             warnings.append(f"on_ledger is undone: {refusal}")
         # The node reads only the end of what was printed. The hash tells these lines from any that a user has written.
-        for warning in warnings:
+        for warning in warnings + ledger._jobs.warnings():
             print(f"ledger {ledger.hash[:16]}: {warning}", file=sys.stderr, flush=True)
         if may_upload:
             ledger._uploads.drop_abandoned()
             ledger._file_disk.end_request(True)
         ledger._file_disk.save()
         ledger.state._save()
+        ledger._jobs.save()
     ledger._file_writes = ledger._transaction.commit(ledger._node_writes)
 
 
@@ -119,6 +125,7 @@ def serve(
     on_ledger: Callable[[Ledger], object] | None = None,
     migrations: Sequence[str | Callable[[Ledger], object]] = (),
     may_upload: Callable[[Request, Ledger], bool] | None = None,
+    jobs: Mapping[str, Callable[[Job, Ledger], object]] | None = None,
 ) -> None:
     """Runs the contract: calls `handle(request, ledger)` for each message in the agreed order.
 
@@ -134,6 +141,9 @@ def serve(
     `may_upload(request, ledger)` returns True to allow an upload. It is asked before the first byte is stored, and again
     before the handler gets the message with the whole file. Without it, the contract takes no uploads.
 
+    `jobs` has the functions `(job, ledger)` of the jobs that `ledger.schedule` names. Due jobs run before a ledger's requests.
+    If one raises an error, its changes are undone, and it is tried again every minute.
+
     `raw` is for clients of the Hot Pocket prototype. It takes all of a user's input in a ledger as one message, and writes
     the answer without a frame or line end.
     """
@@ -147,7 +157,7 @@ def serve(
         budget = ledger._marks.budget_seconds
         if is_watched:
             faulthandler.dump_traceback_later(min(_STUCK_SECONDS, 0.75 * (budget or 60)), repeat=budget > 0, file=2)
-        _execute(ledger, input_of, handle, on_ledger, migrations, may_upload)
+        _execute(ledger, input_of, handle, on_ledger, migrations, may_upload, jobs)
         if is_watched:
             faulthandler.cancel_dump_traceback_later()
 

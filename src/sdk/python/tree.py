@@ -69,7 +69,6 @@ class _Tree:
     second has the values, where a line that ends with a tab marks a deleted key.
     """
 
-    DIR, ROOT = b"state/kv.tree/", b"state/kv.tree/root"
     # The library for Node.js begins the second format. A store keeps the one that it has.
     FORMATS = (b"kv1 ", b"kv2 ")
     BUFFER_BYTES, LEAF_BYTES, FANOUT = 65536, 131072, 16
@@ -78,7 +77,8 @@ class _Tree:
     BYTES_PER_MARK = 4
     CACHE_BYTES, LINE_OVERHEAD, LOADS_PER_SWEEP = 96 << 20, 48, 32
 
-    def __init__(self) -> None:
+    def __init__(self, folder: bytes = b"state/kv.tree/") -> None:
+        self._folder, self._root_path = folder, folder + b"root"
         # Only the root's file ever changes, and no name is used twice. So the cache stays true from ledger to ledger.
         self._cache: dict[bytes, tuple[tuple, int]] = {}
         self._cached_bytes = self._loads = self._next_name = 0
@@ -117,13 +117,13 @@ class _Tree:
         changes = [change for line in changes if (change := self._mark_of(line) if line[-1] == 9 else line)]
         if not changes:
             return
-        os.makedirs(self.DIR, exist_ok=True)
+        os.makedirs(self._folder, exist_ok=True)
         nodes = self._update(self._root or self._read_root(), changes)
         while len(nodes) > 1:
             nodes = self._split_inner(self._store(nodes, b"\t"), [])
         self._root = nodes[0] if nodes else ([], [])
         # ext4 writes a file to the disk immediately if it was truncated to zero, so the old text is overwritten instead.
-        with open(os.open(self.ROOT, os.O_WRONLY | os.O_CREAT, 0o644), "wb") as file:
+        with open(os.open(self._root_path, os.O_WRONLY | os.O_CREAT, 0o644), "wb") as file:
             file.write(b"%s%d\n%s" % (self._store_format, self._next_name, self._format(self._root)))
             file.truncate()
 
@@ -143,7 +143,7 @@ class _Tree:
                 start, _, name = children[index].partition(b"\t")
                 nodes = self._update(self._load(children[index]), groups[index])
                 self._forget(name)
-                os.remove(self.DIR + name)
+                os.remove(self._folder + name)
                 places[index], groups[index] = self._store(nodes, start + b"\t"), []
                 excess += size
             children, lines = sum(places, []), sum(groups, [])
@@ -175,7 +175,7 @@ class _Tree:
         for node in nodes:
             name, data = b"%d" % self._next_name, self._format(node)
             self._next_name += 1
-            with open(self.DIR + name, "wb") as file:
+            with open(self._folder + name, "wb") as file:
                 file.write(data)
             self._remember(name, node, len(data))
             children.append((_key_of_line((node[0] or node[1])[0]) if children else start) + name)
@@ -196,16 +196,16 @@ class _Tree:
         return lines[1:end], lines[end:-1]
 
     def _read_root(self) -> tuple:
-        is_there = _is_there(self.ROOT)
-        if not is_there and any(name.isdigit() for name in _list_if_there(self.DIR)):
-            raise RuntimeError("state/kv.tree/root is missing, although the store has other files")
-        head, _, data = (_read_file(self.ROOT) if is_there else self.FORMATS[0] + b"1\n0\n").partition(b"\n")
+        is_there = _is_there(self._root_path)
+        if not is_there and any(name.isdigit() for name in _list_if_there(self._folder)):
+            raise RuntimeError(f"{self._root_path.decode()} is missing, although the store has other files")
+        head, _, data = (_read_file(self._root_path) if is_there else self.FORMATS[0] + b"1\n0\n").partition(b"\n")
         if not head.startswith(self.FORMATS) and re.match(rb"kv\d+ ", head):
-            raise RuntimeError("state/kv.tree/root has a later format: use a newer library")
+            raise RuntimeError(f"{self._root_path.decode()} has a later format: use a newer library")
         self._store_format, next_name = head[:4], head[4:]
         if self._store_format not in self.FORMATS or not next_name.isdigit():
-            raise self._damaged(self.ROOT)
-        self._next_name, self._root = int(next_name), self._parse(self.ROOT, data)
+            raise self._damaged(self._root_path)
+        self._next_name, self._root = int(next_name), self._parse(self._root_path, data)
         return self._root
 
     def _load(self, child: bytes) -> tuple:
@@ -215,10 +215,10 @@ class _Tree:
         # A process that only reads is not told which files the ledgers have replaced.
         self._loads += 1
         if self._loads % self.LOADS_PER_SWEEP == 0:
-            for old in [old for old in self._cache if not os.path.exists(self.DIR + old)]:
+            for old in [old for old in self._cache if not os.path.exists(self._folder + old)]:
                 self._forget(old)
-        data = _read_file(self.DIR + name)
-        node = self._parse(self.DIR + name, data)
+        data = _read_file(self._folder + name)
+        node = self._parse(self._folder + name, data)
         self._remember(name, node, len(data))
         return node
 

@@ -17,6 +17,8 @@ from .program import _Program
 from .validators import Validator, _Seat, _Stage, _hash_of
 
 _START_OF_2030 = 1893456000
+# `advance_to_job` gives up after this many ledgers.
+_JOB_LEDGERS_MAX = 1000
 
 
 class User:
@@ -106,13 +108,34 @@ class Network:
     def advance(self, seconds: int = 0) -> None:
         """Moves the clock forward, and runs a ledger without requests.
 
-        Raises `LedgerFailed` if `on_ledger` raises anything but a `Refusal`. A real network would go on without its changes.
+        Raises `LedgerFailed` if a job fails, or if `on_ledger` raises anything but a `Refusal`. A real network would go on
+        without their changes.
         """
         self.time += seconds
-        self._program.has_on_ledger_failed = False
+        self._program.has_on_ledger_failed = self._program.has_job_failed = False
         self.together()
         if self._program.has_on_ledger_failed:
             raise LedgerFailed("on_ledger has raised an error, which standard error shows")
+        if self._program.has_job_failed:
+            raise LedgerFailed("a job has failed, which standard error shows")
+
+    def advance_to_job(self, name: str) -> None:
+        """Advances to the next run of the job with this name. Earlier jobs run first. Raises `KeyError` if it is not scheduled."""
+
+        def find_due() -> int | None:
+            with _in_folders(self._program.bin, self._state, 1):
+                entry = self._program.library._Jobs(self.time, True).entry_of(name)
+            return entry[2] if entry else None
+
+        due = find_due()
+        if due is None:
+            raise KeyError(f"no job {name} is scheduled")
+        # One ledger runs only so many jobs, and more may be due before this one.
+        for _ in range(_JOB_LEDGERS_MAX):
+            self.advance(max(0, due - self.time))
+            if find_due() != due:
+                return
+        raise LedgerFailed(f"the job {name} is still due after {_JOB_LEDGERS_MAX} ledgers: does each one schedule it again?")
 
     def together(self, *requests: tuple[User, object]) -> list[object]:
         """Runs several (user, message) pairs in one ledger. Returns the answers, with a `Refused` for each refusal."""

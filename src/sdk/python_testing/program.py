@@ -18,8 +18,8 @@ _served: dict[Path, dict] = {}
 _loading: list[Path] = []
 
 
-def _serve(handle: Callable, *, raw: bool = False, on_ledger: Callable | None = None, migrations: Sequence[str | Callable] = (), may_upload: Callable | None = None) -> None:
-    _served[_loading[-1]] = {"handle": handle, "raw": raw, "on_ledger": on_ledger, "migrations": migrations, "may_upload": may_upload}
+def _serve(handle: Callable, *, raw: bool = False, on_ledger: Callable | None = None, migrations: Sequence[str | Callable] = (), may_upload: Callable | None = None, jobs: dict | None = None) -> None:
+    _served[_loading[-1]] = {"handle": handle, "raw": raw, "on_ledger": on_ledger, "migrations": migrations, "may_upload": may_upload, "jobs": jobs}
 
 
 class _Program:
@@ -28,7 +28,7 @@ class _Program:
         if not self.path.is_file():
             raise FileNotFoundError(f"there is no contract at {self.path}")
         self.bin = next((folder for folder in self.path.parents if folder.name == "bin"), self.path.parent)
-        self.has_on_ledger_failed = False
+        self.has_on_ledger_failed = self.has_job_failed = False
 
     def load(self, state: dict) -> None:
         """Runs the contract's file again, and captures what it gives to `serve`."""
@@ -54,10 +54,12 @@ class _Program:
         """Runs one ledger or read in the current folder. Returns each user's output, and the events."""
         parts = {**self.parts, **instead}
         ledger = self.library.Ledger(facts, users, self.library._Tree(), line, parts["raw"])
-        # A library of release 0.3 knows no uploads.
-        more = [parts["may_upload"]] if parts["may_upload"] else []
-        self.library._execute(ledger, lambda user: inputs.get(user, b""), parts["handle"], parts["on_ledger"], parts["migrations"], *more)
+        # A library of release 0.3 knows no uploads, and one of 0.4 no jobs.
+        more = {name: parts[name] for name in ("may_upload", "jobs") if parts[name]}
+        self.library._execute(ledger, lambda user: inputs.get(user, b""), parts["handle"], parts["on_ledger"], parts["migrations"], **more)
         # Older libraries do not tell. A refusal is the deliberate way to undo `on_ledger`, and has another text.
         if getattr(ledger, "_on_ledger_failure", None) == "the contract failed on this request":
             self.has_on_ledger_failed = True
+        if hasattr(ledger, "_jobs") and ledger._jobs.has_failed:
+            self.has_job_failed = True
         return {**{user: bytes(output) for user, output in ledger._outputs.items()}, "events": bytes(ledger._events)}

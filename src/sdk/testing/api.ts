@@ -29,8 +29,10 @@ export interface TestNetwork {
   readonly running: number
   /** Returns the user with this name, whom `ledger.send` can reach from now on. A name always gives the same key. */
   user(name: string): TestUser
-  /** Moves the clock forward, and runs a ledger without requests. Rejects if `onLedger` throws anything but a `Refusal`. */
+  /** Moves the clock forward, and runs a ledger without requests. Rejects if a job fails, or if `onLedger` throws anything but a `Refusal`. */
   advance(seconds?: number): Promise<void>
+  /** Advances to the next run of the job with this name. Earlier jobs run first. Rejects if it is not scheduled. */
+  advanceToJob(name: string): Promise<void>
   /** Calls `look` with a ledger that cannot write, and returns its result. Use it to check the state. */
   inspect<Value>(look: (ledger: Ledger) => Value): Promise<Awaited<Value>>
   /** Replaces the contract, keeps the state, and runs a ledger with the new migrations. */

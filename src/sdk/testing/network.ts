@@ -10,6 +10,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Ledger } from '../node/api.js'
 import type { Facts } from '../node/execution.js'
 import type { Parts } from '../node/harness-hook.js'
+import { Jobs } from '../node/jobs.js'
 import { EVENTS } from '../node/outputs.js'
 import type { Line } from '../node/party.js'
 import { UPLOAD_MARK } from '../node/uploads.js'
@@ -22,6 +23,8 @@ import { perform } from './stage.js'
 const START_OF_2030 = 1_893_456_000
 /** A failed comparison shows this much of each output. */
 const SHOWN_BYTES = 200
+/** `advanceToJob` gives up after this many ledgers. */
+const JOB_LEDGERS_MAX = 1000
 
 const hashOf = (text: string): string => createHash('sha256').update(text).digest('hex')
 
@@ -64,8 +67,8 @@ export class SimulatedNetwork implements TestNetwork {
   #seq = 0
   #lastTime = 0
   #requests = 0
-  /** Set if `onLedger` has thrown an error in the last ledger. */
-  #onLedgerFailure: Error | null = null
+  /** Set if a job or `onLedger` has thrown an error in the last ledger. */
+  #failure: Error | null = null
   /** The ledger that takes the requests of this turn of the event loop. */
   #open: { inputs: Map<string, string>; answers: Promise<Map<string, Answer[]>> } | null = null
 
@@ -109,8 +112,21 @@ export class SimulatedNetwork implements TestNetwork {
     this.time += seconds
     await inTurn(async () => {
       await this.#runLedger(new Map())
-      if (this.#onLedgerFailure !== null) throw this.#onLedgerFailure
+      if (this.#failure !== null) throw this.#failure
     })
+  }
+
+  async advanceToJob(name: string): Promise<void> {
+    const findDue = () =>
+      inTurn(() => inFolders(this.#program, this.#state, 1, async () => new Jobs(this.time, true).dueOf(name)))
+    const due = await findDue()
+    if (due === undefined) throw new Error(`no job ${name} is scheduled`)
+    // One ledger runs only so many jobs, and more may be due before this one.
+    for (let count = 0; count < JOB_LEDGERS_MAX; count++) {
+      await this.advance(Math.max(0, due - this.time))
+      if ((await findDue()) !== due) return
+    }
+    throw new Error(`the job ${name} is still due after ${JOB_LEDGERS_MAX} ledgers: does each one schedule it again?`)
   }
 
   inspect<Value>(look: (ledger: Ledger) => Value): Promise<Awaited<Value>> {
@@ -207,9 +223,12 @@ export class SimulatedNetwork implements TestNetwork {
   #executeAll(inputs: Map<string, string>, instead: Partial<Parts> | undefined): Promise<Outcome[]> {
     const users = [...this.#users.keys()].sort()
     const inputOf = (user: string): string => inputs.get(user) ?? ''
-    this.#onLedgerFailure = null
+    this.#failure = null
     const onLedgerError = (cause: unknown): void => {
-      this.#onLedgerFailure ??= new Error(`onLedger has thrown an error: ${String(cause)}`, { cause })
+      this.#failure ??= new Error(`onLedger has thrown an error: ${String(cause)}`, { cause })
+    }
+    const onJobError = (name: string, cause: unknown): void => {
+      this.#failure ??= new Error(`the job ${name} has failed: ${String(cause)}`, { cause })
     }
     return inFolders(this.#program, this.#state, this.validators.length, async (folders) => {
       const all = folders.map((folder, index) => ({
@@ -220,7 +239,10 @@ export class SimulatedNetwork implements TestNetwork {
         },
         run: async (line: Line): Promise<Outcome> => {
           const facts: Facts = { ...this.#factsOf(index), events: true, privateEvents: true }
-          const outputs = await this.#program.execute({ facts, users, inputOf, line, onLedgerError }, instead)
+          const outputs = await this.#program.execute(
+            { facts, users, inputOf, line, onLedgerError, onJobError },
+            instead
+          )
           return { outputs, state: readFiles(join(folder, 'state')) }
         }
       }))
