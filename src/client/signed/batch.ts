@@ -174,6 +174,11 @@ export class SignedBatch {
     return this.isResumed || (this.trust.network !== undefined && this.#submissions > 0)
   }
 
+  /** From the next submission on, a reply counts only with valid receipts. */
+  demandReceipts(): void {
+    this.facts.wantsReceipts = true
+  }
+
   setSignature(signature: Uint8Array): void {
     this.#call.set(signature, 1)
   }
@@ -237,7 +242,7 @@ export class SignedBatch {
   check(reply: Answers): Executed[] | NoAnswers {
     const results = this.#verify(reply)
     if (!Array.isArray(results) || typeof reply.notRunFrom !== 'number') return results
-    // The node's word alone could make a request run twice. The answer must say so too, and a receipt proves that.
+    // A receipt covers the answer and not `notRunFrom`, so the answer must say so too.
     for (const result of results.slice(reply.notRunFrom)) result.isNotRun = saysNotRun(result.answer)
     return results
   }

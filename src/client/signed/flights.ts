@@ -10,6 +10,8 @@
  *   cannot be reordered any more: a ledger has it, or it is sent only to ask for its outcome.
  * - A batch with a setback is resent only if no later batch is still at a node.
  * - A caller is told "refused" only if no node can have accepted the batch (`mayRun` is false).
+ * - A request is signed again only if a receipt proves that it was not run. A lying node could otherwise have it run
+ *   as often as it likes.
  *
  * Example: batches 1 and 2 are sent, and the node rejects 1 as busy. If it rejects 2 as well, 1 is resent, and 2
  * follows after 1's outcome. If 2 runs instead, 1 must not run after it, so 1 fails. If another node may still have 1,
@@ -52,6 +54,8 @@ export interface Flight {
   notBeforeMs: number
   /** How often a node was unable to tell the outcome. */
   inconclusiveReplies: number
+  /** Results that say "not run", while the batch is sent once more for their receipts. */
+  unproven: Executed[] | null
 }
 
 export interface FlightEvents {
@@ -106,7 +110,8 @@ export class Flights {
       setback: null,
       isAside: batch.isResumed,
       notBeforeMs: 0,
-      inconclusiveReplies: 0
+      inconclusiveReplies: 0,
+      unproven: null
     }
     this.#flights.add(flight)
     return flight
@@ -214,6 +219,10 @@ export class Flights {
       this.#answer(flight, results)
       return
     }
+    if (flight.unproven !== null) {
+      this.#answer(flight, flight.unproven)
+      return
+    }
     if (results.code === 'answers_dropped') this.line.seen.raise(results.seq)
     if (results.status !== 'refused' || flight.batch.distrustsRefusals) flight.mayRun = true
     if (results.seq !== null) this.#overtake(flight, url)
@@ -227,13 +236,21 @@ export class Flights {
 
   /** Requests that were not run are sent again, unless they would then run after a later request. */
   #answer(flight: Flight, results: Executed[]): void {
-    const mayRepeat = results.at(-1)?.isNotRun === true && flight.number === this.#made
+    const last = results.at(-1)
+    // A lone request may have handed out its ticket, which must stay true.
+    const wantsRepeat = last?.isNotRun === true && flight.number === this.#made && results.length > 1
+    const isProven = last?.receipt !== undefined
+    if (wantsRepeat && !isProven && flight.unproven === null) {
+      flight.unproven = results
+      flight.mayRun = true
+      flight.batch.demandReceipts()
+      return
+    }
     const notRun: Caller[] = []
     this.#flights.delete(flight)
     for (const [index, result] of results.entries()) {
       const caller = flight.callers[index]
-      // A lone request may have handed out its ticket, which must stay true.
-      if (caller !== undefined && mayRepeat && result.isNotRun && results.length > 1) notRun.push(caller)
+      if (caller !== undefined && wantsRepeat && isProven && result.isNotRun) notRun.push(caller)
       else caller?.resolve(result)
     }
     this.events.answered(flight, notRun)

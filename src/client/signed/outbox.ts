@@ -7,7 +7,7 @@
  * to the next node if the oldest batch gets no outcome in time.
  *
  * Invariants: requests are sent in the order of their calls, and a request whose batch may have been sent is never
- * signed again, because both batches could run.
+ * signed again, because both batches could run. The exception is one whose receipt says that it was not run.
  */
 import { Changes } from '../../base/collections/changes.js'
 import type { Calls } from '../calls/calls.js'

@@ -1,6 +1,8 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { encodeFrame, isFrame, splitFrames } from '../../../src/client/frames.js'
 import { QuorumClient } from '../../../src/client/node.js'
 import { STOP_REASONS } from '../../../src/model/stop.js'
+import { usersOf } from '../../../src/replication/execution/ledger-requests.js'
 import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.js'
 import { connect, PaperNodes, textsOf } from './paper-nodes.js'
 
@@ -44,15 +46,34 @@ describe('many simultaneous calls', () => {
 })
 
 describe('requests that a ledger had no time for', () => {
-  it('are sent again, before those that wait', async () => {
+  it('are sent again with the proof of their receipts, before those that wait', async () => {
     const ran: string[] = []
-    const carry = (submission: Submission) => {
-      ran.push(...textsOf(submission).slice(0, 30))
-      return echo(submission, 30)
-    }
-    const client = await connect([await new PaperNodes().start(carry, { fits: () => 1024 })])
+    const paper = new PaperNodes(undefined, (ledger, config) =>
+      usersOf(ledger, config).map(({ key, inputs }) => {
+        const frames = splitFrames(Buffer.concat(inputs)).filter(isFrame)
+        ran.push(...frames.slice(0, 30).map(({ payload }) => Buffer.from(payload).toString()))
+        const answers = frames.map(({ id, payload }, index) =>
+          encodeFrame({ id, ...(index < 30 ? { kind: 'text', payload } : NOT_RUN) })
+        )
+        return { user: key, content: Buffer.concat(answers) }
+      })
+    )
+    const node = await paper.start(async (submission) => ({ ...(await paper.run(submission)), notRunFrom: 30 }))
+    const client = await connect([node])
     expect(await Promise.all(numbers(100).map((text) => client.request(text)))).toEqual(numbers(100))
     expect(ran).toEqual(numbers(100))
+  })
+
+  it('do not run twice if a node forges the answers', async () => {
+    const paper = new PaperNodes()
+    const node = await paper.start(async (submission) => {
+      const answered = await paper.run(submission)
+      return { ...answered, answers: [answered.answers[0] ?? null, NOT_RUN], notRunFrom: 1 }
+    })
+    const client = await connect([node])
+    const results = await Promise.all(['a', 'pay'].map((text) => client.request(text).catch(({ code }) => code)))
+    expect(paper.executed).toEqual([['a', 'pay']])
+    expect(results).toEqual(['A', 'no_effect'])
   })
 
   it('fail without effect if a later request may have run', async () => {

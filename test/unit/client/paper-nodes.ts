@@ -10,7 +10,7 @@ import { LedgerProofs } from '../../../src/services/signed-requests/ledger-proof
 import { pathsOf } from '../../../src/services/signed-requests/request-service.js'
 import { createPrototypeProtocol, RequestCalls, type RequestTerms, TimeCalls } from '../../../src/users/index.js'
 import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.js'
-import { PaperNetwork, type Ran } from '../receipts/rig.js'
+import { PaperNetwork, type Ran, shout } from '../receipts/rig.js'
 import { startServer, type TestServer } from '../users/helpers.js'
 
 export type Carry = (submission: Submission) => Outcome | Promise<Outcome>
@@ -26,7 +26,10 @@ export class PaperNodes {
   readonly executed: string[][] = []
   readonly #ran = new Map<string, Ran>()
 
-  constructor(readonly network = new PaperNetwork()) {}
+  constructor(
+    readonly network = new PaperNetwork(),
+    private readonly contract = shout
+  ) {}
 
   /** What an honest node does. */
   readonly run = async (submission: Submission): Promise<Answered> => {
@@ -34,7 +37,7 @@ export class PaperNodes {
     if (!verifySignature(user, content, signature)) throw new Error('the signature is false')
     const input = { user, content, untilSeq: 0, ...openBatch(user, content, signature) }
     if (!this.#ran.has(input.id)) {
-      this.#ran.set(input.id, this.network.run([input]))
+      this.#ran.set(input.id, this.network.run([input], {}, this.contract))
       this.network.close()
       this.executed.push(textsOf(submission))
     }
