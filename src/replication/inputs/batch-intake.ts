@@ -205,6 +205,7 @@ export class BatchIntake {
   /** Call this before `PendingInputs` hears of the ledger. */
   ledgerClosed({ header: { seq, timeMs }, inputs }: Ledger): void {
     this.#last = { seq, timeMs }
+    this.#shedder.ledgerClosed()
     this.#justTaken = new Set(
       inputs
         .filter(isBatch)

@@ -4,6 +4,7 @@
  *
  * - Each waiting batch is charged its expected time. Each pool of `CostBook` has a queue of its own, so slow requests
  *   never get quick ones refused.
+ * - The charges follow the estimates. A burst that came before its cost was known would otherwise count as nothing.
  * - One address may fill only four fifths of a queue, and less when others wait too.
  * - A refusal must not reorder a user's requests. A client may have sent later batches before it hears of the refusal,
  *   so those are refused too.
@@ -25,8 +26,10 @@ const REFUSED_USERS = 65_536
 
 /** What a waiting batch has added to its queue. */
 export interface Charge {
+  readonly user: PublicKey
+  readonly requests: number
+  readonly origin: string
   pool: Pool
-  origin: string
   ms: number
 }
 
@@ -38,11 +41,15 @@ interface Queue {
 }
 
 const createQueue = (): Queue => ({ ms: 0, byOrigin: new Map() })
+const createQueues = (): Record<Pool, Queue> => ({ known: createQueue(), new: createQueue(), slow: createQueue() })
 
 export class LoadShedder {
   readonly #costs: Pick<CostBook, 'sustained'>
   readonly #time: Pick<LedgerTime, 'queueMs'>
-  readonly #queues: Record<Pool, Queue> = { known: createQueue(), new: createQueue(), slow: createQueue() }
+  #queues = createQueues()
+  /** The waiting batches, oldest first. The queues hold the sums of their times. */
+  readonly #charges = new Set<Charge>()
+  #isOutdated = false
   /** The earliest refused batch of each user. */
   readonly #refused = new BoundedMap<PublicKey, { nonce: string; untilMs: number }>(REFUSED_USERS)
 
@@ -59,25 +66,46 @@ export class LoadShedder {
       return { retryAfterMs: RETRY_AFTER_MS }
     this.#refused.delete(user)
 
-    const { pool, ms } = this.#costs.sustained(user)
-    const queue = this.#queues[pool]
-    const roomMs = this.#time.queueMs
-    // The address may hold four times what is still free. Alone, it reaches that bound at four fifths of the room.
-    const ownMs = queue.byOrigin.get(origin) ?? 0
-    const leftMs = ORIGIN_SHARE * (roomMs - queue.ms + ownMs) - ownMs
-    if (leftMs < 1) {
+    if (this.#isOutdated) this.#chargeAnew()
+    const charge: Charge = { user, requests: batch.requests, origin, pool: 'new', ms: 0 }
+    if (!this.#charge(charge)) {
       this.#refused.set(user, { nonce: batch.nonce, untilMs: nowMs + RETRY_AFTER_MS })
       return { retryAfterMs: RETRY_AFTER_MS }
     }
-    // The cap keeps one huge batch from closing the queue to others.
-    const chargeMs = Math.min(ms * batch.requests, Math.max(leftMs, ms))
-    const charge = { pool, origin, ms: Math.round(chargeMs / STEP_MS) * STEP_MS }
-    this.#add(charge, 1)
+    this.#charges.add(charge)
     return { charge }
   }
 
   release(charge: Charge): void {
+    this.#charges.delete(charge)
     this.#add(charge, -1)
+  }
+
+  /** The estimates may have changed. The next admission first charges the waiting batches anew. */
+  ledgerClosed(): void {
+    this.#isOutdated = true
+  }
+
+  #chargeAnew(): void {
+    this.#isOutdated = false
+    this.#queues = createQueues()
+    for (const charge of this.#charges) this.#charge(charge)
+  }
+
+  /** Sets the pool and time of a charge, and adds it to that queue. If there is no room, it sets 0 and returns false. */
+  #charge(charge: Charge): boolean {
+    const { pool, ms } = this.#costs.sustained(charge.user)
+    const queue = this.#queues[pool]
+    // The address may hold four times what is still free. Alone, it reaches that bound at four fifths of the room.
+    const ownMs = queue.byOrigin.get(charge.origin) ?? 0
+    const leftMs = ORIGIN_SHARE * (this.#time.queueMs - queue.ms + ownMs) - ownMs
+    const hasRoom = leftMs >= 1
+    // The cap keeps one huge batch from closing the queue to others.
+    const chargeMs = hasRoom ? Math.min(ms * charge.requests, Math.max(leftMs, ms)) : 0
+    charge.pool = pool
+    charge.ms = Math.round(chargeMs / STEP_MS) * STEP_MS
+    this.#add(charge, 1)
+    return hasRoom
   }
 
   #add({ pool, origin, ms }: Charge, sign: 1 | -1): void {

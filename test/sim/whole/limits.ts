@@ -23,6 +23,8 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   'RoundVotes.prevote': perMember,
   'ForwardBook.known': 2048,
   'BatchIntake.waiting': ({ users }) => 1024 * users,
+  // One for each of those batches.
+  'LoadShedder.charges': ({ users }) => 1024 * users,
   'CandidateBook.byRound': 41,
   'CatchUp.claims': perMember,
   'OwnMessages.inJournal': looked,

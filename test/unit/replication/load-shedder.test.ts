@@ -26,6 +26,7 @@ function start(share = 1) {
         const user = `user ${made++}`
         costs.arrived(user, address ?? newAddress())
         costs.record([[user, { requests: 1, ms }]])
+        shedder.ledgerClosed()
       }
     }
   }
@@ -40,6 +41,25 @@ it.each([
   expect(countAdmitted()).toBe(count)
   drain()
   expect(countAdmitted()).toBe(count)
+})
+
+it('counts a burst that came before its cost was known, for as long as that cost holds', () => {
+  const { executed, countAdmitted, drain } = start()
+  expect(countAdmitted()).toBe(1000)
+  executed([100, 100, 100])
+  expect(countAdmitted()).toBe(0)
+  executed([0])
+  expect(countAdmitted()).toBe(1000)
+  executed([100, 100, 100])
+  drain()
+  expect(countAdmitted()).toBe(70)
+})
+
+it('keeps room for others beside such a burst from one address', () => {
+  const { executed, countAdmitted } = start()
+  countAdmitted('10.9.9.9')
+  executed([100, 100, 100])
+  expect([countAdmitted('10.9.9.9'), countAdmitted()]).toEqual([0, 14])
 })
 
 it('refuses nobody because of a single slow request', () => {
