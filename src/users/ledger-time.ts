@@ -132,6 +132,7 @@ export class LedgerTime {
 class Tally {
   readonly #limitMs: number
   readonly #usedMs = new Map<string, number>()
+  readonly #closed = new Set<string>()
 
   constructor(limitMs: number) {
     this.#limitMs = limitMs
@@ -141,9 +142,15 @@ class Tally {
     return (this.#usedMs.get(name) ?? 0) < this.#limitMs
   }
 
+  /**
+   * Once an amount has not fitted, no later one does. At an observer, a stream of small inputs would otherwise always
+   * have one forward open, and a large batch would never get its turn.
+   */
   fits(name: string, ms: number): boolean {
     const usedMs = this.#usedMs.get(name)
-    return ms === 0 || usedMs === undefined || usedMs + ms <= this.#limitMs
+    if (ms === 0 || usedMs === undefined) return true
+    if (usedMs + ms > this.#limitMs) this.#closed.add(name)
+    return !this.#closed.has(name)
   }
 
   add(name: string, ms: number): void {

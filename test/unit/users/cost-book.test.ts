@@ -89,6 +89,17 @@ describe('the share of one address', () => {
   })
 })
 
+describe('a large batch at an observer', () => {
+  it('is not overtaken for ever by small inputs from its address', () => {
+    const { pending, ran } = queue()
+    // The first execution makes the keys known, and the second gives their account an estimate.
+    ran([1, 2, 3], 20, '10.9.9.9')
+    ran([1, 2, 3], 20, '10.9.9.9')
+    const beside = pending.time.createFilter([[keyOf(1), 1]])
+    expect([beside(keyOf(2), pending.time.fits(keyOf(2))), beside(keyOf(3), 1)]).toEqual([false, false])
+  })
+})
+
 describe('the time of a proposal', () => {
   it.each([
     [0, 10],
