@@ -2,8 +2,9 @@
  * Decides how much execution time this node may bring into one ledger.
  *
  * All requests of a ledger are answered together, and one that fails discards the work of the others. So a backlog must
- * wait at the nodes, and pass through ledgers of about two seconds, or more where consensus itself is slow. The nodes do not negotiate this. Each takes what
- * the others have left of the last ledger, and at least an equal part. See "Load" in protocols/retries.md.
+ * wait at the nodes, and pass through ledgers of about two seconds, or more where consensus itself is slow. The nodes
+ * do not negotiate this. Each takes what the others have left of the last ledger, and at least an equal part. See
+ * "Load" in protocols/retries.md.
  *
  * For example, with four validators, a node that alone has users proposes 2 s of requests. If all are busy, each
  * proposes 0.5 s.
@@ -83,13 +84,18 @@ export class LedgerTime {
 
   /**
    * Returns the filter for one proposal or forward. Each account may use its fair share, and each pool the time of a
-   * proposal. An account's first input always fits, and a pool's last one may exceed its time. Pools do not compete, so slow requests cannot crowd out quick ones.
+   * proposal. An account's first input always fits, and a pool's last one may exceed its time. Pools do not compete,
+   * so slow requests cannot crowd out quick ones.
    *
    * @param forwarded the inputs that are on their way to validators. They will share a ledger with the selected ones.
+   * @param waiting the users who have inputs in the queue
    */
-  createFilter(forwarded: Iterable<[user: PublicKey, requests: number]> = []): TimeFilter {
+  createFilter(
+    forwarded: Iterable<[user: PublicKey, requests: number]>,
+    waiting: Iterable<PublicKey> = []
+  ): TimeFilter {
     if (this.#costs.isEmpty) return () => true
-    const accounts = new Tally(this.#accountMs)
+    const accounts = new Tally(Math.max(this.#accountMs, this.#pauseMsOf(waiting)))
     const pools = new Tally(this.#proposalMs)
     const take = (user: PublicKey, requests: number, isForced = false): boolean => {
       const account = this.#costs.accountOf(user)
@@ -107,6 +113,14 @@ export class LedgerTime {
     return (user, requests) => take(user, requests)
   }
 
+  /** Each waiting account's part of `minroundtime`. That time passes anyway, so using it delays nobody. */
+  #pauseMsOf(waiting: Iterable<PublicKey>): number {
+    const { minRoundtimeMs } = this.#network
+    if (minRoundtimeMs <= this.#accountMs) return 0
+    const accounts = new Set(Array.from(waiting, (user) => this.#costs.accountOf(user)))
+    return minRoundtimeMs / Math.max(1, accounts.size)
+  }
+
   get #ledgerMs(): number {
     const efficientMs = Math.min(WORK_FACTOR * Math.min(...this.#overheadsMs), LEDGER_MS.most)
     return Math.max(LEDGER_MS.usual, efficientMs, this.#network.minRoundtimeMs)
@@ -121,7 +135,7 @@ export class LedgerTime {
     return COST_LIMITS.shareMs * (this.#ledgerMs / LEDGER_MS.usual)
   }
 
-  /** Even if all validators begin to propose at the same moment, they fill only half of an execution's limit. */
+  /** Even if all validators begin to propose at the same moment, one pool fills only half of an execution's limit. */
   get #proposalMs(): number {
     const { execTimeoutMs, validators } = this.#network
     return Math.min(this.#ledgerMs * this.#share, execTimeoutMs / (2 * validators))

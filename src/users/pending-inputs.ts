@@ -324,7 +324,7 @@ export class PendingInputs {
       this.#throttle.hasSeveralSenders || this.#queues.size > 1
         ? createShareFilter(this.#share, this.#factor)
         : () => true
-    const hasTime = this.time.createFilter(this.#heldRequests())
+    const hasTime = this.time.createFilter(this.#heldRequests(), this.#queues.keys())
     const mustWait = this.#pipelinedWaitMs() > 0
     let bytesLeft = maxBytes
     let inputsLeft = maxInputs

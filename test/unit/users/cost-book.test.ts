@@ -133,6 +133,15 @@ describe('the time of a proposal', () => {
     expect(selected()).toHaveLength(18)
   })
 
+  it('is divided among the waiting accounts where ledgers take that long anyway', () => {
+    const { send, selected, ran } = queue(3000)
+    ran([1], 50, '10.9.9.9')
+    send(range(100, 200), '10.9.9.9')
+    expect(selected()).toHaveLength(60)
+    send([2], '10.9.9.8')
+    expect(selected()).toHaveLength(31)
+  })
+
   it('always holds one request, however slow', () => {
     const { send, selected, ran } = queue()
     ran([1], 20_000)
