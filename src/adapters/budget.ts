@@ -4,13 +4,12 @@
  */
 import { isUtf8 } from 'node:buffer'
 import { limits } from '../sdk/contract.js'
+import { openRequestsOf } from './options.js'
 
 /** The most that a program may answer to one request. */
 export const ANSWER_BYTES_MAX = 4 * 1024 * 1024
 /** After this many requests have timed out, the remaining ones are refused, so that the ledger does not time out. */
 const TIMEOUTS_MAX = 3
-/** One message can hold thousands of requests, so this share of a ledger is reserved for each user's first request. */
-const FIRST_REQUESTS_SHARE = 1 / 4
 /**
  * The share of the output limits that answers may use. The contract library refuses answers beyond 7/8 of the limits,
  * but would keep the program's writes, so the adapter must refuse earlier.
@@ -42,8 +41,8 @@ export class LedgerBudget {
   admit(user: string): string | null {
     if (this.#timedOut.has(user))
       return 'not run, because an earlier request of yours in this ledger took too long: send it as a new request'
-    const reserved = this.#served.has(user) ? Math.floor(FIRST_REQUESTS_SHARE * this.#requestsMax) : 0
-    if (this.#timedOut.size >= TIMEOUTS_MAX || this.#requests >= this.#requestsMax - reserved)
+    const most = this.#served.has(user) ? openRequestsOf(this.#requestsMax) : this.#requestsMax
+    if (this.#timedOut.size >= TIMEOUTS_MAX || this.#requests >= most)
       return 'not run, because this ledger has no time left: send it as a new request'
     this.#served.add(user)
     this.#requests++

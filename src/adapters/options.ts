@@ -40,6 +40,12 @@ export const DEFAULT_OPTIONS: AdapterOptions = { timeout: 5, requests: 1024, std
 /** The budget that an adapter proposes to the node, for a `timeout` in seconds. */
 export const budgetMsOf = (timeout: number): number => 1500 * timeout + 500
 
+/**
+ * How many of a ledger's `requests` are open to anybody. One message can hold thousands of requests, so the last quarter
+ * is reserved for each user's first request.
+ */
+export const openRequestsOf = (requests: number): number => requests - Math.floor(requests / 4)
+
 const RANGES = new Map([
   ['timeout', [1, 3600]],
   ['requests', [1, 65_536]],

@@ -26,6 +26,7 @@ import { serveOperator } from '../operator/index.js'
 import type { NodeView } from '../operator/node-view.js'
 import { OwnNonVotingReasons } from '../operator/own-non-voting-reasons.js'
 import { checkProposalSafety } from '../operator/quorum-guard.js'
+import { requestsPerLedger } from '../programs/budget.js'
 import { CloseTimes } from '../replication/close-times.js'
 import { Differences } from '../replication/differences/differences.js'
 import { openDisk } from '../replication/disk.js'
@@ -163,6 +164,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
 
   // Inputs
   users.batches.connect({ driver, proofs: pool.proofs })
+  users.pending.time.limitRequests(() => requestsPerLedger(programs.installedOr(config.contract)))
   const forwarding = new Forwarding({ ...baseFor('forwarding'), forwards: pool.forwardBook, driver, closes, knownFrom })
   const source = new ProposalSource({ ...base, forwarding, driver })
 

@@ -5,7 +5,7 @@
  * This is checked only where an operator or author sets one of the two. It is no rule of consensus, so a program that
  * is already deployed goes on running.
  */
-import { ADAPTER_FILE, budgetMsOf, DEFAULT_OPTIONS, parseArguments } from '../adapters/options.js'
+import { ADAPTER_FILE, budgetMsOf, DEFAULT_OPTIONS, openRequestsOf, parseArguments } from '../adapters/options.js'
 import { parseSettings } from '../config/index.js'
 import type { ProgramCommand } from './manifest.js'
 
@@ -31,6 +31,13 @@ export function checkBudget(
     : `the program's budget of ${budget} ms`
   const key = isOfAdapter ? '"timeout" in "adapteroptions" of' : '"budget" in'
   return `${found} is not below the ${execTimeoutMs} ms that a whole execution may take (exectimeout): lower ${key} contract.json, or ${raise(neededMs + 1)}`
+}
+
+/** How many requests one ledger may hold before the program's adapter begins to refuse them. */
+export function requestsPerLedger({ args: [file, ...args] }: Pick<ProgramCommand, 'args'>): number {
+  const adapted = file === ADAPTER_FILE ? parseArguments(args) : null
+  if (adapted === null) return Number.POSITIVE_INFINITY
+  return openRequestsOf(adapted.options.requests ?? DEFAULT_OPTIONS.requests)
 }
 
 export const raiseByConfigSet = (ms: number): string =>

@@ -24,6 +24,8 @@ const WAIT_MS = 7000
 
 /** No key is empty, so the cost book has no record of this one. */
 const NEW_USER = ''
+/** The requests of all pools are counted together, under this name. */
+const ALL = 'all'
 
 /** Says whether an input with this many requests still fits, and counts it if it does. */
 export type TimeFilter = (user: PublicKey, requests: number) => boolean
@@ -34,6 +36,9 @@ export class LedgerTime {
   #network = { validators: 1, execTimeoutMs: Number.POSITIVE_INFINITY, minRoundtimeMs: 0 }
   /** What the users of other nodes took in the last execution. */
   #othersMs = 0
+  /** The fraction of the last execution's requests that came from this node's users. */
+  #ownFraction = 0
+  #requestsPerLedger = (): number => Number.POSITIVE_INFINITY
   /** What recent ledgers have taken beside their requests: consensus, the start of the program, and the commit. */
   #overheadsMs: number[] = Array(OVERHEAD_SAMPLES).fill(0)
   /** When the last execution ended, unless it failed or had no requests. */
@@ -55,6 +60,11 @@ export class LedgerTime {
     this.#network = { validators: unl.length, execTimeoutMs, minRoundtimeMs }
   }
 
+  /** An adapter refuses what exceeds its option `requests`, so the rest must wait here for a later ledger. */
+  limitRequests(perLedger: () => number): void {
+    this.#requestsPerLedger = perLedger
+  }
+
   /** How much work of one pool may wait at this node. */
   get queueMs(): number {
     return Math.max(WAIT_MS, 2 * this.#ledgerMs) * this.#share
@@ -67,11 +77,16 @@ export class LedgerTime {
     this.#executedMs = spent.size === 0 ? null : this.#now()
     if (this.#executedMs === null) return
     let totalMs = 0
+    let totalRequests = 0
+    let ownRequests = 0
     this.#othersMs = 0
-    for (const [user, { ms }] of spent) {
+    for (const [user, { ms, requests }] of spent) {
       totalMs += ms
-      if (!this.#costs.has(user)) this.#othersMs += ms
+      totalRequests += requests
+      if (this.#costs.has(user)) ownRequests += requests
+      else this.#othersMs += ms
     }
+    this.#ownFraction = ownRequests / Math.max(1, totalRequests)
     if (beganMs !== null) this.#overheadsMs = [...this.#overheadsMs.slice(1), this.#executedMs - beganMs - totalMs]
     this.#costs.record(spent)
   }
@@ -79,7 +94,7 @@ export class LedgerTime {
   /** How many requests this user should sign together. A batch is never split, so a larger one would exceed the share. */
   fits(user: PublicKey = NEW_USER): number {
     const fits = Math.floor(Math.min(this.#accountMs, this.#proposalMs) / this.#costs.expected(user).ms)
-    return Math.max(1, Math.min(fits, REQUEST_BATCH.messages))
+    return Math.max(1, Math.min(fits, this.#requestRoom.any, REQUEST_BATCH.messages))
   }
 
   /**
@@ -94,19 +109,27 @@ export class LedgerTime {
     forwarded: Iterable<[user: PublicKey, requests: number]>,
     waiting: Iterable<PublicKey> = []
   ): TimeFilter {
-    if (this.#costs.isEmpty) return () => true
+    const room = this.#requestRoom
+    if (this.#costs.isEmpty && room.any === Number.POSITIVE_INFINITY) return () => true
+    const counts = new Tally(room.any)
+    let singlesLeft = room.singles
     const accounts = new Tally(Math.max(this.#accountMs, this.#pauseMsOf(waiting)))
     const pools = new Tally(this.#proposalMs)
     const take = (user: PublicKey, requests: number, isForced = false): boolean => {
       const account = this.#costs.accountOf(user)
       const accountMs = requests * this.#costs.estimate(user)
       const { pool, ms } = this.#costs.expected(user)
-      if (!isForced && !(accounts.fits(account, accountMs) && pools.hasRoom(pool))) {
+      const isSingle = requests === 1 && singlesLeft > 0
+      const fits = () =>
+        accounts.fits(account, accountMs) && pools.hasRoom(pool) && (isSingle || counts.fits(ALL, requests))
+      if (!isForced && !fits()) {
         this.#hasBacklog = true
         return false
       }
       accounts.add(account, accountMs)
       pools.add(pool, requests * ms)
+      if (isSingle) singlesLeft--
+      else counts.add(ALL, requests)
       return true
     }
     for (const [user, requests] of forwarded) take(user, requests, true)
@@ -131,6 +154,15 @@ export class LedgerTime {
     return Math.max(1 / this.#network.validators, 1 - this.#othersMs / this.#ledgerMs)
   }
 
+  /**
+   * This node's part of an adapter's limit. `#share` will not do: busy nodes may all claim what was left free, and
+   * exceeding this limit fails requests. A third is kept for single requests, so that large batches cannot crowd them out.
+   */
+  get #requestRoom(): { any: number; singles: number } {
+    const most = Math.floor(this.#requestsPerLedger() * Math.max(1 / this.#network.validators, this.#ownFraction))
+    return { any: Math.ceil((2 * most) / 3), singles: Math.floor(most / 3) }
+  }
+
   get #accountMs(): number {
     return COST_LIMITS.shareMs * (this.#ledgerMs / LEDGER_MS.usual)
   }
@@ -142,32 +174,32 @@ export class LedgerTime {
   }
 }
 
-/** Sums times by name, each up to the same limit. */
+/** Sums times or counts by name, each up to the same limit. */
 class Tally {
-  readonly #limitMs: number
-  readonly #usedMs = new Map<string, number>()
+  readonly #limit: number
+  readonly #used = new Map<string, number>()
   readonly #closed = new Set<string>()
 
-  constructor(limitMs: number) {
-    this.#limitMs = limitMs
+  constructor(limit: number) {
+    this.#limit = limit
   }
 
   hasRoom(name: string): boolean {
-    return (this.#usedMs.get(name) ?? 0) < this.#limitMs
+    return (this.#used.get(name) ?? 0) < this.#limit
   }
 
   /**
    * Once an amount has not fitted, no later one does. At an observer, a stream of small inputs would otherwise always
    * have one forward open, and a large batch would never get its turn.
    */
-  fits(name: string, ms: number): boolean {
-    const usedMs = this.#usedMs.get(name)
-    if (ms === 0 || usedMs === undefined) return true
-    if (usedMs + ms > this.#limitMs) this.#closed.add(name)
+  fits(name: string, amount: number): boolean {
+    const used = this.#used.get(name)
+    if (amount === 0 || used === undefined) return true
+    if (used + amount > this.#limit) this.#closed.add(name)
     return !this.#closed.has(name)
   }
 
-  add(name: string, ms: number): void {
-    if (ms > 0) this.#usedMs.set(name, (this.#usedMs.get(name) ?? 0) + ms)
+  add(name: string, amount: number): void {
+    if (amount > 0) this.#used.set(name, (this.#used.get(name) ?? 0) + amount)
   }
 }

@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest'
+import { ADAPTER_FILE } from '../../../src/adapters/options.js'
+import { requestsPerLedger } from '../../../src/programs/budget.js'
 import { PendingInputs } from '../../../src/users/index.js'
 
 const keyOf = (number: number): string => number.toString(16).padStart(64, '0')
@@ -86,6 +88,43 @@ describe('the share of one address', () => {
     expect(selected()).toEqual([4])
     pending.ledgerClosed(forwarded)
     expect(selected()).toEqual([3, 4])
+  })
+})
+
+describe("an adapter's limit on the requests of a ledger", () => {
+  it('is read from its command, less the places that it reserves', () => {
+    const commands = [[ADAPTER_FILE, 'http', '--', 'x'], [ADAPTER_FILE, 'stdio', 'requests=40', '--', 'x'], ['x']]
+    expect(commands.map((args) => requestsPerLedger({ args }))).toEqual([768, 30, Number.POSITIVE_INFINITY])
+  })
+
+  it('is divided among the nodes as their users have shared the last execution', () => {
+    const { pending, send, selected, ran } = queue()
+    pending.time.limitRequests(() => 40)
+    send(range(100, 200))
+    expect([selected().length, pending.time.fits()]).toEqual([10, 7])
+    ran(range(1, 3), 0)
+    expect([selected().length, pending.time.fits()]).toEqual([30, 20])
+  })
+
+  it('leaves room for single requests beside large batches', () => {
+    const { pending } = queue()
+    pending.time.limitRequests(() => 40)
+    const take = pending.time.createFilter([])
+    expect([7, 7, 1, 1, 1, 1].map((count, user) => take(keyOf(user), count))).toEqual([
+      true,
+      false,
+      true,
+      true,
+      true,
+      false
+    ])
+  })
+
+  it('lets one input through, however small it is', () => {
+    const { pending, send, selected } = queue()
+    pending.time.limitRequests(() => 1)
+    send([1, 2])
+    expect([selected(), pending.time.fits()]).toEqual([[1], 1])
   })
 })
 
