@@ -54,6 +54,8 @@ interface Caller {
   origin: string
   /** Its last requests were quick. */
   isKnown: boolean
+  /** What each of its last requests took. */
+  lastMs: number
 }
 
 /** The time per request of one account or pool. */
@@ -98,7 +100,7 @@ export class CostBook {
 
   arrived(user: PublicKey, address: string): void {
     const origin = addressGroupOf(address)
-    this.#callers.touch(user, () => ({ origin, isKnown: false })).origin = origin
+    this.#callers.touch(user, () => ({ origin, isKnown: false, lastMs: 0 })).origin = origin
   }
 
   /** True if this user has sent through this node. */
@@ -114,6 +116,11 @@ export class CostBook {
   /** The time of one request by the record of this user's account alone, in ms. */
   estimate(user: PublicKey): number {
     return this.#estimateOf(user)?.ms ?? 0
+  }
+
+  /** The time of one request in this key's last execution. A key can shed it, so it is good only for advice. */
+  lastMsOf(user: PublicKey): number {
+    return this.#callers.get(user)?.lastMs ?? 0
   }
 
   /** What this user's next request is expected to cost. It follows every measurement, so it errs on the high side. */
@@ -137,6 +144,7 @@ export class CostBook {
       if (!spent.isLost) addTo(pools, this.expected(user).pool, spent)
       const before = this.accountOf(user)
       addTo(accounts, before, spent)
+      caller.lastMs = spent.ms / spent.requests
       caller.isKnown = !spent.isLost && spent.ms <= COST_LIMITS.quickMs * spent.requests
       // A slow key is demoted to the account of new keys, so that account's estimate must rise too.
       if (!caller.isKnown && this.accountOf(user) !== before) addTo(accounts, this.accountOf(user), spent)

@@ -93,7 +93,9 @@ export class LedgerTime {
 
   /** How many requests this user should sign together. A batch is never split, so a larger one would exceed the share. */
   fits(user: PublicKey = NEW_USER): number {
-    const fits = Math.floor(Math.min(this.#accountMs, this.#proposalMs) / this.#costs.expected(user).ms)
+    // The pool may know nothing of these requests: the key has just moved there, or their execution was discarded.
+    const ms = Math.max(this.#costs.expected(user).ms, this.#costs.lastMsOf(user))
+    const fits = Math.floor(Math.min(this.#accountMs, this.#proposalMs) / ms)
     return Math.max(1, Math.min(fits, this.#requestRoom.any, REQUEST_BATCH.messages))
   }
 

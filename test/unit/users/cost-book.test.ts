@@ -196,6 +196,19 @@ describe('the time of a proposal', () => {
     expect(selected()).toEqual([10, ...range(100, 50)])
   })
 
+  it('advises a key by its own last requests, also when they have made it known or were discarded', () => {
+    const { pending, ran } = queue()
+    ran([1], 50)
+    expect(pending.time.fits(keyOf(1))).toBe(10)
+    ran([1], 0)
+    expect(pending.time.fits(keyOf(1))).toBe(1024)
+
+    const fresh = queue().pending
+    fresh.costs.arrived(keyOf(2), '10.9.9.9')
+    fresh.costs.record([[keyOf(2), { requests: 600, ms: 30_000, isLost: true }]])
+    expect(fresh.time.fits(keyOf(2))).toBe(10)
+  })
+
   it('tells a client how many requests to sign together', () => {
     const { pending, ran } = queue()
     expect(pending.time.fits()).toBe(1024)
