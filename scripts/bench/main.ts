@@ -9,6 +9,7 @@ const BENCHES: Record<string, () => Promise<unknown>> = {
   calls: () => import('./calls.js'),
   chart: () => import('./bank/draw.js'),
   events: () => import('./events.js'),
+  idle: () => import('./idle.js'),
   rival: () => import('./rival/index.js'),
   scale: () => import('./scale.js'),
   slow: () => import('./slow.js'),

@@ -58,6 +58,7 @@ import { LeftOutListeners } from '../replication/inputs/left-out-listeners.js'
 import { ProposalSource } from '../replication/inputs/proposal-source.js'
 import { UserInputs } from '../replication/inputs/user-inputs.js'
 import { Lifecycle } from '../replication/lifecycle.js'
+import { Pacemaker } from '../replication/pacemaker.js'
 import { Events } from '../services/events/events.js'
 import { prepareHpPort } from '../services/hotpocket/index.js'
 import { OutputProofs } from '../services/hotpocket/output-proofs.js'
@@ -187,6 +188,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const partyLine = connectPartyLine(base)
   connectContractPeers(base)
   const scrub = createScrub({ ...base, ...execution, driver, knownFrom })
+  const pacemaker = new Pacemaker({ ...base, driver, closes, approvals, executor, backlog, forwarding })
   const stateScrub = new StateScrub({ ...baseFor('state'), stateRepair, executor })
 
   lifecycle.onStop('execution', () => Promise.all([executor.stop(), fastForward.stop()]))
@@ -217,6 +219,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     source,
     peers,
     proofs,
+    pacemaker,
     executor,
     signed,
     events,
@@ -259,6 +262,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   driver.start()
   wire.hasten(approvals.own, driver)
   new VotedUntilPoll({ ...consensus, driver }).start()
+  pacemaker.start()
   scrub.start()
   stateScrub.start()
 

@@ -21,6 +21,7 @@ import { checkKey } from '../crypto/index.js'
 import type { PendingChange } from '../governance/approvals.js'
 import { targetOfApproval } from '../model/approval-target.js'
 import type { ConfigApproval, PublicKey } from '../model/index.js'
+import { isQuiet } from '../model/pace.js'
 import { checkExecTimeout, prepareApproval } from './deploys.js'
 import { describeLostGuests } from './guests.js'
 import { type NodeView, quorumStatus } from './node-view.js'
@@ -125,10 +126,8 @@ export async function approve(
     const revoked = wanted.kind === 'remove-validator' ? await node.invitations.revoke(wanted.key) : 0
     const added = await node.approvals.add(wanted, node.chain.agreed, force)
     const outcome = added === 'in-force' && revoked > 0 ? 'taken-back' : added
-    if (wanted.kind === 'program') {
-      await node.programs.prune()
-      node.driver.inputsWaiting()
-    }
+    if (wanted.kind === 'program') await node.programs.prune()
+    if (wanted.kind === 'program' || isQuiet(node.chain.agreed)) node.driver.inputsWaiting()
     node.log.info({ wish: wanted, force }, `the operator has approved a change: ${outcome.replace('-', ' ')}`)
     const change = node.approvals.pending(node.chain.agreed, node.publicKey).find((known) => isSame(known.wish, wanted))
     return { outcome, change: change === undefined ? null : viewChange(node, change), notes }

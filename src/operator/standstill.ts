@@ -6,6 +6,7 @@
 
 import type { Logger } from 'pino'
 import type { PublicKey } from '../model/index.js'
+import { BRISK_ROUNDTIME_MS } from '../model/pace.js'
 import type { UserNotice } from '../users/index.js'
 import { missingValidators, type NodeView } from './node-view.js'
 import { HEARD_MS } from './voters.js'
@@ -32,8 +33,10 @@ export function findStandstill(node: View): Standstill | null {
   const { closes, driver, backlog } = node
   const { agreed } = node.chain
   const { silenceMs } = closes
-  const thresholdMs = SILENCE_MS + agreed.roundtimeMs + (backlog.isExecuting ? agreed.execTimeoutMs : 0)
-  if (silenceMs <= thresholdMs) return null
+  const patienceMs = SILENCE_MS + (backlog.isExecuting ? agreed.execTimeoutMs : 0)
+  // Once somebody has proposed, the ledger is due, however long the round time is.
+  const isStuck = (driver.decidingMs ?? 0) > patienceMs + Math.max(BRISK_ROUNDTIME_MS, agreed.minRoundtimeMs)
+  if (!isStuck && silenceMs <= patienceMs + agreed.roundtimeMs) return null
   // If more validators are ahead than may be faulty, the network is making progress, and only this node lags.
   if (agreed.unl.filter((key) => node.catchUp.isBehind(key)).length > agreed.unl.length - driver.quorum) return null
   const heard = new Set(driver.heardWithin(HEARD_MS))

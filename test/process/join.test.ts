@@ -90,13 +90,14 @@ describe('hp-p2p join', () => {
   })
 
   it('serves no users from ledgers that do not lead to the validators of the id', async () => {
-    const cluster = await Cluster.create({ nodes: 1, contract: 'counter', config: { roundtime: 600_000 } })
+    // With a longer round time, the founder would close ledgers for the joining nodes.
+    const cluster = await Cluster.create({ nodes: 1, contract: 'counter', config: { roundtime: 10_000 } })
     const founder = cluster.node(0)
     await founder.start()
     await founder.waitFor('its status', () => true)
     const user = await cluster.connect(0)
     // Both ids are from a later ledger than the founder offers.
-    const head = `${await networkOf(founder)}-${(await cluster.newestSeq()) + 12}-1`
+    const head = `${await networkOf(founder)}-${(await cluster.newestSeq()) + 30}-1`
     const honest = await joinBy(cluster, 'honest', ['--network', `${head}-${founder.publicKey.slice(0, 24)}`])
     const misled = await joinBy(cluster, 'misled', ['--network', `${head}-${'ab'.repeat(12)}`])
     const infoOf = ({ userUrl }: NodeProcess) => fetch(`${userUrl.replace('ws', 'http')}/v1/info`)
@@ -105,12 +106,12 @@ describe('hp-p2p join', () => {
       await node.waitFor('its status', () => true)
       await expect(infoOf(node)).rejects.toThrow()
     }
-    for (let count = 0; count < 14; count++) await user.ask('add 1\n')
+    for (let count = 0; count < 32; count++) await user.ask('add 1\n')
     expect(await misled.exited).toBe('exit code 1')
     await misled.start()
     expect([await misled.exited, misled.tail(3)]).toEqual(['exit code 1', expect.stringContaining('other validators')])
     await waitUntil('its port', async () => (await infoOf(honest).catch(() => null))?.ok === true)
-    expect(await (await cluster.connect(1)).ask('add 1\n')).toBe('15\n')
+    expect(await (await cluster.connect(1)).ask('add 1\n')).toBe('33\n')
   })
 
   it('makes one node when it is called twice for one directory', async () => {

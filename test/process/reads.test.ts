@@ -6,7 +6,7 @@ import { callCli } from '../helpers/call-cli.js'
 import { Cluster } from '../helpers/cluster.js'
 import type { User } from '../helpers/user.js'
 
-/** No limit and no idle ledger comes by itself, so the tests alone decide what happens when. */
+/** No limit is reached, and idle ledgers come only just after a start, so the tests alone decide what happens when. */
 const LONG_MS = 600_000
 const PATIENT = { roundtime: LONG_MS, exectimeout: LONG_MS, readtimeout: LONG_MS }
 

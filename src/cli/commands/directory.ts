@@ -13,6 +13,7 @@ import { makeDurable } from '../../base/durable-file.js'
 import { removeAll } from '../../base/files.js'
 import { shellWord } from '../../base/shell-word.js'
 import { CONFIG_KEY_NAMES, CONFIG_KEYS, contractPaths, createContractDir, loadConfig } from '../../config/index.js'
+import { QUIET_ROUNDTIME_MS } from '../../model/pace.js'
 import { WIRE } from '../../model/wire.js'
 import { hasSecretName } from '../../programs/left-out.js'
 import { byPath } from '../../programs/manifest.js'
@@ -136,6 +137,8 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
   const { files, ...contract } = await findContract(whole === null ? options.binary : undefined, options.binargs)
   const [program, ...brought] = files
   const extra = {
+    // Any other program may count on the default, and take each ledger for a second.
+    ...(whole !== null && { roundtime: QUIET_ROUNDTIME_MS }),
     ...(project !== null && (await foundingKeysOf(project))),
     ...(options.exectimeout !== undefined && { exectimeout: options.exectimeout }),
     ...(options.closed && { restrict: true }),

@@ -38,7 +38,7 @@ function Figures({ seq, silenceMs, quorum, pace, users, pendingInputs, state }: 
     [
       'Last ledger',
       formatNumber(seq),
-      silenceMs < 2000
+      silenceMs < pace.roundtimeMs + 1000
         ? `${formatNumber(pace.ledgersPerMinute)} closed in the last minute`
         : `no new ledger for ${formatDuration(silenceMs)}`
     ],

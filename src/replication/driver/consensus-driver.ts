@@ -147,6 +147,10 @@ export class ConsensusDriver {
   get isDeferring(): boolean {
     return this.#effects.isDeferring
   }
+  /** The time since the first proposal for the ledger being decided. Null while nobody has proposed. */
+  get decidingMs(): number | null {
+    return this.#effects.decidingMs
+  }
   /** True if the last ledger closed without this validator's proposal, so that the next may too. */
   get isLeftOut(): boolean {
     return this.#core.isLeftOut

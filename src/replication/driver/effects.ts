@@ -61,6 +61,10 @@ export class Effects {
     return this.#withoutUsers.includes(this.#options.signer.publicKey)
   }
 
+  get decidingMs(): number | null {
+    return this.#beganMs === null ? null : performance.now() - this.#beganMs
+  }
+
   /** A proposal for the ledger being decided has arrived or is being made. */
   noteProposal(): void {
     this.#beganMs ??= performance.now()

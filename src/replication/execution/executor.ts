@@ -73,6 +73,15 @@ export class Executor implements LedgerListener {
     return this.#diverged
   }
 
+  /** True if the last execution had no inputs, has done something or failed, and waits for a ledger to agree on that. */
+  get hasUnagreedIdleEffect(): boolean {
+    if (this.#unsettled === null) return false
+    const { ledger, result, outputs } = this.#unsettled
+    if (workOf(ledger).length > 0) return false
+    const isStateChanged = result.stateRoot !== ledger.header.result.stateRoot
+    return result.status !== 'ok' || isStateChanged || outputs.length > 0 || result.config !== undefined
+  }
+
   /** Continues from the state on disk. Ledgers that close meanwhile wait in the backlog. */
   async start(): Promise<void> {
     const { ledgers, state, backlog, fastForward, log } = this.#options

@@ -57,6 +57,7 @@ export class Delivery {
   /** The ledger at which the number of carriers is doubled, unless there is progress before. */
   #escalateAtSeq: number
   #seq: number
+  #quietSeconds = 0
 
   /** @param seq the last ledger */
   constructor(forward: OutgoingForward, seq: number, options: DeliveryOptions) {
@@ -86,6 +87,7 @@ export class Delivery {
    */
   ledgerClosed(seq: number, unl: readonly PublicKey[], isProposed: boolean): void {
     this.#seq = seq
+    this.#quietSeconds = 0
     for (const [carrier, since] of this.#carriers) {
       if (!unl.includes(carrier)) this.#carriers.delete(carrier)
       else if (isProposed) this.#carriers.set(carrier, seq)
@@ -98,6 +100,19 @@ export class Delivery {
       this.#waitLedgers *= 2
       this.#escalateAtSeq = seq + this.#waitLedgers
     }
+    this.#push()
+  }
+
+  /**
+   * A second has passed in which no ledger was under way. An honest carrier starts one immediately, so these seconds
+   * count like ledgers without progress.
+   */
+  noteQuietSecond(): void {
+    this.#quietSeconds = this.#carriers.size === 0 ? 0 : this.#quietSeconds + 1
+    if (this.#quietSeconds < WAIT_LEDGERS) return
+    this.#quietSeconds = 0
+    for (const carrier of this.#carriers.keys()) this.#options.onIdle(carrier)
+    this.#wanted = 2 * this.#carriers.size
     this.#push()
   }
 

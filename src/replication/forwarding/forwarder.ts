@@ -81,6 +81,8 @@ export class Forwarder {
   #presence: { live: InFlight | null; users: ProposalUser[]; seq: number; atMs: number } | null = null
   #timer: NodeJS.Timeout | null = null
   #lastTryMs = Number.NEGATIVE_INFINITY
+  /** True from a quiet second until the next ledger. */
+  #isResting = false
   #stopped = false
 
   /**
@@ -113,6 +115,13 @@ export class Forwarder {
     this.#work()
   }
 
+  /** In a quiet network, a second has passed without a ledger. Waits that count ledgers then go by time. */
+  noteQuietSecond(): void {
+    this.#isResting = true
+    for (const { delivery } of this.#live.values()) delivery.noteQuietSecond()
+    this.#work()
+  }
+
   validatorFound(validator: PublicKey): void {
     for (const { delivery } of this.#deliveries()) delivery.validatorFound(validator)
     this.#work()
@@ -126,6 +135,7 @@ export class Forwarder {
   ledgerClosed({ header: { seq }, inputs, users }: Ledger, unl: readonly PublicKey[]): void {
     this.#seq = seq
     this.#unl = unl
+    this.#isResting = false
     const taken = new Set(inputs.filter(({ untilSeq }) => untilSeq > 0).map(({ id }) => id))
     for (const live of [...this.#live.values()]) {
       const before = live.missing.size
@@ -222,7 +232,8 @@ export class Forwarder {
     if (last === null) return users.length > 0
     const isOld = this.#seq >= last.seq + WINDOW_LEDGERS - RENEW_LEDGERS
     if (areEqual(last.users, users)) return users.length > 0 && isOld
-    return this.#seq >= last.seq + PRESENCE_GAP_LEDGERS && nowMs >= last.atMs + PRESENCE_GAP_MS
+    const hasGap = this.#isResting || this.#seq >= last.seq + PRESENCE_GAP_LEDGERS
+    return hasGap && nowMs >= last.atMs + PRESENCE_GAP_MS
   }
 
   /** True if the ledger lists as many users of the last presence list as one validator can bring into it. */

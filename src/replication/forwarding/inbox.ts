@@ -114,12 +114,18 @@ function refuse(reason: string): ForwardAnswer {
   return { verdict: 'refused', reason }
 }
 
+function hasJustExpired(tip: LedgerTip, input: ProposalInput): boolean {
+  return isBatch(input) && input.batch.expiryMs > tip.timeMs && input.batch.expiryMs <= Date.now()
+}
+
 /** True for a batch of requests that the next ledger will not take, judged by this node's clock. */
 function isFutile(tip: LedgerTip, input: ProposalInput): boolean {
   return isBatch(input) && findObstacle(tip, Math.max(tip.timeMs + 1, Date.now()), input) !== null
 }
 
 export class ForwardInbox {
+  /** True if a forwarded batch has expired since the last ledger. Only the next ledger's time proves that to its user. */
+  hasSeenExpiry = false
   readonly #options: InboxOptions
   readonly #limits: InboxLimits
   /** The first observer has waited longest for its turn. */
@@ -186,6 +192,7 @@ export class ForwardInbox {
 
   /** Drops the forwards that the ledger has taken, and the forwards that have expired. */
   ledgerClosed({ header: { seq }, inputs }: Ledger): void {
+    this.hasSeenExpiry = false
     for (const { id } of [...inputs, ...this.#staleInputs()]) {
       for (const waiting of this.#missing.get(id) ?? []) {
         waiting.missing.delete(id)
@@ -246,6 +253,7 @@ export class ForwardInbox {
     if (this.#observers.get(observer)?.forwards.has(forward.hash) === true) return KNOWN
     const tip = this.#options.tip()
     const { forwarded } = tip
+    this.hasSeenExpiry ||= forward.inputs.some((input) => hasJustExpired(tip, input))
     const useful = forward.inputs.filter((input) => !isFutile(tip, input))
     const missing = useful.map(({ id }) => id).filter((id) => !forwarded.has(id))
     if (missing.length === 0) return KNOWN

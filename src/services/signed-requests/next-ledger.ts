@@ -1,6 +1,6 @@
 /**
  * Speeds up receipts. A receipt needs the ledger after the one that ran its request, and an idle network closes that up
- * to a second later. A validator therefore starts it immediately, and any other node asks two validators to do so with
+ * to a round time later. A validator therefore starts it immediately, and any other node asks two validators to do so with
  * the `next-ledger` request.
  *
  * Validators only honour that request right after a ledger with signed requests, so that peers cannot keep an idle

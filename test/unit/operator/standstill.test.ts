@@ -13,7 +13,7 @@ const [SELF, AWAY, MUTE, WELL] = ['aa', 'bb', 'cc', 'dd'].map((byte) => byte.rep
 function setUp() {
   const node = {
     publicKey: SELF,
-    chain: { agreed: { unl: [SELF, AWAY, MUTE, WELL], roundtimeMs: 1000, execTimeoutMs: 30_000 } },
+    chain: { agreed: { unl: [SELF, AWAY, MUTE, WELL], roundtimeMs: 1000, minRoundtimeMs: 0, execTimeoutMs: 30_000 } },
     closes: { silenceMs: 0 },
     peers: { validators: () => node.connected },
     ahead: [] as string[],
@@ -46,6 +46,15 @@ it('names who is not in touch, who says nothing, and how many are needed', () =>
   // Its own abstention is one of the causes.
   node.driver.abstention = { cause: 'journal-lost' }
   expect(findStandstill(view)?.silent).toEqual([SELF, MUTE])
+})
+
+it('does not wait out a long round time once somebody has proposed', () => {
+  const { node, view } = setUp()
+  node.chain.agreed.roundtimeMs = 45_000
+  node.closes.silenceMs = 30_000
+  expect(findStandstill(view)).toBeNull()
+  Object.assign(node.driver, { decidingMs: 11_400 })
+  expect(findStandstill(view)).not.toBeNull()
 })
 
 it('is no standstill while the contract takes its time', () => {

@@ -397,3 +397,23 @@ describe('an observer', () => {
     expect(await lists()).toEqual([])
   })
 })
+
+describe('in a quiet network', () => {
+  it('gives a forward to another validator if its carrier starts no ledger', async () => {
+    observer.send(observer.user(), 'a')
+    expect(await observer.said()).toEqual(['v1: a'])
+    for (const expected of [[], [], ['v2: a']]) {
+      observer.forwarder.noteQuietSecond()
+      expect(await observer.said()).toEqual(expected)
+    }
+  })
+
+  it('announces a new user without waiting for ledgers', async () => {
+    for (const count of [1, 2]) {
+      observer.users = [...observer.users, observer.user().entry].sort((a, b) => (a.key < b.key ? -1 : 1))
+      observer.forwarder.noteQuietSecond()
+      await vi.advanceTimersByTimeAsync(1000)
+      expect(observer.sent.at(-1)?.forward.users).toHaveLength(count)
+    }
+  })
+})
