@@ -5,6 +5,7 @@
  */
 
 import type { Logger } from 'pino'
+import { describeSpan } from '../base/duration.js'
 import type { NodeView } from './node-view.js'
 
 /** Clocks of machines that are set by NTP differ by far less. */
@@ -29,15 +30,6 @@ export function timeAheadMs({ driver, network }: View): number {
 export function describeTimeAhead(aheadMs: number): string {
   const untilMs = Date.now() + aheadMs
   return `agreed time is ${describeSpan(aheadMs)} ahead of the clocks, because they ran fast and were then corrected. Ledgers close as usual, but the time that contracts see advances by only 1 ms a ledger until ${new Date(untilMs).toISOString()}`
-}
-
-function describeSpan(ms: number): string {
-  const days = Math.floor(ms / 86_400_000)
-  const hours = Math.floor(ms / 3_600_000)
-  const minutes = Math.floor(ms / 60_000)
-  if (days > 1) return `${days} days`
-  if (hours > 1) return `${hours} hours`
-  return minutes > 1 ? `${minutes} minutes` : `${Math.floor(ms / 1000)} s`
 }
 
 /** Logs when agreed time gets ahead of the clocks, and when they have caught up. */

@@ -3,9 +3,11 @@
  * id, the inviter's addresses, and the seed of a one-time key. Validators approve that key in advance, and their
  * approval then applies to the node that proves it holds the key.
  */
+
 import { randomBytes } from 'node:crypto'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { adminPost, adminRequest, type NodeStatus } from '../../admin/index.js'
+import { DAY_MS, durationMs } from '../../base/duration.js'
 import { formatCount } from '../../base/format.js'
 import { readRecoveries } from '../../config/index.js'
 import { parseNetworkId } from '../../model/network-id.js'
@@ -27,13 +29,9 @@ interface InviteOptions {
   json?: boolean
 }
 
-const DAY_MS = 86_400_000
-const UNIT_MS: Record<string, number> = { s: 1000, m: 60_000, h: 3_600_000, d: DAY_MS }
-
 function readDuration(text: string): number {
-  const [, count, unit = ''] = /^(\d{1,7})([smhd])$/.exec(text.toLowerCase()) ?? []
-  const ms = Number(count) * (UNIT_MS[unit] ?? 0)
-  if (!(ms > 0 && ms <= 30 * DAY_MS))
+  const ms = durationMs(text.toLowerCase())
+  if (ms === null || ms > 30 * DAY_MS)
     throw new InvalidArgumentError('It must be a time such as 30m, 12h or 7d, up to 30d.')
   return ms
 }
