@@ -6,8 +6,10 @@
 
 import { isIP } from 'node:net'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
+import { DURATION, isDuration } from '../base/duration.js'
 import { messageOf } from '../base/thrown.js'
 import { checkKey } from '../crypto/index.js'
+import type { History } from '../model/history.js'
 
 /** A JSON schema fragment. */
 export type JsonFragment = { [name: string]: unknown }
@@ -260,13 +262,15 @@ export function argumentsKey(options: KeyOptions): KeySpec<string[]> {
 
 export const HISTORY_MIN = 16
 
-export function historyKey(options: KeyOptions): KeySpec<'full' | number> {
-  const json = { anyOf: [{ const: 'full' }, ...(integerFragment(HISTORY_MIN, 1e9).anyOf as JsonFragment[])] }
-  return spec<'full' | number>(options, json, 'full', (value) => {
+export function historyKey(options: KeyOptions): KeySpec<History> {
+  const duration = { type: 'string', pattern: DURATION.source }
+  const json = { anyOf: [{ const: 'full' }, duration, ...(integerFragment(HISTORY_MIN, 1e9).anyOf as JsonFragment[])] }
+  return spec<History>(options, json, 'full', (value) => {
     if (value === 'full') return 'full'
+    if (isDuration(value)) return value
     const number = readInteger(value)
     if (number === null || number < HISTORY_MIN || number > 1e9) {
-      throw wrong(`"full" or a number of ledgers, ${HISTORY_MIN} or more`, value)
+      throw wrong(`"full", a time such as "30d" or "12h", or a number of ledgers, ${HISTORY_MIN} or more`, value)
     }
     return number
   })

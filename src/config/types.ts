@@ -5,6 +5,7 @@
 import type { ContractLimits } from '../contract/limits.js'
 import type { SandboxOptions } from '../contract/sandbox/types.js'
 import type { KeyPair } from '../crypto/index.js'
+import type { History } from '../model/history.js'
 import type { ConsensusConfig } from '../model/index.js'
 import type { ReadLimits, UserLimits } from '../users/limits.js'
 
@@ -105,7 +106,7 @@ export interface NodeConfig {
   /** A config that a program has built itself may lack this, and gets the defaults. */
   reads?: ReadLimits
   /** Ledgers to keep. */
-  history: 'full' | number
+  history: History
   /** The hashes of the recoveries that the operator accepts; absent if there are none. */
   recoveries?: string[]
   /** Disk space for the checkpoints from which `replay` starts; none are kept if this is absent. */

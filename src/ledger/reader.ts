@@ -78,6 +78,19 @@ export abstract class LedgerReader {
     return this.started().first
   }
 
+  /** The oldest kept ledger whose time is `timeMs` or later, or tip + 1. Damage can only make the result lower. */
+  async firstSince(timeMs: number): Promise<number> {
+    let low = this.first()
+    let high = this.tip().seq + 1
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2)
+      const header = await orNull(this.header(middle))
+      if (header !== null && header.timeMs < timeMs) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+
   async get(seq: number): Promise<StoredLedger | null> {
     const { genesisLedger: zero, first } = this.started()
     if (seq === 0) return { ledger: zero, certificate: null }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Logger } from 'pino'
+import { durationMs, isDuration } from '../base/duration.js'
 import { STORAGE_FORMAT } from '../base/storage-format.js'
 import {
   encodeConsensusConfig,
@@ -11,6 +12,7 @@ import {
   LIMITS,
   networkIdOf
 } from '../codec/index.js'
+import type { History } from '../model/history.js'
 import type { Certificate, ConsensusConfig, Genesis, Hash, Ledger, UserOutput } from '../model/index.js'
 import { DedupRecords } from './dedup-records.js'
 import { LedgerStoreError } from './errors.js'
@@ -31,8 +33,8 @@ import { appendOps, assertNext, dropUsersOps, pruneOps, replaceOps, usersBefore 
 
 export interface LedgerStoreOptions {
   log: Logger
-  /** Ledgers to keep: all of them, or the newest N (at least 1; never fewer than `KEPT_FOR_OTHERS`). Default 'full'. */
-  history?: 'full' | number
+  /** The ledgers to keep, which are never fewer than `KEPT_FOR_OTHERS`. Default 'full'. */
+  history?: History
   /** The recoveries that a start or a verification accepts. Default: none. */
   recoveries?: readonly Hash[] | undefined
   /** Why that list may be incomplete. It is thrown where the store would otherwise call a recovery unaccepted. */
@@ -60,7 +62,7 @@ export class LedgerStore extends LedgerReader {
   readonly executions = new Executions(this.db, this.table, this, (write) => this.#exclusive(write))
   readonly taken = new DedupRecords(this.db, (write) => this.#exclusive(write))
   readonly #log: Logger
-  readonly #history: number
+  readonly #history: History
   #writes: Promise<unknown> = Promise.resolve()
   #pruning: Promise<void> | null = null
   #heldFrom = Number.POSITIVE_INFINITY
@@ -75,9 +77,10 @@ export class LedgerStore extends LedgerReader {
   private constructor(db: LedgerDb, options: LedgerStoreOptions) {
     super(db, new LedgerTable(db), new NamedRecoveries(options.recoveries, options.recoveriesError))
     const { history = 'full' } = options
-    assert.ok(history === 'full' || (Number.isSafeInteger(history) && history >= 1), 'history: "full" or at least 1')
+    const isCount = typeof history === 'number' && Number.isSafeInteger(history) && history >= 1
+    assert.ok(history === 'full' || isCount || isDuration(history), 'history: "full", a duration or at least 1')
     this.#log = options.log
-    this.#history = history === 'full' ? Number.POSITIVE_INFINITY : history
+    this.#history = history
   }
 
   /**
@@ -327,8 +330,28 @@ export class LedgerStore extends LedgerReader {
    * Drops the ledgers below `keepFrom` in small batches, so that other work goes on. The newest `KEPT_MIN` ledgers and
    * the link records of milestones always stay.
    */
-  async prune(keepFrom: number): Promise<void> {
-    const run = (this.#pruning ?? Promise.resolve()).then(() => this.#prune(keepFrom))
+  prune(keepFrom: number): Promise<void> {
+    return this.#inTurn(() => this.#prune(keepFrom))
+  }
+
+  /** Drops all ledgers that `history` no longer covers. An append does that only for `PRUNE_SLACK` ledgers at once. */
+  pruneToHistory(): Promise<void> {
+    return this.#inTurn(async () => this.#prune(await this.#findKeepFrom()))
+  }
+
+  async #findKeepFrom(): Promise<number> {
+    const { seq, timeMs } = this.started().tip.header
+    const history = this.#history
+    if (typeof history === 'number') return seq - Math.max(history, KEPT_FOR_OTHERS) + 1
+    const spanMs = durationMs(history)
+    if (spanMs === null) return 1
+    // Pruning cannot be undone, so a ledger must be old by the agreed time and by this machine's clock.
+    return Math.min(await this.firstSince(Math.min(timeMs, Date.now()) - spanMs), seq - KEPT_FOR_OTHERS + 1)
+  }
+
+  /** Runs one pruning at a time. */
+  async #inTurn(prune: () => Promise<void>): Promise<void> {
+    const run = (this.#pruning ?? Promise.resolve()).then(prune)
     const settled = run.catch(() => {})
     this.#pruning = settled
     try {
@@ -366,10 +389,14 @@ export class LedgerStore extends LedgerReader {
 
   #pruneLater(): void {
     if (this.#pruning !== null || !this.#mayPrune()) return
-    const kept = Math.max(this.#history, KEPT_FOR_OTHERS)
-    const keepFrom = Math.min(this.tip().seq - kept + 1, this.#heldFrom)
-    if (keepFrom < this.first() + PRUNE_SLACK) return
-    this.prune(keepFrom).catch((error: unknown) => this.#log.error({ err: error }, 'Old ledgers could not be pruned'))
+    const history = this.#history
+    if (history === 'full') return
+    const { seq } = this.tip()
+    const report = (error: unknown): void => this.#log.error({ err: error }, 'Old ledgers could not be pruned')
+    if (typeof history === 'number') {
+      const keepFrom = Math.min(seq - Math.max(history, KEPT_FOR_OTHERS) + 1, this.#heldFrom)
+      if (keepFrom >= this.first() + PRUNE_SLACK) this.prune(keepFrom).catch(report)
+    } else if (seq % PRUNE_SLACK === 0) this.pruneToHistory().catch(report)
   }
 
   /** Ends pruning, waits for writes under way and closes the files. */

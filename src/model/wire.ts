@@ -37,7 +37,8 @@ export const WIRE = {
   idempotentBatches: 7,
   declaredFrames: 7,
   privateEvents: 8,
-  patientGroups: 8
+  patientGroups: 8,
+  startByTime: 8
 } as const
 
 /** A network whose validators are all connected raises its version within this many ledgers of its genesis. */

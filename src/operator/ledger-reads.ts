@@ -1,7 +1,8 @@
 /** Reads stored ledgers for the admin API and for programs that embed a node, and explains why a ledger is missing. */
 
 import { AdminError, type LedgerRef } from '../admin/index.js'
-import { type LedgerStore, type LedgerSummary, type LedgerView, summary, view } from '../ledger/index.js'
+import { describeSpan } from '../base/duration.js'
+import { type LedgerStore, type LedgerSummary, type LedgerView, orNull, summary, view } from '../ledger/index.js'
 
 /**
  * Returns null if the latest ledger is requested and the node has no complete ledger yet.
@@ -16,7 +17,9 @@ export async function showLedger(store: LedgerStore, ref: LedgerRef): Promise<Le
   // The hash of a pruned ledger is known only if that ledger changed the config.
   const seq = typeof ref === 'number' ? ref : await store.seqOf(ref)
   if (seq !== null && seq < first) {
-    throw new AdminError('not-found', `ledger ${ref} is no longer kept, see \`history\` in hp.cfg: ${kept}`)
+    const oldest = await orNull(store.header(first))
+    const span = oldest === null ? '' : `, which cover ${describeSpan(store.tipLink().header.timeMs - oldest.timeMs)}`
+    throw new AdminError('not-found', `ledger ${ref} is no longer kept, see \`history\` in hp.cfg: ${kept}${span}`)
   }
   throw new AdminError('not-found', `there is no ledger ${ref}: ${kept}`)
 }

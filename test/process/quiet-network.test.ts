@@ -22,6 +22,7 @@ it("a new project's network is quiet, and nothing waits for its idle ledgers", {
   // Whatever waits for an idle ledger now fails the test.
   const first = await network.start(dir, { roundtime: 3_600_000 })
   const second = await network.start(await network.join('second', first))
+  expect(await network.configure(second.dir, {})).toMatchObject({ history: 'full' })
   await second.waitFor('its admission', ({ role }) => role === 'validator', 180_000)
 
   const rest = (what: string) =>

@@ -5,10 +5,12 @@
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Command, InvalidArgumentError, Option } from 'commander'
+import { describeSpan, durationMs, isDuration } from '../../base/duration.js'
 import { formatBytes, formatCount } from '../../base/format.js'
 import { shellWord } from '../../base/shell-word.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { HISTORY_MIN, LOG_LEVELS, type NodeConfig } from '../../config/index.js'
+import type { History } from '../../model/history.js'
 import type { Joined, JoinOptions, NodeProgress, RunningNode } from '../../node/index.js'
 import { CliError, EXIT } from '../errors.js'
 import { describeSupport } from '../operator/approvals.js'
@@ -26,7 +28,7 @@ import { runNode } from './run.js'
 
 interface JoinCommandOptions extends PortOptions, RecoveryOption, GrantOptions {
   network?: string
-  history: 'full' | number
+  history?: History
   start: boolean
   loglevel?: NodeConfig['logLevel']
 }
@@ -37,14 +39,27 @@ const ADMISSION_POLL_MS = 1000
 const LINE_MS = 5000
 const BAR_WIDTH = 30
 const HISTORY_MAX = 10_000_000
+/** An observer should join quickly, and nobody relies on its history. */
+const OBSERVER_HISTORY = 5000
 
-function historyOf(text: string): 'full' | number {
-  if (text === 'full') return text
+function historyOf(text: string): History {
+  if (text === 'full' || isDuration(text)) return text
   const count = /^\d{1,9}$/.test(text) ? Number(text) : 0
   if (count < HISTORY_MIN || count > HISTORY_MAX) {
-    throw new InvalidArgumentError(`It must be "full" or a number of ledgers from ${HISTORY_MIN} to ${HISTORY_MAX}.`)
+    throw new InvalidArgumentError(
+      `It must be "full", a time such as 30d or 12h, or a number of ledgers from ${HISTORY_MIN} to ${HISTORY_MAX}.`
+    )
   }
   return count
+}
+
+function describeHistory(history: History, { base, roundtimeMs }: Joined): string {
+  if (typeof history === 'number')
+    return `The node keeps the newest ${history} ledgers: ${describeSpan(history * roundtimeMs)} of an idle network, and less of a busy one. To keep more, set "history" in hp.cfg to a time such as "30d".`
+  const spanMs = durationMs(history)
+  if (spanMs !== null) return `The node keeps the ledgers of the last ${describeSpan(spanMs)}.`
+  if (base === 0) return 'The node keeps the full history.'
+  return `The node keeps all ledgers from ${base + 1} on, because the other node offers no older ones. If this network limits its history to erase data, set "history" in hp.cfg as the other operators have.`
 }
 
 function bar(share: number): string {
@@ -127,6 +142,7 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
   const addresses = invitation === undefined ? [nodeAddress(given)] : await addressesOf(invitation)
   const network = chooseNetworkId(options.network, invitation)
   const isCandidate = invitation !== undefined && !invitation.isForObserver
+  const history = options.history ?? (isCandidate ? 'full' : OBSERVER_HISTORY)
   const aborting = new AbortController()
   const release = onStopSignal((name) => {
     if (aborting.signal.aborted && URGENT_SIGNALS.includes(name)) exitNow(EXIT.failed)
@@ -140,8 +156,9 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
     invitation,
     network,
     recoveries: options.recovery,
-    ledgers: options.history === 'full' ? Number.POSITIVE_INFINITY : options.history,
-    config: { ...chosen, history: options.history },
+    history,
+    isFromGenesis: options.history === 'full',
+    config: { ...chosen, history },
     decide: (settings) => decideOnNeeds(settings, options),
     willStart: options.start,
     log: createLogger(options.loglevel ?? 'error', process.stderr),
@@ -165,6 +182,7 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
       `Only ${addresses[0]} vouches for this network. Compare the network id and the contract with another operator. To make join check the id, add: --network ${joined.networkId}`
     )
   }
+  printNote(describeHistory(history, joined))
   if (joined.isClosed) printNote('The network is closed, so this node admits only validators and their guests too.')
   const goal = isCandidate ? 'asks to become a validator' : 'follows as an observer'
   if (!options.start) return printLine(`Next: \`hp-p2p run ${shellWord(dir)}\`; it copies the state and ${goal}.`)
@@ -193,10 +211,9 @@ export function addJoinCommand(program: Command): void {
     .option('--network <id>', 'the id of the network that you expect; any other network is refused', readNetworkId)
     .addOption(recoveryOption())
     .option(
-      '--history <ledgers>',
-      'ledgers to fetch and to keep: "full", or how many of the newest (192 are kept at least)',
-      historyOf,
-      5000
+      '--history <extent>',
+      `ledgers to fetch and to keep: "full", a time such as 30d, or how many of the newest (default: all for an invited validator, and ${OBSERVER_HISTORY} for an observer)`,
+      historyOf
     )
   addGrantOptions(addPortOptions(join))
     .option('--no-start', 'make the directory and do not run the node')

@@ -74,10 +74,12 @@ export const ContractPiece = new MessageType<ContractPiece>(() => ({ content: NO
 
 export interface StartRequest {
   ledgers: number
+  spanMs: number
 }
 
-export const StartRequest = new MessageType<StartRequest>(() => ({ ledgers: 0 }), [
-  [1, 'ledgers', 'uint32']
+export const StartRequest = new MessageType<StartRequest>(() => ({ ledgers: 0, spanMs: 0 }), [
+  [1, 'ledgers', 'uint32'],
+  [2, 'spanMs', 'uint64']
 ])
 
 export interface NamedValidators {

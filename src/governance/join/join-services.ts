@@ -131,11 +131,12 @@ class ContractService implements FileService {
 }
 
 /** Yields the milestones before the base, and then the base. Yields nothing if the new node starts from the genesis. */
-async function* serveStart(ledgers: LedgerStore, request: Uint8Array): AsyncGenerator<Uint8Array> {
-  const { ledgers: wanted } = readRequest(() =>
+export async function* serveStart(ledgers: LedgerStore, request: Uint8Array): AsyncGenerator<Uint8Array> {
+  const { ledgers: count, spanMs } = readRequest(() =>
     decodeCanonical(pb.StartRequest, request, { maxBytes: REQUEST_BYTES, name: 'start request' })
   )
-  const { seq: tip } = ledgers.tip()
+  const { seq: tip, timeMs } = ledgers.tipLink().header
+  const wanted = spanMs > 0 ? tip + 1 - (await ledgers.firstSince(timeMs - spanMs)) : count
   const base = chooseBase(ledgers.first(), tip, wanted)
   if (base < 1) return
   for await (const seq of ledgers.milestoneSeqs()) {

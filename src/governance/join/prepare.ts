@@ -34,6 +34,7 @@ import {
 } from '../../config/index.js'
 import { createKeyPair, type KeyPair } from '../../crypto/index.js'
 import { LedgerStore } from '../../ledger/index.js'
+import type { History } from '../../model/history.js'
 import type { Genesis, Hash, PublicKey } from '../../model/index.js'
 import { bareIdOf } from '../../model/network-id.js'
 import {
@@ -48,6 +49,7 @@ import { type ContractManifest, manifestHash } from '../../programs/manifest.js'
 import { beginJournal } from '../../replication/driver/journal-note.js'
 import { NodeError } from '../../replication/errors.js'
 import { describeNetwork } from '../../replication/genesis.js'
+import { wantedFor } from '../../replication/history/start-records.js'
 import { pause } from '../../replication/pause.js'
 import { describeJoinGap } from '../../replication/recovery/gap.js'
 import {
@@ -80,8 +82,10 @@ export interface JoinOptions {
   recoveries?: Hash[] | undefined
   /** Unless the invitation is for an observer, the node asks to become a validator once it has caught up. */
   invitation?: (InvitationSecret & { networkId: Hash; isForObserver?: boolean }) | undefined
-  /** Ledgers before the last one that are fetched in full; Infinity for all. */
-  ledgers: number
+  /** The ledgers to fetch, as far as the peer has them, and to keep. */
+  history: History
+  /** Starts from the genesis even if the peer lacks the first ledgers. The node then searches other peers for them. */
+  isFromGenesis?: boolean
   /** Further keys of hp.cfg. */
   config: Record<string, unknown>
   /** Is called with the program's settings before any file is fetched. Returns further keys of hp.cfg, or throws. */
@@ -103,6 +107,8 @@ export interface Joined {
   contract: ContractManifest
   /** The ledger to begin after; 0 for the genesis. */
   base: number
+  /** The time between idle ledgers, as of that ledger. */
+  roundtimeMs: number
   /** The inviting node admits no strangers, so the new one does not either. */
   isClosed: boolean
   warnings: string[]
@@ -178,7 +184,7 @@ interface Parts {
 async function fetchAll(
   parts: Parts,
   options: JoinOptions
-): Promise<Pick<Joined, 'contract' | 'contractHash' | 'base' | 'warnings'>> {
+): Promise<Pick<Joined, 'contract' | 'contractHash' | 'base' | 'roundtimeMs' | 'warnings'>> {
   const { network, peer, dir, genesis, keyPair } = parts
   await presentClaim(parts, 'check', options.signal)
   // Nothing proves the manifest, so it must come from the peer that the operator named. Its hashes prove the files.
@@ -209,10 +215,10 @@ async function fetchAll(
   if (options.willStart) await requireFreePorts(dir)
   await new FileFetch({ ...options, network, sources: () => [peer, ...network.connected()] }).files(contract.files, dir)
   options.onStep(`contract ${contractHash}: ${describeContract(contract)}`)
-  const base = await storeStart(parts, options)
+  const start = await storeStart(parts, options)
   // The invitation is taken last, so that a failed attempt does not use it up.
   await presentClaim(parts, 'take', options.signal)
-  return { contract, contractHash, base, warnings }
+  return { contract, contractHash, ...start, warnings }
 }
 
 /** The error names the options of `join`, because a failed attempt leaves no hp.cfg to edit. */
@@ -309,20 +315,22 @@ function describeContract({ binary, args, files }: ContractManifest): string {
 }
 
 /** Fetches the starting ledger, verifies it from the genesis on, and stores it. */
-async function storeStart(parts: Parts, options: JoinOptions): Promise<number> {
-  const { ledgers, recoveries, log, signal, onStep } = options
+async function storeStart(parts: Parts, options: JoinOptions): Promise<Pick<Joined, 'base' | 'roundtimeMs'>> {
+  const { history, recoveries, log, signal, onStep } = options
   const { dir, genesis } = parts
   return await withOpen(LedgerStore.open(contractPaths(dir).ledgers, { log, recoveries }), async (store) => {
     await store.putGenesis(genesis)
     if (parts.claim !== undefined && !options.invitation?.isForObserver) await saveClaim(store, parts.claim)
     if (parts.isClosed) await saveInviter(store, parts.peer, parts.network.peer(parts.peer).seq ?? 0)
     await beginJournal(store, contractPaths(dir).journal, parts.keyPair.publicKey)
-    const start = await takeStart(store, { ...parts, ledgers, log, signal })
+    const wanted = options.isFromGenesis ? { ledgers: Number.POSITIVE_INFINITY } : wantedFor(history)
+    const start = await takeStart(store, { ...parts, ...wanted, log, signal })
     const note = await checkNamedValidators(store, options.network)
     if (note !== null) onStep(note)
-    if (start === null) return 0
     const { seq } = store.tip()
+    const { roundtimeMs } = (await store.configAt(seq + 1)) ?? genesis.config
+    if (start === null) return { base: 0, roundtimeMs }
     onStep(`ledger ${seq} is proven, with ${formatCount(start.milestones.length, 'change')} of the config before it`)
-    return seq
+    return { base: seq, roundtimeMs }
   })
 }

@@ -10,14 +10,12 @@ import type { Network } from '../../network/index.js'
 import { NodeError } from '../../replication/errors.js'
 import { Fetch } from '../../replication/fetch/fetch.js'
 import type { Turn } from '../../replication/fetch/race.js'
-import { type FetchedStart, fetchStart } from '../../replication/history/start-records.js'
+import { type FetchedStart, fetchStart, type Wanted } from '../../replication/history/start-records.js'
 
-export interface TakeStartOptions {
+export interface TakeStartOptions extends Wanted {
   network: Network
   /** The peer that the operator named. */
   peer: PublicKey
-  /** Ledgers before the last one that are wanted in full. */
-  ledgers: number
   log: Logger
   signal: AbortSignal
 }
@@ -29,10 +27,10 @@ export interface TakeStartOptions {
  * @throws NodeError or LedgerStoreError
  */
 export async function takeStart(store: LedgerStore, options: TakeStartOptions): Promise<FetchedStart | null> {
-  const { network, peer, ledgers, log, signal } = options
+  const { network, peer, ledgers, spanMs, log, signal } = options
   let taken: FetchedStart | null = null
   const ask = async (turn: Turn): Promise<{ start: FetchedStart | null } | null> => {
-    const start = await fetchStart(network, turn, ledgers)
+    const start = await fetchStart(network, turn, ledgers, spanMs)
     if (turn.source === peer) return { start }
     // The margin allows for ledgers that have closed since the named peer's last status.
     const latest = (network.peer(peer).seq ?? 0) - ledgers + KEPT_MIN

@@ -5,6 +5,7 @@
  */
 
 import type { DoctorCheck } from '../../admin/index.js'
+import { isDuration } from '../../base/duration.js'
 import { abbreviate } from '../../base/format.js'
 import type { PeerInfo } from '../../network/index.js'
 import { CLOSING_ADVICE, describeExposure } from '../../programs/exposure.js'
@@ -25,13 +26,15 @@ type Keeper = Pick<PeerInfo, 'publicKey' | 'inUnl' | 'connected' | 'fullHistory'
 /**
  * Warns if fewer than two nodes keep the full history. It reports nothing if that is unknown, because an absent
  * validator or a peer of an older release may keep it.
+ *
+ * @param isLimitMeant this operator has chosen a time. If no node keeps more, the network is meant to forget.
  */
-export function examineHistory(isOwnFull: boolean, peers: Keeper[]): DoctorCheck[] {
+export function examineHistory(isOwnFull: boolean, peers: Keeper[], isLimitMeant = false): DoctorCheck[] {
   const others = peers.filter(({ connected, inUnl }) => connected || inUnl)
   if (others.length === 0 || others.some(({ fullHistory }) => fullHistory === null)) return []
   const keepers = others.filter(({ fullHistory }) => fullHistory).map(({ publicKey }) => abbreviate(publicKey))
   if (isOwnFull) keepers.push('this node')
-  if (keepers.length > 1) return []
+  if (keepers.length > 1 || (keepers.length === 0 && isLimitMeant)) return []
   const [only] = keepers
   const found = `of the connected nodes, ${only === undefined ? 'none' : `only ${only}`} keeps the full history`
   const advice =
@@ -56,7 +59,7 @@ export function examineRisks(node: NodeView): DoctorCheck[] {
   return [
     ...examineExposure(node),
     ...examineCertificate(users.server?.certificate),
-    ...examineHistory(keepsFullHistory(config, ledgers), network.peers())
+    ...examineHistory(keepsFullHistory(config, ledgers), network.peers(), isDuration(config.history))
   ]
 }
 

@@ -9,6 +9,7 @@
 import { rename, rm, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
+import { durationMs } from '../../base/duration.js'
 import { makeDirs } from '../../base/files.js'
 import { formatBytes } from '../../base/format.js'
 import type { NodeConfig } from '../../config/index.js'
@@ -16,6 +17,7 @@ import type { ContractRunner } from '../../contract/index.js'
 import { periodOf } from '../../contract/resident/run.js'
 import { KEPT_FOR_OTHERS, type LedgerStore } from '../../ledger/index.js'
 import type { Hash, LedgerHeader } from '../../model/index.js'
+import { QUIET_ROUNDTIME_MS } from '../../model/pace.js'
 import { EXECUTABLE_MODE, FILE_MODE, syncPaths } from '../../state/disk/files.js'
 import { type DirNode, EMPTY_ROOT, type FileNode, type StateStore } from '../../state/index.js'
 import { blockCount, blockHash, blockLength } from '../../state/tree/tree.js'
@@ -64,7 +66,9 @@ export class Checkpoints {
   constructor(options: CheckpointsOptions) {
     this.#options = options
     const { history, historyStateBytes = 0 } = options.config
-    const kept = history === 'full' ? Number.POSITIVE_INFINITY : Math.max(history, KEPT_FOR_OTHERS)
+    // A duration holds the fewest ledgers while the network is idle.
+    const spanMs = durationMs(history) ?? Number.POSITIVE_INFINITY
+    const kept = Math.max(typeof history === 'number' ? history : spanMs / QUIET_ROUNDTIME_MS, KEPT_FOR_OTHERS)
     this.#budget = historyStateBytes
     this.#interval = Math.min(INTERVAL_MAX, Math.floor(kept / PER_HISTORY))
   }

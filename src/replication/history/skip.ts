@@ -7,15 +7,13 @@
 import type { Logger } from 'pino'
 import { messageOf } from '../../base/thrown.js'
 import { decodeLinkRecord, KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
+import type { History } from '../../model/history.js'
 import type { PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import type { Chain } from '../driver/chain.js'
 import { Fetch } from '../fetch/fetch.js'
 import type { Turn } from '../fetch/race.js'
-import { type FetchedStart, fetchStart } from './start-records.js'
-
-/** This count asks for all ledgers that the peer has. */
-const ALL_LEDGERS = 2 ** 32 - 1
+import { type FetchedStart, fetchStart, wantedFor } from './start-records.js'
 
 /**
  * A node with full history searches this long for the next ledger before it drops its history, which may be the last
@@ -27,7 +25,7 @@ export interface SkipOptions {
   network: Network
   ledgers: LedgerStore
   /** Ledgers that this node keeps. */
-  history: 'full' | number
+  history: History
   chain: Chain
   log: Logger
   signal: AbortSignal
@@ -50,7 +48,8 @@ export async function skipLostLedgers(peers: readonly PublicKey[], options: Skip
     log.warn(`ledgers are missing here and peer ${peer} does not show where to go on: ${messageOf(error)}`)
   const ask = async (turn: Turn): Promise<FetchedStart | null> => {
     if (ledgers.tip().seq !== seq) return null
-    const start = await fetchStart(network, turn, history === 'full' ? ALL_LEDGERS : history)
+    const wanted = wantedFor(history)
+    const start = await fetchStart(network, turn, wanted.ledgers, wanted.spanMs)
     // A gap this short can still be fetched, and skipping it would make a validator abstain for a while.
     return start === null || decodeLinkRecord(start.base).header.seq < seq + KEPT_MIN ? null : start
   }

@@ -6,10 +6,13 @@
  * base (the header that the node continues from), and the ledger after the base, which shows that the base was closed.
  */
 
+import { durationMs } from '../../base/duration.js'
 import { CodecError, LIMITS } from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
 import { LedgersRequest } from '../../codec/pb/sync.js'
 import { decodeLinkRecord, LINK_RECORD_BYTES } from '../../ledger/index.js'
+import type { History } from '../../model/history.js'
+import { WIRE } from '../../model/wire.js'
 import { type Network, RequestError } from '../../network/index.js'
 import { NodeError } from '../errors.js'
 import { optionsOf } from '../fetch/fetch.js'
@@ -20,6 +23,26 @@ import { JOIN_SERVICES, SERVICES } from '../fetch/services.js'
 const START_RECORDS_MAX = 100_000
 /** The records stay in memory until all have arrived and can be checked. */
 const START_BYTES_MAX = 256 * 1024 * 1024
+
+/** This count asks for all ledgers that the peer has. */
+const ALL_LEDGERS = 2 ** 32 - 1
+
+/** The ledgers before a peer's last one that are wanted in full. */
+export interface Wanted {
+  /** Infinity starts from the genesis, whatever the peer has. */
+  ledgers: number
+  /** Asks for the ledgers of this much time instead, if the peer can find them. */
+  spanMs?: number
+}
+
+/** Asks for as much of this history as the peer has. */
+export function wantedFor(history: History): Wanted {
+  if (typeof history === 'number') return { ledgers: history }
+  const spanMs = durationMs(history)
+  if (spanMs === null) return { ledgers: ALL_LEDGERS }
+  // The count is for peers of older releases, whose networks usually close a ledger a second.
+  return { ledgers: Math.min(ALL_LEDGERS, spanMs / 1000), spanMs }
+}
 
 /** What a peer offers as a start, unchecked. */
 export interface FetchedStart {
@@ -33,8 +56,13 @@ export interface FetchedStart {
  *
  * @throws NodeError
  */
-export async function fetchStart(network: Network, turn: Turn, ledgers: number): Promise<FetchedStart | null> {
-  const milestones = await fetchStartRecords(network, turn, ledgers)
+export async function fetchStart(
+  network: Network,
+  turn: Turn,
+  ledgers: number,
+  spanMs = 0
+): Promise<FetchedStart | null> {
+  const milestones = await fetchStartRecords(network, turn, ledgers, spanMs)
   const base = milestones.pop()
   if (base === undefined) return null
   try {
@@ -57,9 +85,15 @@ export async function fetchStart(network: Network, turn: Turn, ledgers: number):
  *
  * @throws NodeError
  */
-export async function fetchStartRecords(network: Network, turn: Turn, ledgers: number): Promise<Uint8Array[]> {
+export async function fetchStartRecords(
+  network: Network,
+  turn: Turn,
+  ledgers: number,
+  spanMs = 0
+): Promise<Uint8Array[]> {
   if (ledgers === Number.POSITIVE_INFINITY) return []
-  const request = pb.StartRequest.encode({ ledgers })
+  const isByTime = spanMs > 0 && (network.peer(turn.source).wireVersion ?? 0) >= WIRE.startByTime
+  const request = pb.StartRequest.encode({ ledgers, spanMs: isByTime ? spanMs : 0 })
   const records: Uint8Array[] = []
   let bytes = 0
   const options = optionsOf(turn, LINK_RECORD_BYTES)

@@ -373,7 +373,7 @@ const mistakes: [string, Record<string, unknown>, ConfigErrorCode, string, RegEx
     { history: 3 },
     'wrong-value',
     'history',
-    /history must be "full" or a number of ledgers, 16 or more; it is 3/
+    /history must be "full", a time such as "30d" or "12h", or a number of ledgers, 16 or more; it is 3/
   ],
   [
     'an unknown log level',

@@ -239,6 +239,26 @@ describe('LedgerStore', () => {
     expect(await verifyChain(store)).toMatchObject({ ok: true, checked: KEPT_FOR_OTHERS + 6 })
   })
 
+  it.each([
+    ['4m', 10],
+    ['1s', 250 - KEPT_FOR_OTHERS + 1],
+    ['3650d', 1]
+  ] as const)('with the history %s, keeps 250 ledgers of a second each from %i on', async (history, first) => {
+    const store = await open({ history })
+    await fill(store, 250)
+    await store.pruneToHistory()
+    expect(store.first()).toBe(first)
+    expect(await verifyChain(store)).toMatchObject({ ok: true })
+  })
+
+  it('prunes by time as ledgers come, but not while they are young by its own clock', async () => {
+    const store = await open({ history: '1m' })
+    const clock = vi.spyOn(Date, 'now').mockReturnValue(1_700_000_000_000 + 70_000)
+    await fill(store, 224)
+    await store.prune(0).finally(() => clock.mockRestore())
+    expect(store.first()).toBe(10)
+  })
+
   it('prunes nothing while somebody reads', async () => {
     const store = await open({ history: 1 })
     const unpins = [await store.pin(), await store.pin()]

@@ -87,6 +87,10 @@ describe('the warning about the history', () => {
     expect(examineHistory(true, peers)).toEqual([])
   })
 
+  it('is not given in a network that is meant to forget', () => {
+    expect(examineHistory(false, [peer(false)], true)).toEqual([])
+  })
+
   it('counts no node that lacks old ledgers or will delete them', () => {
     expect(keepsFullHistory({ history: 'full' }, { first: () => 1 })).toBe(true)
     expect(keepsFullHistory({ history: 'full' }, { first: () => 2 })).toBe(false)
