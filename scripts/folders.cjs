@@ -56,7 +56,7 @@ const parts = [
     ]
   },
   { name: 'admin', job: "The operator's HTTP API on a unix socket", imports: [...FORMATS, 'system', 'ledger/views'] },
-  { name: 'logs', job: 'Reads and follows log files', imports: [] },
+  { name: 'logs', job: 'Reads, follows and expires log files', imports: [] },
   {
     name: 'console',
     job: "The HTTP port for metrics and console; `page/` is the browser's side, in Preact",
@@ -151,7 +151,8 @@ const layers = {
         'Both sides of the requests between peers; `Fetch`, which chooses the source of everything that is fetched',
       inputs: "Takes users' inputs and fills proposals",
       execution: 'Runs ledgers, commits or repairs the state, and answers users',
-      history: 'Fetches missed ledgers and deduplication records; scrubs and repairs stored ones; keeps checkpoints',
+      history:
+        'Fetches missed ledgers and deduplication records; scrubs and repairs stored ones; keeps checkpoints; erases old data',
       differences: 'Compares a result that was not agreed with those of peers'
     }
   },

@@ -61,6 +61,16 @@ export class SetAside {
     })
   }
 
+  /** Removes the entries that were set aside more than `maxAgeMs` ago. */
+  async expire(maxAgeMs: number): Promise<void> {
+    for (const name of await listIfThere(this.#folder)) {
+      const entry = join(this.#folder, name)
+      // A move keeps the other times of a file.
+      const ctimeMs = fs.lstatSync(entry, { throwIfNoEntry: false })?.ctimeMs
+      if (ctimeMs !== undefined && Date.now() - ctimeMs > maxAgeMs) await removeAll(entry)
+    }
+  }
+
   async #add(kind: SetAsideKind, why: string, fill: (entry: string) => Promise<void>): Promise<void> {
     await makeDirs(this.#folder, 0o700)
     const numbers = await this.#listNumbers(kind)

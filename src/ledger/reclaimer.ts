@@ -1,6 +1,6 @@
 import type { Logger } from 'pino'
 import { KEYS, seqDigits } from './keys.js'
-import type { LedgerDb } from './leveldb/db.js'
+import type { LedgerDb, WriteOp } from './leveldb/db.js'
 
 /** Less than one of LevelDB's write buffers is not worth a compaction. */
 const DEAD_BYTES_MIN = 4 * 1024 * 1024
@@ -74,6 +74,27 @@ export class Reclaimer {
     this.#timer.unref()
   }
 
+  /**
+   * Removes the inputs and outputs of the ledgers below `first` from the files, however small they are.
+   *
+   * One compaction is not enough. If a value and its deletion are both in LevelDB's memory, the compaction writes both
+   * into one table, which may land on the lowest level and is then not rewritten. A second deletion in that table's
+   * range makes the next compaction merge it.
+   *
+   * @param write serialised with the store's other writes
+   */
+  async erase(first: number, write: (ops: WriteOp[]) => Promise<void>, signal: AbortSignal): Promise<void> {
+    for (const keyOf of [KEYS.inputs, KEYS.outputs]) {
+      const keyAt = (seq: number): string => keyOf(seq).toString()
+      // A long backlog goes in slices, so that a stop need not wait for it.
+      await this.#compact({ keyAt, from: 0, to: first }, signal)
+      signal.throwIfAborted()
+      await this.#db.compact(keyAt(0), keyAt(first))
+      await write([{ type: 'del', key: keyOf(first - 1) }])
+      await this.#db.compact(keyAt(0), keyAt(first))
+    }
+  }
+
   async stop(): Promise<void> {
     this.#isStopped = true
     clearTimeout(this.#timer)
@@ -107,13 +128,13 @@ export class Reclaimer {
     return bytes
   }
 
-  async #compact(range: KeyRange): Promise<void> {
+  async #compact(range: KeyRange, signal?: AbortSignal): Promise<void> {
     const { keyAt, from, to } = range
-    const bytes = this.#isStopped ? 0 : await this.#measure([range])
+    const bytes = this.#isStopped || signal?.aborted ? 0 : await this.#measure([range])
     if (bytes === 0) return
     if (bytes <= SLICE_BYTES || to - from < 2) return await this.#db.compact(keyAt(from), keyAt(to))
     const middle = Math.floor((from + to) / 2)
-    await this.#compact({ keyAt, from, to: middle })
-    await this.#compact({ keyAt, from: middle, to })
+    await this.#compact({ keyAt, from, to: middle }, signal)
+    await this.#compact({ keyAt, from: middle, to }, signal)
   }
 }

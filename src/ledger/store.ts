@@ -67,6 +67,8 @@ export class LedgerStore extends LedgerReader {
   #pruning: Promise<void> | null = null
   #heldFrom = Number.POSITIVE_INFINITY
   #pins = 0
+  /** The first ledger when this process last erased the pruned ones. */
+  #erasedBelow = 1
   #reclaimer: Reclaimer | null = null
   /** The last ledger that this process has appended. */
   #appended: Hash | null = null
@@ -337,6 +339,14 @@ export class LedgerStore extends LedgerReader {
   /** Drops all ledgers that `history` no longer covers. An append does that only for `PRUNE_SLACK` ledgers at once. */
   pruneToHistory(): Promise<void> {
     return this.#inTurn(async () => this.#prune(await this.#findKeepFrom()))
+  }
+
+  /** Removes the inputs and outputs of pruned ledgers from the files. Pruning only marks them as deleted. */
+  async erasePruned(signal: AbortSignal): Promise<void> {
+    const first = this.first()
+    if (first <= this.#erasedBelow) return
+    await this.#reclaimer?.erase(first, (ops) => this.#exclusive(() => this.db.write(ops, { sync: false })), signal)
+    this.#erasedBelow = first
   }
 
   async #findKeepFrom(): Promise<number> {

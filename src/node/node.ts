@@ -52,6 +52,7 @@ import { serveVotedUntil, VotedUntilPoll } from '../replication/fetch/voted-unti
 import { Forwarding } from '../replication/forwarding/forwarding.js'
 import { Checkpoints } from '../replication/history/checkpoints.js'
 import { DedupLogKeeper } from '../replication/history/dedup-log-keeper.js'
+import { Eraser } from '../replication/history/eraser.js'
 import { createCatchUp, createScrub } from '../replication/history/index.js'
 import { drainInputs } from '../replication/inputs/drain.js'
 import { LeftOutListeners } from '../replication/inputs/left-out-listeners.js'
@@ -188,6 +189,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   const partyLine = connectPartyLine(base)
   connectContractPeers(base)
   const scrub = createScrub({ ...base, ...execution, driver, knownFrom })
+  const eraser = new Eraser({ ...baseFor('ledger'), journal, checkpoints, reads, events, aside: disk.aside })
   const pacemaker = new Pacemaker({ ...base, driver, closes, approvals, executor, backlog, forwarding })
   const stateScrub = new StateScrub({ ...baseFor('state'), stateRepair, executor })
 
@@ -199,6 +201,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
   lifecycle.onStop('catch-up', () => catchUp.stop())
   lifecycle.onStop('check of the ledgers', () => scrub.stop())
   lifecycle.onStop('check of the state', () => stateScrub.stop())
+  lifecycle.onStop('erasure', () => eraser.idle())
   lifecycle.onStop('party line', () => partyLine.stop())
 
   const hpPort = await prepareHpPort({ ...baseFor('users'), genesis, driver, executor, catchUp, closes, proofs, reads })
@@ -228,6 +231,7 @@ async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): 
     invitations,
     guests,
     dedupLog,
+    eraser,
     createJournalTrust(disk, driver, log),
     ...(hpPort === undefined ? [] : [hpPort.events])
   )

@@ -352,6 +352,18 @@ export class StateStore {
     })
   }
 
+  /**
+   * Drops what the store still has of earlier states: the journal's changes, the blocks that are held for peers, and the
+   * names of files in the index. Something that is in use goes with the next call at the latest.
+   */
+  eraseEarlierStates(): Promise<void> {
+    return this.#run('erasing earlier states', async () => {
+      this.reader.releaseOld()
+      await this.#snapshot.emptyJournalSoon()
+      await this.#indexCache.save(this.#directory.index)
+    })
+  }
+
   /** Waits for running calls, saves the index and closes the files. Idempotent. */
   async close(): Promise<void> {
     if (this.#closed) return

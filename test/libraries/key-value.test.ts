@@ -113,6 +113,20 @@ it.each(commands)('frees the space of deleted values, large and small (%s)', asy
   expect(readdirSync(tree).reduce((sum, name) => sum + statSync(join(tree, name)).size, 0)).toBeLessThan(700_000)
 })
 
+it.each(commands)('keeps no version of a deleted value in any file (%s)', async (...argv) => {
+  const dir = await makeState()
+  const contract = new ContractDriver(dir, argv, true)
+  const tree = join(dir, 'state/kv.tree')
+  const countSecrets = () =>
+    readdirSync(tree).filter((name) => readFileSync(join(tree, name)).includes('secret')).length
+  const others = Array.from({ length: 3000 }, (_, index) => [`key ${index}`, 'x'.repeat(1000)])
+  await contract.run([['batch', '', [...others, ['key 15', 'first secret']]]])
+  await contract.run([['set', 'key 15', 'second secret']])
+  expect(countSecrets()).toBe(2)
+  await contract.run([['delete', 'key 15']])
+  expect(countSecrets()).toBe(0)
+})
+
 it.each(commands)('moves many files over several ledgers, and loses no change meanwhile (%s)', async (...argv) => {
   const dir = await makeState()
   mkdirSync(join(dir, 'state/kv'))

@@ -55,6 +55,11 @@ export class Journal {
   #lengthKept = 0
   /** True when the next write replaces the file. Truncating earlier would lose the last vote. */
   #mustReplace = false
+  /** True from `eraseSoon` until the next ledger closes. */
+  #mustErase = false
+  /** True from that ledger until a flush has replaced the file. */
+  #awaitsErasure = false
+  #lastVote: JournalRecord['vote']
   /** Encoded records not yet written. */
   #pending: Uint8Array[] = []
   /** The hashes of the parts that were added since the start or the last compaction. Later records can name them. */
@@ -96,6 +101,7 @@ export class Journal {
       }
       const salt = (isEndDamaged ? undefined : first?.owner?.salt) ?? randomBytes(SALT_BYTES)
       const journal = new Journal(file, encodeOwner(networkId, key, salt), salt, length)
+      journal.#lastVote = records.findLast(({ vote }) => vote !== undefined)?.vote
       if (first === undefined || isEndDamaged) await journal.#rewrite(records.slice(1))
       else {
         // The records will be resent, so they must be durable. The file is rewritten instead of synced, because after a
@@ -127,6 +133,7 @@ export class Journal {
     const execution = this.#unsyncedResult()
     if (execution !== null && execution !== this.#addedResult) this.#push({ execution })
     this.#addedResult = execution
+    this.#lastVote = record.vote ?? this.#lastVote
     this.#push(record)
   }
 
@@ -153,6 +160,7 @@ export class Journal {
       this.#length = this.#owner.length + bytes.length
       this.#lengthKept = this.#length
       this.#mustReplace = false
+      this.#awaitsErasure = false
       return
     }
     await this.#file.append(bytes)
@@ -177,7 +185,26 @@ export class Journal {
    * durable.
    */
   async ledgerClosed(): Promise<void> {
-    if (this.#pending.length === 0 && this.#length > RESET_BYTES) this.replaceOnNextFlush()
+    if (this.#pending.length > 0) return
+    // Nothing was flushed since the last request, so this node no longer votes, and no flush may ever come.
+    if (this.#mustErase && this.#awaitsErasure) await this.#keepLastVote()
+    if (this.#mustErase || this.#length > RESET_BYTES) this.replaceOnNextFlush()
+    this.#awaitsErasure ||= this.#mustErase
+    this.#mustErase = false
+  }
+
+  /** Has the records of closed ledgers dropped, however short the file is, because they hold users' inputs. */
+  eraseSoon(): void {
+    this.#mustErase = true
+  }
+
+  /** The last vote shows a later start whether the ledger store has fallen behind the journal. */
+  async #keepLastVote(): Promise<void> {
+    if (this.#lastVote !== undefined) this.#push({ vote: this.#lastVote })
+    const bytes = Buffer.concat([this.#owner, ...this.#pending.splice(0)])
+    if (bytes.length === this.#length) return
+    await this.#file.replace(bytes)
+    this.#length = bytes.length
   }
 
   async close(): Promise<void> {

@@ -28,6 +28,7 @@ const INTERVAL_MAX = 1000
 /** A short history gets this many checkpoints, so that most of its ledgers have one before them. */
 const PER_HISTORY = 4
 const COUNT_MAX = 32
+const DRAFT = 'draft'
 /**
  * The next checkpoint waits for this multiple of the time that the last one took, which limits the cost to 1 % of the
  * time.
@@ -100,6 +101,22 @@ export class Checkpoints {
     await this.#writing
   }
 
+  /** Removes the checkpoints of pruned ledgers, from which no replay can start, and a draft that a crash has left. */
+  async removePruned(): Promise<void> {
+    const { config, ledgers } = this.#options
+    const pruned = (await listCheckpoints(config.dir)).filter(({ seq }) => seq < ledgers.first())
+    for (const { path } of pruned) await remove(path)
+    if (this.#writing !== null) return
+    // No copy may begin in the draft while it is removed.
+    const removing = remove(join(checkpointsDir(config.dir), DRAFT))
+    this.#writing = removing
+      .catch(() => {})
+      .finally(() => {
+        this.#writing = null
+      })
+    await removing
+  }
+
   async #add(seq: number, root: Hash, isStart: boolean): Promise<void> {
     const { config, ledgers, state } = this.#options
     const { tree } = state.reader
@@ -130,7 +147,7 @@ export class Checkpoints {
   /** @param isFirst only the first checkpoint is synced, because a replay can reach the others from it */
   async #write(target: string, root: Hash, tree: DirNode, isFirst: boolean): Promise<void> {
     const { config, signal } = this.#options
-    const draft = join(checkpointsDir(config.dir), 'draft')
+    const draft = join(checkpointsDir(config.dir), DRAFT)
     const written = new Set<string>()
     const writeDir = async (dir: DirNode, at: string): Promise<void> => {
       await makeDirs(join(draft, at))

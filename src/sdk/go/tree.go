@@ -198,19 +198,20 @@ func (t *tree) listsAt(key string) (lists [][]string, end string) {
 	}
 }
 
-// A tombstone ("mark") is padded with one tab for this many bytes of the deleted value, so that large deletions reach
-// the leaves soon.
-const bytesPerMark = 4
-
-// withMarks weighs the deletions among the lines. A key that is missing needs no mark.
-func (t *tree) withMarks(lines []string) (changes []string) {
+func hasTombstone(lines []string) bool {
 	for _, line := range lines {
-		if !strings.HasSuffix(line, "\t") {
+		if strings.HasSuffix(line, "\t") {
+			return true
+		}
+	}
+	return false
+}
+
+// withoutNeedless drops the deletions of keys that are missing.
+func (t *tree) withoutNeedless(lines []string) (changes []string) {
+	for _, line := range lines {
+		if !strings.HasSuffix(line, "\t") || len(t.get(line)) > 0 {
 			changes = append(changes, line)
-		} else if size := len(t.get(line)); size > bufferBytes*bytesPerMark {
-			changes = append(changes, line+strings.Repeat("\t", bufferBytes))
-		} else if size > 0 {
-			changes = append(changes, line+strings.Repeat("\t", size/bytesPerMark))
 		}
 	}
 	return changes
@@ -218,7 +219,7 @@ func (t *tree) withMarks(lines []string) (changes []string) {
 
 // apply writes sorted changes to the files.
 func (t *tree) apply(lines []string) {
-	changes := t.withMarks(lines)
+	changes := t.withoutNeedless(lines)
 	if len(changes) == 0 {
 		return
 	}
@@ -238,14 +239,16 @@ func (t *tree) apply(lines []string) {
 func (t *tree) update(old *node, changes []string) []*node {
 	n := &node{children: old.children, lines: merge(old.lines, changes)}
 	excess := bytesOf(n.lines) - bufferBytes
-	if len(n.children) == 0 || excess <= 0 {
+	if len(n.children) == 0 || (excess <= 0 && !hasTombstone(changes)) {
 		return n.split()
 	}
 	parts := n.cut(1)
 	fullest := append([]*node{}, parts...)
 	sort.SliceStable(fullest, func(i, j int) bool { return bytesOf(fullest[i].lines) > bytesOf(fullest[j].lines) })
-	for ; excess > 0; fullest = fullest[1:] {
-		part := fullest[0]
+	for _, part := range fullest {
+		if excess <= 0 && !hasTombstone(part.lines) {
+			continue
+		}
 		start, name, _ := strings.Cut(part.children[0], "\t")
 		nodes := t.update(t.load(part.children[0]), part.lines)
 		t.forget(name)

@@ -5,7 +5,8 @@
  *
  * The files are part of the hashed state. The same changes must therefore give the same bytes on every node, and the
  * constants and splitting rules here are part of the format. Only the root's file is ever overwritten. A deletion is
- * stored as a tombstone, called a "mark", until it reaches a leaf. protocols/key-value.md has the format.
+ * never buffered. Its tombstone goes down to the leaf at once, and replaces every older value of the key on its way, so
+ * that no file keeps one. protocols/key-value.md has the format.
  */
 import { fs } from './builtins.js'
 import { bisect, bytesOf, keyOfLine, merge } from './lines.js'
@@ -17,11 +18,6 @@ const TYPED_FORMAT = 'kv2'
 const BUFFER_BYTES = 65_536
 const LEAF_BYTES = 131_072
 const FANOUT = 16
-/**
- * A tombstone is padded with one tab for this many bytes of the deleted value, so that large deletions fill the buffer
- * and reach the leaves soon.
- */
-const BYTES_PER_MARK = 4
 const CACHE_BYTES = 96 * 1024 * 1024
 /** What a line takes in memory beside its text. */
 const LINE_OVERHEAD = 48
@@ -35,6 +31,7 @@ interface Node {
 }
 
 const childAt = ({ children }: Node, key: string): number => bisect(children, `${key}~`, 1) - 1
+const isTombstone = (line: string): boolean => line.endsWith('\t')
 const nameOf = (child: string): string => child.slice(child.indexOf('\t') + 1)
 
 const damaged = (path: string): Error => new Error(`${path} is damaged: it is cut short, or is no file of the store`)
@@ -126,7 +123,7 @@ export class Tree {
 
   /** Writes sorted changes to the files. */
   apply(lines: string[]): void {
-    const changes = lines.flatMap((line) => (line.endsWith('\t') ? this.#markOf(line) : line))
+    const changes = lines.filter((line) => !isTombstone(line) || this.get(line) !== '')
     if (changes.length === 0) return
     fs.mkdirSync(this.#dir, { recursive: true })
     let nodes = this.#update(this.#getRoot(), changes)
@@ -141,25 +138,19 @@ export class Tree {
     fs.closeSync(fd)
   }
 
-  /** Returns the tombstone for a key, or nothing if the key is missing. */
-  #markOf(key: string): string[] {
-    const bytes = this.get(key).length
-    return bytes === 0 ? [] : [key + '\t'.repeat(Math.min(Math.floor(bytes / BYTES_PER_MARK), BUFFER_BYTES))]
-  }
-
   /** Returns the nodes that take the place of `node`. */
   #update(node: Node, changes: string[]): Node[] {
     let { children } = node
     let lines = merge(node.lines, changes)
     let excess = bytesOf(lines) - BUFFER_BYTES
-    if (children.length > 0 && excess > 0) {
+    if (children.length > 0 && (excess > 0 || changes.some(isTombstone))) {
       const parts = group(lines, children).map((own, index) => ({
         children: children.slice(index, index + 1),
         lines: own,
         bytes: bytesOf(own)
       }))
       for (const part of [...parts].sort((a, b) => b.bytes - a.bytes)) {
-        if (excess <= 0) break
+        if (excess <= 0 && !part.lines.some(isTombstone)) continue
         const child = part.children[0] as string
         const nodes = this.#update(this.#load(child), part.lines)
         this.#forget(nameOf(child))
@@ -172,7 +163,7 @@ export class Tree {
       lines = ([] as string[]).concat(...parts.map((part) => part.lines))
     }
     if (children.length > 0) return splitInner({ children, lines })
-    return splitLeaf(lines.filter((line) => !line.endsWith('\t')))
+    return splitLeaf(lines.filter((line) => !isTombstone(line)))
   }
 
   /** Writes new files, and returns their lines for the parent. The first one begins at `start`. */

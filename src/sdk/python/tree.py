@@ -72,9 +72,6 @@ class _Tree:
     # The library for Node.js begins the second format. A store keeps the one that it has.
     FORMATS = (b"kv1 ", b"kv2 ")
     BUFFER_BYTES, LEAF_BYTES, FANOUT = 65536, 131072, 16
-    # A tombstone ("mark") is padded with one tab for this many bytes of the deleted value, so that large deletions
-    # reach the leaves soon.
-    BYTES_PER_MARK = 4
     CACHE_BYTES, LINE_OVERHEAD, LOADS_PER_SWEEP = 96 << 20, 48, 32
 
     def __init__(self, folder: bytes = b"state/kv.tree/") -> None:
@@ -114,7 +111,7 @@ class _Tree:
 
     def apply(self, changes: list[bytes]) -> None:
         """Writes sorted changes to the files."""
-        changes = [change for line in changes if (change := self._mark_of(line) if line[-1] == 9 else line)]
+        changes = [line for line in changes if line[-1] != 9 or self.get(line)]
         if not changes:
             return
         os.makedirs(self._folder, exist_ok=True)
@@ -127,19 +124,19 @@ class _Tree:
             file.write(b"%s%d\n%s" % (self._store_format, self._next_name, self._format(self._root)))
             file.truncate()
 
-    def _mark_of(self, key: bytes) -> bytes:
-        """A key that is missing needs no mark."""
-        size = len(self.get(key))
-        return key + b"\t" * min(size // self.BYTES_PER_MARK, self.BUFFER_BYTES) if size else b""
+    @staticmethod
+    def _has_tombstone(lines: list[bytes]) -> bool:
+        return any(line[-1] == 9 for line in lines)
 
     def _update(self, node: tuple, changes: list[bytes]) -> list[tuple]:
         """Returns the nodes that take the place of `node`."""
         children, lines = node[0], _merge(node[1], changes)
-        if children and (excess := _bytes_of(lines) - self.BUFFER_BYTES) > 0:
+        excess = _bytes_of(lines) - self.BUFFER_BYTES
+        if children and (excess > 0 or self._has_tombstone(changes)):
             groups, places = _group(lines, children), [[child] for child in children]
             for size, index in sorted((-_bytes_of(group), index) for index, group in enumerate(groups)):
-                if excess <= 0:
-                    break
+                if excess <= 0 and not self._has_tombstone(groups[index]):
+                    continue
                 start, _, name = children[index].partition(b"\t")
                 nodes = self._update(self._load(children[index]), groups[index])
                 self._forget(name)

@@ -68,6 +68,10 @@ export class Events implements LedgerListener {
     }
   }
 
+  forgetPruned(): void {
+    this.#log.forgetPruned()
+  }
+
   /** Call this when a result is agreed or certain. The same ledger may be reported again, and out of order. */
   settled(settlement: Settlement): void {
     const { seq, timeMs } = settlement.ledger.header

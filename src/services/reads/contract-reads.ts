@@ -159,6 +159,10 @@ export class ContractReads implements Reads, OrderedReads {
     return answer
   }
 
+  removeStaleReplicas(): void {
+    this.#replicas.removeStale()
+  }
+
   async stop(): Promise<void> {
     await this.#queue.stop()
     await this.#replicas.stop()

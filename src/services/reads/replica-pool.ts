@@ -70,6 +70,7 @@ export class ReplicaPool {
   readonly #oldReplicasRemoved: Promise<void>
   readonly #snapshot: SnapshotLender
   #made = 0
+  #staleCheckMs = 0
   /** How long the last replica took to make. */
   #buildMs = 0
   #failure: { error: ReadError; untilMs: number } | null = null
@@ -104,6 +105,15 @@ export class ReplicaPool {
       this.#waiters.add(waiter)
       this.#serve()
     })
+  }
+
+  /** Removes the replicas of an earlier state that nobody has used since the last call. They hold what was deleted since. */
+  removeStale(): void {
+    const root = this.#options.agreedState.current?.root
+    for (const entry of this.#entries) {
+      if (isIdle(entry) && entry.version?.root !== root && entry.usedAtMs < this.#staleCheckMs) this.#remove(entry)
+    }
+    this.#staleCheckMs = performance.now()
   }
 
   /** No lease may be held or awaited. */

@@ -42,6 +42,10 @@ export class HeldBlocks {
     fs.rmSync(file, { force: true })
   }
 
+  get isEmpty(): boolean {
+    return this.#blocks.size === 0
+  }
+
   /** Marks a block as needed by `roots`. Returns false if the block is not held. */
   claim(hash: Hash, roots: readonly Hash[]): boolean {
     const block = this.#blocks.get(hash)

@@ -50,6 +50,7 @@ export class SnapshotReader {
   readonly #pinned = new Set<PinnedState>()
   readonly #pinnedDir: string
   #pinCount = 0
+  #hadOldBlocks = false
   readonly #reading = new Set<Promise<unknown>>()
   readonly #writeBack: () => Promise<void>
 
@@ -130,6 +131,16 @@ export class SnapshotReader {
   /** Reports a file of the last agreed state whose content is wrong. */
   suspect(file: string): void {
     this.#snapshot.suspect(file)
+  }
+
+  /**
+   * Drops the roots that nobody asks for. If old blocks were held at the last call too, it drops all roots, so that no
+   * peer can keep a deleted value here. A copy that takes so long goes on with a newer root.
+   */
+  releaseOld(): void {
+    this.#held.dropOld()
+    if (this.#hadOldBlocks && !this.#heldBlocks.isEmpty) this.#release()
+    this.#hadOldBlocks = !this.#heldBlocks.isEmpty
   }
 
   async close(): Promise<void> {

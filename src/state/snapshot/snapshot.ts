@@ -72,6 +72,8 @@ export class Snapshot {
   /** True while committed changes are not fully applied, as after an I/O error. */
   #behind = false
   #damaged = false
+  /** True if the journal is to be emptied whatever its size. */
+  #isJournalDue = false
   /** Files to be read at the next check. */
   readonly #suspects = new Set<string>()
 
@@ -272,6 +274,12 @@ export class Snapshot {
     if (canEmpty && this.isIntact) await this.#restartJournal(this.#journal.root)
   }
 
+  /** Empties the journal, which holds bytes of earlier states. If a preserved state needs it, the next group does that. */
+  async emptyJournalSoon(): Promise<void> {
+    this.#isJournalDue = this.#journal.size > 0
+    await this.checkpoint()
+  }
+
   close(): void {
     this.#files.close()
     this.#journal.close()
@@ -293,7 +301,8 @@ export class Snapshot {
     const journal = this.#journal
     // Older groups must not be replayed before this one in two cases. A prepared file can be moved only once, and
     // changes after damage apply to the files as they are now.
-    const mustEmpty = journal.size > 0 && (content.staged.size > 0 || this.#limit.isReached(journal))
+    const mustEmpty =
+      journal.size > 0 && (content.staged.size > 0 || this.#isJournalDue || this.#limit.isReached(journal))
     if (journal.needsReset || this.#damaged || mustEmpty) {
       await this.#restartJournal(journal.root, new Set(content.staged.values()))
     }
@@ -420,6 +429,7 @@ export class Snapshot {
     }
     this.#journal.root = root
     await this.#journal.reset()
+    this.#isJournalDue = false
     await this.#files.clearScratch(keep)
   }
 }

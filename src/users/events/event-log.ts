@@ -106,6 +106,11 @@ export class EventLog {
     return this.#store.run(address, async () => (signal.aborted ? null : await this.#archive.timeOf(seq)))
   }
 
+  /** Drops the cached events of ledgers that the store has pruned, so that subscribers no longer get them. */
+  forgetPruned(): void {
+    for (const seq of this.#cache.keys()) if (seq < this.first) this.#cache.delete(seq)
+  }
+
   /** Resolves when nothing reads any more. All readers must have ended. */
   async idle(): Promise<void> {
     await this.#store.idle()

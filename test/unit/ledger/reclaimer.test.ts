@@ -59,6 +59,19 @@ describe('pruning', () => {
     expect(await verifyChain(store)).toMatchObject({ ok: true, checked: 72 })
   })
 
+  it('erases a small input that was stored and pruned within one write buffer', async () => {
+    const user = USERS[0] as string
+    const content = randomBytes(32)
+    const input = { kind: 'unsigned' as const, user, id: randomBytes(32).toString('hex'), content, untilSeq: 0 }
+    const { path, store } = await makeStore(1, () => ({ users: [user], inputs: [input] }))
+    const isStored = () => fs.readdirSync(path).some((name) => fs.readFileSync(join(path, name)).includes(content))
+    await store.prune(3)
+    expect(isStored()).toBe(true)
+    await store.erasePruned(new AbortController().signal)
+    expect(isStored()).toBe(false)
+    expect(await verifyChain(store)).toMatchObject({ ok: true })
+  })
+
   it('gives back the space of user lists, which are not ordered by ledger', async () => {
     const crowd = () => ({ users: Array.from({ length: 4000 }, () => randomBytes(32).toString('hex')).sort() })
     const { path, store } = await makeStore(100, crowd)

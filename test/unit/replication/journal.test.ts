@@ -30,6 +30,30 @@ async function write(...texts: string[]): Promise<void> {
   await journal.close()
 }
 
+it('erases old records with the next write, or all but the last vote if no write comes', async () => {
+  const vote = { payload: Buffer.from('last vote'), signature: new Uint8Array(64), proposals: [] }
+  const { journal } = await Journal.open(await openJournalFile(path), networkId, key)
+  const erase = () => {
+    journal.eraseSoon()
+    return journal.ledgerClosed()
+  }
+  const stored = async () => (await readFile(path, 'latin1')).match(/first input|second input|last vote/g)
+  journal.add(content('first input'))
+  await journal.flush()
+  await erase()
+  journal.add(content('second input'))
+  journal.add({ vote })
+  await journal.flush()
+  await erase()
+  expect(await stored()).toEqual(['second input', 'last vote'])
+  await erase()
+  await journal.close()
+  expect(await stored()).toEqual(['last vote'])
+  const again = await Journal.open(await openJournalFile(path), networkId, key)
+  await again.journal.close()
+  expect([again.records.length, again.journal.salt]).toEqual([1, journal.salt])
+})
+
 /** All in one write. */
 async function append(...texts: string[]): Promise<void> {
   const { journal } = await Journal.open(await openJournalFile(path), networkId, key)
