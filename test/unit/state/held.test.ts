@@ -81,6 +81,34 @@ it('keeps old blocks no longer than a root that needs them', async () => {
   expect(heldBytes()).toBe(0)
 })
 
+it('erases old blocks although a peer keeps asking for them', async () => {
+  const root = await commitNext()
+  const wants = wantsOf(store.reader.tree)
+  await isWhole(root, wants)
+  await commitNext()
+  await store.eraseEarlierStates()
+  expect(await isWhole(root, wants)).toBe(true)
+  await store.eraseEarlierStates()
+  expect([await isWhole(root, wants), heldBytes()]).toEqual([false, 0])
+})
+
+it('erases the journal with the next result, if a preserved one needs it now', async () => {
+  const preserve = async (text: string) => {
+    box.write('note', text)
+    const { root } = await store.scan()
+    await store.preserve()
+    return root
+  }
+  const isInJournal = () => fs.readFileSync(path.join(box.metaDir, 'journal')).includes('the secret')
+  await store.commit(await preserve('the secret'))
+  const root = await preserve('another text')
+  await store.eraseEarlierStates()
+  expect([store.preservedRoot, isInJournal()]).toEqual([root, true])
+  await store.commit(root)
+  await preserve('a third text')
+  expect(isInJournal()).toBe(false)
+})
+
 it('serves a former root from a file that has become shorter', async () => {
   const root = await commitNext()
   const wants = wantsOf(store.reader.tree)
