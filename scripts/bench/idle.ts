@@ -1,5 +1,4 @@
 /** `npm run bench idle [-- --minutes 60]`: what a new project's network costs each node while nobody uses it. */
-import { execFileSync } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,7 +8,7 @@ import { runCli } from '../../test/helpers/cli.js'
 import { waitUntil } from '../../test/helpers/wait.js'
 import { parseOptions, readCount } from '../options.js'
 import { startNetwork } from './network.js'
-import { measureLoad } from './processes.js'
+import { bytesIn, measureLoad } from './processes.js'
 
 const USAGE = `usage: npm run bench idle -- [--minutes 60] [--roundtime ${QUIET_ROUNDTIME_MS}] [--nodes 4]`
 const { values } = parseOptions(USAGE, {
@@ -25,8 +24,6 @@ const roundtime = readCount(values.roundtime, 'roundtime', 1)
 const count = readCount(values.nodes, 'nodes', 1)
 /** A start brings a few ledgers of its own, and a scrub. */
 const SETTLING_MS = 20_000
-
-const bytesIn = (path: string): number => Number.parseInt(execFileSync('du', ['-sb', path], { encoding: 'utf8' }), 10)
 
 const dir = await mkdtemp(join(tmpdir(), 'hp-p2p-idle-'))
 try {

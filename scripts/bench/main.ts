@@ -13,7 +13,8 @@ const BENCHES: Record<string, () => Promise<unknown>> = {
   rival: () => import('./rival/index.js'),
   scale: () => import('./scale.js'),
   slow: () => import('./slow.js'),
-  store: () => import('./store.js')
+  store: () => import('./store.js'),
+  year: () => import('./year.js')
 }
 
 const name = process.argv[2] ?? ''

@@ -49,3 +49,7 @@ export async function measureLoad<T>(pids: number[], work: () => Promise<T>): Pr
   const rssBytes = Math.max(...after.map((usage) => usage.rssBytes))
   return { load: { cpuPercent: (100 * cpuS) / seconds / pids.length, rssMb: rssBytes / 1e6 }, result }
 }
+
+/** The bytes of a file, or of all files in a folder. */
+export const bytesIn = (path: string): number =>
+  Number.parseInt(execFileSync('du', ['-sb', path], { encoding: 'utf8' }), 10)
