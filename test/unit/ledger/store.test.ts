@@ -353,9 +353,9 @@ describe('LedgerStore', () => {
     await expect(store.putMeta('a', Buffer.from('b'))).rejects.toMatchObject({ code: 'closed' })
     await expect(store.getMeta('a')).rejects.toMatchObject({ code: 'closed' })
     const level = new ClassicLevel(dir.path)
-    await level.put('/layout', '5')
+    await level.put('/layout', '99')
     await level.close()
-    await expect(open()).rejects.toMatchObject({ code: 'newer-layout', message: expect.stringContaining('format 5') })
+    await expect(open()).rejects.toMatchObject({ code: 'newer-layout', message: expect.stringContaining('format 99') })
   })
 
   it('says that its directory cannot be used', async () => {
