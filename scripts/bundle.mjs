@@ -4,6 +4,7 @@
 // Only the `dependencies` of package.json, and the optional WebRTC, may stay outside.
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import './bundle-contract-library.mjs'
 import './join-go-library.mjs'
@@ -98,6 +99,22 @@ await build({
   logLevel: 'warning'
 })
 
+// An operator's query runs in a process of its own. SQLite looks for its WebAssembly beside the script.
+const query = await build({
+  entryPoints: ['src/query/main.ts'],
+  outfile: `${OUT}/query/main.mjs`,
+  bundle: true,
+  platform: 'node',
+  format: 'esm',
+  target: 'node20',
+  minifyWhitespace: true,
+  lineLimit: 200,
+  legalComments: 'none',
+  metafile: true,
+  logLevel: 'warning'
+})
+cpSync(fileURLToPath(import.meta.resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm')), `${OUT}/query/sqlite3.wasm`)
+
 stateVersions()
 
 rmSync('dist/native', { recursive: true, force: true })
@@ -138,6 +155,6 @@ const client = await bundleForBrowsers('src/client/index.ts', 'hp-client.js', 'T
 // Node.js runs this file too.
 const sealing = await bundleForBrowsers('src/client/seal.ts', 'hp-seal.js', 'The hp-p2p library for sealing')
 
-const bundled = findBundled(metafile, library.metafile, page.metafile, client, sealing)
+const bundled = findBundled(metafile, library.metafile, query.metafile, page.metafile, client, sealing)
 writeFileSync(join(OUT, 'LICENSES.txt'), licensesOf(bundled))
 writeFileSync(join(OUT, 'sbom.cdx.json'), billOf(bundled))

@@ -7,7 +7,7 @@ const FORMATS = ['crypto', 'codec']
 const NODE_PARTS = [
   ...FORMATS,
   ...['consensus', 'system', 'ledger', 'state', 'compare', 'network', 'users', 'contract', 'config', 'admin', 'logs'],
-  ...['console', 'backup', 'sdk', 'adapters', 'client']
+  ...['console', 'backup', 'sdk', 'adapters', 'query', 'client']
 ]
 const RUNNING_PARTS = ['replication', 'programs', 'governance', 'services', 'operator']
 
@@ -76,6 +76,11 @@ const parts = [
     imports: ['sdk'],
     isPure: true,
     usesNodeJs: true
+  },
+  {
+    name: 'query',
+    job: "The process that answers an operator's query on a replica of the state, with SQLite as WebAssembly",
+    imports: ['sdk', 'admin/query']
   },
   {
     name: 'client',

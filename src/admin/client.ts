@@ -3,8 +3,10 @@
  * socket in its directory. It turns connection failures into errors that say whether a node runs there.
  */
 
-import { request } from 'node:http'
+import { once } from 'node:events'
+import { type IncomingMessage, request } from 'node:http'
 import { resolve } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
 import type { PublicKey } from '../model/index.js'
 import { AdminError, type AdminErrorCode } from './errors.js'
@@ -25,12 +27,15 @@ import type {
   StateRootView
 } from './operations.js'
 import { closedError } from './owner.js'
+import { type QueryReader, type QueryRequest, readQueryAnswer } from './query.js'
 import type { DeploymentsView, GuestRow, InvitationRequest, ProgramView } from './rollout.js'
 import { adminSocketPath, shortSocketPath } from './socket-path.js'
 import type {
   ConsoleLink,
   DoctorReport,
+  LedgerSearch,
   LedgerSummary,
+  LedgersFound,
   LedgerView,
   NodeId,
   NodeStatus,
@@ -79,6 +84,7 @@ export interface AdminPosts {
   '/v1/ping': { body: { peer: string; count?: number }; answer: PingResult }
   '/v1/backup': { body: BackupRequest; answer: BackupResult }
   '/v1/export': { body: ExportRequest; answer: ExportView }
+  '/v1/ledgers/search': { body: LedgerSearch; answer: LedgersFound }
   '/v1/state/diff': { body: StateDiffRequest; answer: StateDiffView }
 }
 
@@ -183,4 +189,26 @@ export async function adminPost<P extends keyof AdminPosts>(
   options: CallOptions = {}
 ): Promise<AdminPosts[P]['answer']> {
   return (await ask(dir, path, JSON.stringify(body), options)) as AdminPosts[P]['answer']
+}
+
+async function postForStream(dir: string, path: string, body: unknown): Promise<IncomingMessage> {
+  const short = await shortSocketPath(adminSocketPath(dir))
+  const headers = { 'content-type': 'application/json' }
+  const call = request({ socketPath: short.path, path, agent: false, method: 'POST', headers })
+  // After the response has begun, a broken connection is an error of the response too.
+  call.on('error', () => {}).end(JSON.stringify(body))
+  const [response] = (await once(call, 'response').finally(() => short.release())) as [IncomingMessage]
+  if (response.statusCode !== 200) readAnswer({ status: response.statusCode ?? 0, text: await text(response) })
+  return response
+}
+
+/**
+ * Runs a query on the running node, which enforces its time limit. Returns whether `limit` has left rows out. Throws like
+ * `adminPost`, and `QueryError`.
+ */
+export async function adminQuery(dir: string, query: QueryRequest, reader: QueryReader): Promise<boolean> {
+  const response = await postForStream(dir, '/v1/state/query', query).catch(async (error: unknown) => {
+    throw await connectError(dir, error)
+  })
+  return await readQueryAnswer(response, reader)
 }

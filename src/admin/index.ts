@@ -3,7 +3,7 @@
  * directory. This folder has the transport and the JSON types. src/operator implements the answers.
  */
 
-export { type AdminAnswers, type AdminPosts, adminPost, adminRequest } from './client.js'
+export { type AdminAnswers, type AdminPosts, adminPost, adminQuery, adminRequest } from './client.js'
 export { AdminError, type AdminErrorCode } from './errors.js'
 export { answerProbe } from './health.js'
 export {

@@ -7,7 +7,8 @@ import * as v from 'valibot'
 import { CONFIG_NUMBERS } from '../codec/limits.js'
 import type { ConfigNumber } from '../model/index.js'
 import { AdminError } from './errors.js'
-import type { AdminSource } from './types.js'
+import { QUERY_LISTS, QUERY_SECONDS, type QueryRequest } from './query.js'
+import { type AdminSource, type LedgerSearch, MAX_LEDGERS } from './types.js'
 
 /** The most pings that one request may ask for. */
 export const MAX_PINGS = 100
@@ -68,6 +69,26 @@ const seq = v.pipe(v.number(), v.safeInteger(), v.minValue(1), v.maxValue(MAX_SE
 const BACKUP = v.strictObject({ path, keys: v.optional(v.boolean()) })
 const EXPORT = v.strictObject({ path, from: v.optional(seq), to: v.optional(seq) })
 const STATE_DIFF = v.strictObject({ peer, files: v.optional(v.boolean()) })
+const wholeNumber = (most: number) => v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(most))
+const withoutZero = v.pipe(v.string(), v.regex(/^[^\0]*$/, 'must not hold a zero byte'))
+export const QUERY = v.strictObject({
+  sql: v.optional(v.pipe(withoutZero, v.regex(/\S/, 'is empty'))),
+  list: v.optional(v.picklist(QUERY_LISTS)),
+  database: v.optional(withoutZero),
+  prefix: v.optional(v.string()),
+  limit: v.optional(wholeNumber(Number.MAX_SAFE_INTEGER)),
+  seconds: v.optional(wholeNumber(QUERY_SECONDS.most))
+})
+export const LEDGER_SEARCH = v.strictObject({
+  user: v.pipe(
+    v.string(),
+    v.regex(/^[0-9a-fA-F]{8,64}$/, "must be a user's public key, or at least its first 8 hex digits"),
+    v.toLowerCase()
+  ),
+  from: v.optional(seq),
+  upwards: v.optional(v.boolean()),
+  count: v.optional(wholeNumber(MAX_LEDGERS))
+})
 
 /** Valibot calls both a missing and an unknown field an "invalid key", which reads like a fault in a public key. */
 function describeIssue({ type, path, expected, message }: v.BaseIssue<unknown>): string {
@@ -103,6 +124,16 @@ function operation<S extends v.GenericSchema & { entries: v.ObjectEntries }>(
 function linkToConsole(source: AdminSource, { port }: v.InferOutput<typeof CONSOLE>): unknown {
   if (source.consoleLink === undefined) throw new AdminError('not-found', 'this node has no console')
   return source.consoleLink(port)
+}
+
+export function startQuery(source: Pick<AdminSource, 'query'>, request: QueryRequest, signal: AbortSignal): unknown {
+  if (source.query === undefined) throw new AdminError('not-found', 'this node answers no queries')
+  return source.query(request, signal)
+}
+
+export function searchLedgers(source: Pick<AdminSource, 'searchLedgers'>, search: LedgerSearch): unknown {
+  if (source.searchLedgers === undefined) throw new AdminError('not-found', 'this node does not search its ledgers')
+  return source.searchLedgers(search)
 }
 
 export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
@@ -173,6 +204,18 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     '/v1/export',
     operation('Writes ledgers with their proofs to an absolute path.', EXPORT, (source, request, signal) =>
       source.exportLedgers(request, signal)
+    )
+  ],
+  [
+    '/v1/ledgers/search',
+    operation('Lists ledgers with inputs of a user, and says in `next` where to go on.', LEDGER_SEARCH, searchLedgers)
+  ],
+  [
+    '/v1/state/query',
+    operation(
+      'Reads the agreed state, as `hp-p2p query` does. The answer is JSON lines: `seq` and `columns`, an array for each row, and then `isCut` or `error`.',
+      QUERY,
+      startQuery
     )
   ],
   [

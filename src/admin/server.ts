@@ -8,11 +8,13 @@ import { once } from 'node:events'
 import { chmod, lstat, unlink } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { resolve } from 'node:path'
+import { pipeline } from 'node:stream/promises'
 import type { Logger } from 'pino'
 import { parseJson } from '../base/json.js'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
 import { AdminError } from './errors.js'
 import { acquireNodeLock, type NodeLock } from './lock.js'
+import { QUERY_SECONDS } from './query.js'
 import { answerOperation } from './requests.js'
 import { answerRequest } from './routes.js'
 import { adminSocketPath, shortSocketPath } from './socket-path.js'
@@ -57,6 +59,19 @@ function send(response: ServerResponse, status: number, body: unknown): void {
     ...(status >= 400 ? { connection: 'close' } : {})
   })
   response.end(text)
+}
+
+/** True for an answer that is sent as it is made, and not as one JSON value. */
+export const isStream = (answer: unknown): answer is AsyncIterable<Uint8Array> => Symbol.asyncIterator in Object(answer)
+
+/** Sends JSON lines. A client that leaves early is no error, and one that misses the last line knows it. */
+export async function sendLines(
+  response: ServerResponse,
+  lines: AsyncIterable<Uint8Array>,
+  headers = {}
+): Promise<void> {
+  response.writeHead(200, { 'cache-control': 'no-store', ...headers, 'content-type': 'application/x-ndjson' })
+  await pipeline(lines, response).catch(() => {})
 }
 
 function sendError(response: ServerResponse, status: number, code: string, message: string): void {
@@ -128,7 +143,12 @@ async function handle(options: AdminServerOptions, request: IncomingMessage, res
   try {
     const answered = answer(options.source, request, target, leaving.signal)
     // The idle timeout applies again, because the client may never read the answer.
-    send(response, 200, await answered.finally(() => request.socket.setTimeout(options.idleMs ?? IDLE_TIMEOUT_MS)))
+    const idleMs = options.idleMs ?? IDLE_TIMEOUT_MS
+    const body = await answered.finally(() => request.socket.setTimeout(idleMs))
+    if (!isStream(body)) return send(response, 200, body)
+    // A query may be silent until its deadline.
+    request.socket.setTimeout(idleMs + QUERY_SECONDS.most * 1000)
+    await sendLines(response, body)
   } catch (error) {
     if (error instanceof AdminError) {
       return sendError(response, HTTP_STATUS[error.code] ?? 500, error.code, error.message)

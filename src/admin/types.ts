@@ -9,6 +9,7 @@ import type { Hash, PublicKey } from '../model/index.js'
 import type { ProgramFault } from '../model/program-fault.js'
 import type { ConfigView, PendingChangeView, UnlView } from './membership.js'
 import type { AdminOperations, StateRootView } from './operations.js'
+import type { QueryRequest } from './query.js'
 import type { UndoneDeploy } from './rollout.js'
 
 export interface NodeId {
@@ -267,6 +268,27 @@ export interface AdminReads {
 export interface AdminSource extends AdminReads, AdminOperations {
   /** Issues a link to the console. A node without `adminport` first opens `port`, or a free port, on the loopback. */
   consoleLink?(port: number | undefined): Promise<ConsoleLink>
+  /** Starts a query on the agreed state, and returns the lines that query.ts describes. An abort stops it. */
+  query?(request: QueryRequest, signal: AbortSignal): AsyncIterable<Uint8Array>
+  searchLedgers?(search: LedgerSearch): Promise<LedgersFound>
+}
+
+/** Asks for the ledgers that hold inputs of one user. */
+export interface LedgerSearch {
+  /** The user's public key, or its first digits. */
+  user: string
+  /** The first ledger to examine. The default is the newest or the oldest, according to the direction. */
+  from?: number | undefined
+  /** The search goes from newer to older ledgers, unless this is set. */
+  upwards?: boolean | undefined
+  count?: number | undefined
+}
+
+export interface LedgersFound {
+  /** In the order of the search. */
+  ledgers: LedgerSummary[]
+  /** One answer examines a limited number of ledgers. This is the `from` with which to go on, or null at the end. */
+  next: number | null
 }
 
 /** The link signs one browser in as the operator. */

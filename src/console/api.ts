@@ -39,8 +39,11 @@ export class ConsoleApi {
     this.#log = log
   }
 
-  /** @param path the part after /api */
-  async answer(request: IncomingMessage, path: string): Promise<unknown> {
+  /**
+   * @param path the part after /api
+   * @param signal aborted when nobody waits for the answer any more
+   */
+  async answer(request: IncomingMessage, path: string, signal: AbortSignal): Promise<unknown> {
     if (isFromOtherOrigin(request.headers)) {
       throw new ConsoleError(
         403,
@@ -55,7 +58,7 @@ export class ConsoleApi {
     if (!isOperator) throw new ConsoleError(401, 'sign in with the link that `hp-p2p console` prints')
     if (isPost && path === '/sign-out') return this.sessions.revoke(token)
     const change = isPost ? findChange(path) : undefined
-    if (change !== undefined) return await change(this.#source, await readBody(request))
+    if (change !== undefined) return await change(this.#source, await readBody(request), signal)
     const read = isPost ? undefined : findRead(path)
     if (read !== undefined) return await read(this.#source)
     throw new ConsoleError(404, 'there is no such path')

@@ -3,13 +3,22 @@
  * is passed on to the admin API, so a route or an option that is added there does not appear here.
  */
 import * as v from 'valibot'
-import { FIELDS, parseBody, SETTING_APPROVAL, VALIDATOR_APPROVALS } from '../admin/requests.js'
+import {
+  FIELDS,
+  LEDGER_SEARCH,
+  parseBody,
+  QUERY,
+  SETTING_APPROVAL,
+  searchLedgers,
+  startQuery,
+  VALIDATOR_APPROVALS
+} from '../admin/requests.js'
 import { getDoctor, getLedger } from '../admin/routes.js'
 import { LOG_FILES, type LogSource } from '../logs/index.js'
 import type { ConsoleSource } from './types.js'
 
 type Read = (source: ConsoleSource) => unknown
-type Change = (source: ConsoleSource, body: unknown) => unknown
+type Change = (source: ConsoleSource, body: unknown, signal: AbortSignal) => unknown
 
 const APPROVAL = v.strictObject({
   wish: v.variant(
@@ -21,6 +30,9 @@ const APPROVAL = v.strictObject({
 })
 const ADDRESS = v.strictObject({ address: FIELDS.address })
 const PEER = v.strictObject({ peer: FIELDS.peer })
+const SEARCH = v.pick(LEDGER_SEARCH, ['user', 'from'])
+/** The console cannot raise a query's time limit. */
+const SHORT_QUERY = v.pick(QUERY, ['sql', 'list', 'database', 'prefix', 'limit'])
 
 const LEDGER_PATH = /^\/v1\/ledgers\/(.+)$/
 
@@ -35,6 +47,8 @@ const READS = new Map<string, Read>([
 
 const CHANGES = new Map<string, Change>([
   ['/v1/wishes', ({ admin }, body) => admin.wish({ wish: parseBody(APPROVAL, body).wish })],
+  ['/v1/ledgers/search', ({ admin }, body) => searchLedgers(admin, parseBody(SEARCH, body))],
+  ['/v1/state/query', ({ admin }, body, signal) => startQuery(admin, parseBody(SHORT_QUERY, body), signal)],
   ['/v1/peers/connect', ({ admin }, body) => admin.connectPeer(parseBody(ADDRESS, body).address)],
   ['/v1/peers/ban', ({ admin }, body) => admin.banPeer({ peer: parseBody(PEER, body).peer })],
   ['/v1/peers/unban', ({ admin }, body) => admin.unbanPeer(parseBody(PEER, body).peer)]

@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { type Health, isProbe } from '../admin/health.js'
 import { AdminError, type ConsoleLink } from '../admin/index.js'
-import { closeServer, HTTP_STATUS } from '../admin/server.js'
+import { closeServer, HTTP_STATUS, isStream, sendLines } from '../admin/server.js'
 import { PACKAGE_DIR } from '../base/package.js'
 import { errorCodeOf } from '../base/thrown.js'
 import { ConsoleApi, ConsoleError } from './api.js'
@@ -105,7 +105,7 @@ export async function openConsoleServer(options: ConsoleServerOptions): Promise<
   const api = new ConsoleApi(source, metrics !== null, log)
   const isLoopback = /^(::1$|(::ffff:)?127\.)/.test(host)
 
-  const answer = async (request: IncomingMessage): Promise<Reply> => {
+  const answer = async (request: IncomingMessage, signal: AbortSignal): Promise<Reply | AsyncIterable<Uint8Array>> => {
     const [path = ''] = (request.url ?? '').split('?')
     // Prometheus or a load balancer on another machine usually asks by name.
     if (!isOwnHost(request.headers.host) && (isLoopback || (path !== '/metrics' && !isProbe(path)))) {
@@ -114,7 +114,10 @@ export async function openConsoleServer(options: ConsoleServerOptions): Promise<
     const isApi = path.startsWith('/api/')
     if (!['GET', isApi ? 'POST' : 'HEAD'].includes(request.method ?? ''))
       throw new ConsoleError(405, 'this path takes another method')
-    if (isApi) return json(200, await api.answer(request, path.slice('/api'.length)))
+    if (isApi) {
+      const value = await api.answer(request, path.slice('/api'.length), signal)
+      return isStream(value) ? value : json(200, value)
+    }
     if (probe !== undefined && isProbe(path)) return json(200, await probe(path))
     if (path !== '/metrics') return page.get(path) ?? json(404, { error: 'there is no such path' })
     if (metrics === null) throw new ConsoleError(404, 'metrics are off: set `adminport` in hp.cfg')
@@ -126,7 +129,11 @@ export async function openConsoleServer(options: ConsoleServerOptions): Promise<
     // Only a pipelined request has no socket yet. It is refused, because responses would pile up in memory if the
     // client never read them.
     if (response.socket === null) return void request.socket.destroy()
-    const { status, type, body } = await answer(request).catch((error: unknown) => toFailure(error, log))
+    const leaving = new AbortController()
+    response.once('close', () => leaving.abort())
+    const reply = await answer(request, leaving.signal).catch((error: unknown) => toFailure(error, log))
+    if (isStream(reply)) return await sendLines(response, reply, HEADERS)
+    const { status, type, body } = reply
     const closing = status >= 400 ? { connection: 'close' } : {}
     response.writeHead(status, {
       ...HEADERS,

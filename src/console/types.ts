@@ -93,7 +93,10 @@ export interface Snapshot {
 }
 
 export interface ConsoleSource {
-  admin: Pick<AdminSource, 'config' | 'doctor' | 'ledger' | 'wish' | 'connectPeer' | 'banPeer' | 'unbanPeer'>
+  admin: Pick<
+    AdminSource,
+    'config' | 'doctor' | 'ledger' | 'searchLedgers' | 'query' | 'wish' | 'connectPeer' | 'banPeer' | 'unbanPeer'
+  >
   overview(): Promise<Overview>
   details(): Promise<Details>
   log(source: LogSource): Promise<LogEntry[]>

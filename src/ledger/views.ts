@@ -65,7 +65,13 @@ export interface LedgerView extends Omit<LedgerSummary, 'certificate'> {
 const USERS_LISTED = 100
 const INPUTS_LISTED = 10
 const OUTPUTS_LISTED = 100
-const PREVIEW_BYTES = 64
+/** Text is shown at a length that holds a usual request or answer. Nobody reads that much hex. */
+const PREVIEW_BYTES = { text: 1024, hex: 64 }
+/** Text holds no control but tabs and line ends, and no invisible mark but those that join letters or emoji. */
+const NO_TEXT = /(?![\t\r\n\u00ad]|\u200c|\u200d)[\p{Cc}\p{Cf}\uFFFD]/u
+
+/** Finds the messages in an input or an output. */
+type Unwrap = (content: Uint8Array) => Uint8Array[]
 
 /** null when the ledger is not stored. */
 export async function summary(store: LedgerStore, seq: number): Promise<LedgerSummary | null> {
@@ -77,7 +83,11 @@ export async function summary(store: LedgerStore, seq: number): Promise<LedgerSu
  * @param ref a seq, its decimal digits, a ledger hash (64 hex digits), or "tip"
  * @returns null when there is no such ledger, or it is pruned
  */
-export async function view(store: LedgerStore, ref: number | string): Promise<LedgerView | null> {
+export async function view(
+  store: LedgerStore,
+  ref: number | string,
+  unwrap: Unwrap = (content) => [content]
+): Promise<LedgerView | null> {
   const stored = await resolve(store, ref)
   if (stored === null) return null
   const { ledger, certificate } = stored
@@ -93,9 +103,9 @@ export async function view(store: LedgerStore, ref: number | string): Promise<Le
     networkId: header.networkId,
     usersHash: header.usersHash,
     inputsHash: header.inputsHash,
-    userList: listUsers(ledger),
+    userList: listUsers(ledger, unwrap),
     usersNotListed: Math.max(0, ledger.users.length - USERS_LISTED),
-    outputs: await viewOutputs(store, header.seq)
+    outputs: await viewOutputs(store, header.seq, unwrap)
   }
 }
 
@@ -130,7 +140,7 @@ function isoTime(timeMs: number): string {
 }
 
 /** Users with inputs come first, because operators look for them. */
-function listUsers({ users, inputs }: Ledger): LedgerView['userList'] {
+function listUsers({ users, inputs }: Ledger, unwrap: Unwrap): LedgerView['userList'] {
   const byUser = new Map(users.map((user) => [user, [] as Ledger['inputs']]))
   for (const input of inputs) byUser.get(input.user)?.push(input)
   const entries = [...byUser].sort(([, a], [, b]) => Number(b.length > 0) - Number(a.length > 0))
@@ -138,18 +148,22 @@ function listUsers({ users, inputs }: Ledger): LedgerView['userList'] {
     key,
     inputs: own.length,
     inputBytes: sumBytes(own),
-    firstInputs: own.slice(0, INPUTS_LISTED).map(viewInput)
+    firstInputs: own.slice(0, INPUTS_LISTED).map((input) => viewInput(input, unwrap))
   }))
 }
 
-function viewInput(input: LedgerInput): InputView {
-  if (input.kind !== 'batch') return { id: input.id, ...viewContent(inputMessageOf(input)) }
+function viewInput(input: LedgerInput, unwrap: Unwrap): InputView {
+  if (input.kind !== 'batch') {
+    const whole = inputMessageOf(input)
+    const [only = whole, second] = unwrap(whole)
+    return { id: input.id, ...viewContent(second === undefined ? only : whole) }
+  }
   const { id, content, batch } = input
   const first = decodeRequestBatch(content).messages[0] as Uint8Array
   return { id, ...viewContent(first), batch: { requests: batch.requests, expiry: isoTime(batch.expiryMs) } }
 }
 
-async function viewOutputs(store: LedgerStore, seq: number): Promise<LedgerView['outputs']> {
+async function viewOutputs(store: LedgerStore, seq: number, unwrap: Unwrap): Promise<LedgerView['outputs']> {
   const kept = await store.getOutputs(seq)
   const agreed = kept?.length ? undefined : (await store.header(seq + 1))?.result
   if (agreed?.status === 'state-only') return { users: 0, bytes: 0, firstOutputs: [], areDropped: true }
@@ -163,6 +177,8 @@ async function viewOutputs(store: LedgerStore, seq: number): Promise<LedgerView[
     .flatMap(({ user, content }) =>
       splitOutput(content, config)
         .slice(0, INPUTS_LISTED)
+        .flatMap((output) => (output.length === 0 ? [output] : unwrap(output)))
+        .slice(0, INPUTS_LISTED)
         .map((message) => ({ user, ...viewContent(message) }))
     )
     .slice(0, OUTPUTS_LISTED)
@@ -175,11 +191,11 @@ function sumBytes(contents: readonly { content: Uint8Array }[]): number {
 
 /** Shows printable text as it is, and other content as hex digits. */
 function viewContent(content: Uint8Array): ContentView {
-  const head = Buffer.from(content.subarray(0, PREVIEW_BYTES))
+  const head = Buffer.from(content.subarray(0, PREVIEW_BYTES.text))
   // A character cut at the end of the preview is no reason to show hex.
   const text = new TextDecoder('utf-8', { ignoreBOM: true })
-    .decode(head, { stream: content.length > PREVIEW_BYTES })
+    .decode(head, { stream: content.length > PREVIEW_BYTES.text })
     .replace(/[\r\n\t]+$/, '')
-  const isText = !/[\p{Cc}\p{Cf}\uFFFD]/u.test(text)
-  return { bytes: content.length, encoding: isText ? 'text' : 'hex', preview: isText ? text : head.toString('hex') }
+  if (!NO_TEXT.test(text)) return { bytes: content.length, encoding: 'text', preview: text }
+  return { bytes: content.length, encoding: 'hex', preview: head.toString('hex', 0, PREVIEW_BYTES.hex) }
 }

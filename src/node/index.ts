@@ -5,7 +5,7 @@
  */
 
 import type { Logger } from 'pino'
-import type { AdminSource, LedgerRef, StateRootView, SyncState } from '../admin/index.js'
+import type { AdminSource, LedgerRef, LedgerSearch, LedgersFound, StateRootView, SyncState } from '../admin/index.js'
 import { acquireNodeLock } from '../admin/index.js'
 import { openLedgerStore } from '../backup/stores.js'
 import { networkIdOf } from '../codec/index.js'
@@ -18,7 +18,7 @@ import {
   verifyChain
 } from '../ledger/index.js'
 import type { ConsensusConfig, Hash } from '../model/index.js'
-import { listLedgers, showLedger } from '../operator/ledger-reads.js'
+import { listLedgers, searchLedgers, showLedger } from '../operator/ledger-reads.js'
 import { findStateRoot } from '../operator/state-diff.js'
 import { ConfigDates } from '../replication/driver/config-dates.js'
 import type { SyncProgress } from '../state/index.js'
@@ -86,6 +86,7 @@ export async function openOfflineLedgers(
 ): Promise<{
   ledger(ref: LedgerRef): Promise<LedgerView | null>
   ledgers(from: number, count: number): Promise<LedgerSummary[]>
+  searchLedgers(search: LedgerSearch): Promise<LedgersFound>
   verify(onProgress: (seq: number) => void): Promise<VerifyReport>
   stateRoot(root: string): Promise<StateRootView>
   /** In force for the next ledger. */
@@ -105,6 +106,7 @@ export async function openOfflineLedgers(
   return {
     ledger: (ref) => showLedger(store, ref),
     ledgers: (from, count) => listLedgers(store, from, count),
+    searchLedgers: (search) => searchLedgers(store, search),
     verify: (onProgress) => verifyChain(store, { onProgress }),
     stateRoot: (root) => findStateRoot(store, root),
     config: async () => (store.getGenesis() === null ? null : await store.configAt(store.tip().seq + 1)),

@@ -1,8 +1,18 @@
 /** Reads stored ledgers for the admin API and for programs that embed a node, and explains why a ledger is missing. */
 
-import { AdminError, type LedgerRef } from '../admin/index.js'
+import { AdminError, DEFAULT_LEDGERS, type LedgerRef, type LedgerSearch, type LedgersFound } from '../admin/index.js'
 import { describeSpan } from '../base/duration.js'
+import { isFrame, splitFrames } from '../client/frames.js'
+import { EMPTY_INPUTS_HASH } from '../codec/index.js'
 import { type LedgerStore, type LedgerSummary, type LedgerView, orNull, summary, view } from '../ledger/index.js'
+
+/** One search reads no more than this, so that its caller can give up, and a long history cannot occupy the node. */
+const SEARCHED = { ledgers: 5000, bytes: 32 * 1024 * 1024 }
+
+/** The contract libraries wrap each message in a frame, whose head would make text look like binary data. */
+function unwrapFrames(content: Uint8Array): Uint8Array[] {
+  return splitFrames(content).map((part) => (isFrame(part) ? part.payload : part))
+}
 
 /**
  * Returns null if the latest ledger is requested and the node has no complete ledger yet.
@@ -10,7 +20,7 @@ import { type LedgerStore, type LedgerSummary, type LedgerView, orNull, summary,
  * @throws AdminError 'not-found' with the reason why any other ledger is missing
  */
 export async function showLedger(store: LedgerStore, ref: LedgerRef): Promise<LedgerView | null> {
-  const found = await view(store, ref === 'latest' ? store.tip().seq : ref)
+  const found = await view(store, ref === 'latest' ? store.tip().seq : ref, unwrapFrames)
   if (found !== null || ref === 'latest') return found
   const [first, last] = [store.first(), store.tip().seq]
   const kept = first > last ? 'none is kept in full here yet' : `ledgers ${first} to ${last} are kept here`
@@ -33,4 +43,24 @@ export async function listLedgers(store: LedgerStore, from: number, count: numbe
     if (row !== null) rows.push(row)
   }
   return rows
+}
+
+/** Finds the kept ledgers with inputs of a user. There is no index, so it reads each ledger that has inputs. */
+export async function searchLedgers(store: LedgerStore, search: LedgerSearch): Promise<LedgersFound> {
+  const { user, from, upwards = false, count = DEFAULT_LEDGERS } = search
+  const oldest = Math.max(1, store.first())
+  const newest = store.tip().seq
+  const ledgers: LedgerSummary[] = []
+  let seq = upwards ? Math.max(oldest, from ?? oldest) : Math.min(newest, from ?? newest)
+  let bytes = 0
+  for (let examined = 0; seq >= oldest && seq <= newest; examined++, seq += upwards ? 1 : -1) {
+    if (ledgers.length === count || examined === SEARCHED.ledgers || bytes >= SEARCHED.bytes)
+      return { ledgers, next: seq }
+    if ((await store.header(seq))?.inputsHash === EMPTY_INPUTS_HASH) continue
+    const inputs = (await store.get(seq))?.ledger.inputs ?? []
+    for (const { content } of inputs) bytes += content.length
+    const row = inputs.some((input) => input.user.startsWith(user)) ? await summary(store, seq) : null
+    if (row !== null) ledgers.push(row)
+  }
+  return { ledgers, next: null }
 }

@@ -19,10 +19,11 @@ import { describeTimeAhead, timeAheadMs } from './agreed-time.js'
 import { describeUnmetNeeds } from './deploys.js'
 import { describeRisks } from './doctor/risks.js'
 import { examineNode } from './doctor/running.js'
-import { listLedgers, showLedger } from './ledger-reads.js'
+import { listLedgers, searchLedgers, showLedger } from './ledger-reads.js'
 import { pendingChanges, viewConfig, viewUnl } from './membership.js'
 import { type NodeView, quorumStatus, recoveryWarnings, validatorsPresent } from './node-view.js'
 import { createOperations } from './operations.js'
+import { Queries } from './queries.js'
 import { describeDiverged, setupWarnings } from './setup-warnings.js'
 import { findSlow } from './slow-validators.js'
 import { describeStandstill, findStandstill, type Standstill } from './standstill.js'
@@ -35,6 +36,7 @@ const LAG_MS = 500
 
 /** What the admin API shows of a running node. */
 export function createAdminSource(node: NodeView): AdminSource {
+  const queries = new Queries(node.reads)
   return {
     id: () => ({
       publicKey: node.publicKey,
@@ -53,6 +55,8 @@ export function createAdminSource(node: NodeView): AdminSource {
     doctor: () => examineNode(node, statusOf(node)),
     ledger: (ref) => showLedger(node.ledgers, ref),
     ledgers: (from, count) => listLedgers(node.ledgers, from, count),
+    searchLedgers: (search) => searchLedgers(node.ledgers, search),
+    query: (request, signal) => queries.start(request, signal),
     verify: async () => await verifyChain(node.ledgers),
     ...createOperations(node)
   }

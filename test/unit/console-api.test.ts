@@ -30,7 +30,7 @@ function signIn() {
       headers: { host: HOST, 'content-type': 'application/json', authorization, ...headers },
       socket: { remoteAddress: '127.0.0.1' }
     })
-    return api.answer(request as IncomingMessage, path)
+    return api.answer(request as IncomingMessage, path, new AbortController().signal)
   }
   return { api, ask, calls }
 }

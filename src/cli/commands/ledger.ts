@@ -2,14 +2,17 @@
  * `hp-p2p ledger ls`, `show` and `verify` inspect a node's chain of ledgers (blocks). They ask the running node, or
  * open the store of a stopped one. A report's `milestones` are the ledgers that changed the agreed config.
  */
-import type { Command } from 'commander'
+import { type Command, InvalidArgumentError } from 'commander'
 import {
   AdminError,
+  adminPost,
   adminRequest,
   type ContentView,
   DEFAULT_LEDGERS,
   type LedgerRef,
+  type LedgerSearch,
   type LedgerSummary,
+  type LedgersFound,
   type LedgerView,
   MAX_LEDGERS,
   MAX_SEQ,
@@ -38,10 +41,12 @@ import {
 
 /** Verifying a long chain can take up to an hour. */
 const VERIFY_TIMEOUT_MS = 3_600_000
+const SEARCH_TIMEOUT_MS = 120_000
 
 interface ListOptions {
   from?: number
   count: number
+  user?: string
   json?: boolean
 }
 
@@ -50,7 +55,33 @@ async function listOffline(ledgers: OfflineLedgers, options: ListOptions): Promi
   return ledgers.ledgers(options.from ?? Math.max(0, tip - options.count + 1), options.count)
 }
 
-async function runList(dir: string, options: ListOptions): Promise<void> {
+function readUser(text: string): string {
+  const digits = unwrap(text).toLowerCase()
+  if (/^[0-9a-f]{8,64}$/.test(digits)) return digits
+  throw new InvalidArgumentError("It must be a user's public key, or at least its first 8 hex digits.")
+}
+
+/** Lists a user's newest ledgers, or those from `from` on. Both lists are ascending. */
+async function listOfUser(dir: string, user: string, { from, count }: ListOptions): Promise<LedgerSummary[]> {
+  const upwards = from !== undefined
+  const collect = async (search: (request: LedgerSearch) => Promise<LedgersFound>) => {
+    const rows: LedgerSummary[] = []
+    let next: number | null | undefined = upwards ? Math.max(1, from) : undefined
+    while (next !== null && rows.length < count) {
+      const found: LedgersFound = await search({ user, from: next, upwards, count: count - rows.length })
+      rows.push(...found.ledgers)
+      next = found.next
+    }
+    return upwards ? rows : rows.reverse()
+  }
+  return await readLedgers(
+    dir,
+    () => collect((request) => adminPost(dir, '/v1/ledgers/search', request, { timeoutMs: SEARCH_TIMEOUT_MS })),
+    (ledgers) => collect(ledgers.searchLedgers)
+  )
+}
+
+async function listAll(dir: string, options: ListOptions): Promise<LedgerSummary[]> {
   const from = options.from === undefined ? '' : `&from=${options.from}`
   const rows = await readLedgers(
     dir,
@@ -59,6 +90,11 @@ async function runList(dir: string, options: ListOptions): Promise<void> {
   )
   const gap = findGap(rows, options.from)
   if (gap !== null) printNote(`ledgers ${gap} are no longer kept here: see \`history\` in hp.cfg`)
+  return rows
+}
+
+async function runList(dir: string, options: ListOptions): Promise<void> {
+  const rows = await (options.user === undefined ? listAll(dir, options) : listOfUser(dir, options.user, options))
   if (options.json) return printValue(rows)
   printLine(
     formatTable(rows, [
@@ -214,6 +250,7 @@ export function addLedgerCommands(program: Command): void {
     .description('List the newest ledgers, or the ledgers from a given number on.')
     .option('--from <seq>', 'first ledger to show', wholeNumber(0, MAX_SEQ))
     .option('--count <n>', 'how many', wholeNumber(1, MAX_LEDGERS), DEFAULT_LEDGERS)
+    .option('--user <key>', 'only ledgers with inputs of this user; 8 digits of the key are enough', readUser)
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p ledger ls ./node1 --from 0 --count 5')
     .action(runList)

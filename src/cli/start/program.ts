@@ -19,6 +19,7 @@ import { addJoinCommand } from '../commands/join.js'
 import { addLedgerCommands } from '../commands/ledger.js'
 import { addLogsCommand } from '../commands/logs.js'
 import { addPeersCommands } from '../commands/peers.js'
+import { addQueryCommand } from '../commands/query.js'
 import { addRecoverCommand } from '../commands/recover.js'
 import { addReplayCommand } from '../commands/replay.js'
 import { addRunCommand } from '../commands/run.js'
@@ -59,6 +60,7 @@ export function createProgram(): Command {
   addLogsCommand(program)
   addConsoleCommand(program)
   addPeersCommands(program)
+  addQueryCommand(program)
   addLedgerCommands(program)
   addStateCommands(program)
   program.commandsGroup('Help:')

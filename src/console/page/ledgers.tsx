@@ -1,6 +1,6 @@
 /** The console's Ledgers view: a table of recent ledgers, and a dialog with one ledger's inputs and outputs. */
 import { useEffect, useState } from 'preact/hooks'
-import type { ContentView, LedgerView } from '../../admin/index.js'
+import type { ContentView, LedgerSummary, LedgersFound, LedgerView } from '../../admin/index.js'
 import { formatBytes } from '../../base/format.js'
 import type { LedgerRow, Overview, Snapshot } from '../types.js'
 import { type NameOf, namerOf } from './members.js'
@@ -21,6 +21,8 @@ import {
   visible
 } from './parts.js'
 import { request } from './requests.js'
+
+const LEDGERS_PER_SEARCH = 20
 
 /** The other results, `ok` and `failed`, need no translation. */
 const RESULT_WORDS: Record<string, string> = { void: 'discarded (void)', 'state-only': 'outputs dropped' }
@@ -85,16 +87,66 @@ function LedgerContent({ name, isSettled, nameOf }: { name: string; isSettled: b
   )
 }
 
+/** Searches backwards through the kept ledgers, a part at a time, until the wanted number is found. */
+function LedgersOfUser({ user, choose }: { user: string; choose: (name: string) => void }) {
+  const [found, setFound] = useState<{ ledgers: LedgerSummary[]; next?: number | null }>({ ledgers: [] })
+  const [wanted, setWanted] = useState(LEDGERS_PER_SEARCH)
+  const [error, setError] = useState<Error | null>(null)
+  const isSearching = found.next !== null && found.ledgers.length < wanted
+  useEffect(() => {
+    if (!isSearching) return
+    request<LedgersFound>('v1/ledgers/search', { body: { user, from: found.next } }).then(
+      ({ ledgers, next }) => setFound({ ledgers: [...found.ledgers, ...ledgers], next }),
+      setError
+    )
+  }, [user, found, isSearching])
+  if (error !== null) return <Notice tone="bad" text={error.message} />
+  return (
+    <>
+      <Table
+        rows={found.ledgers}
+        keyOf={({ seq }) => seq}
+        empty={isSearching ? 'Searching…' : 'No ledger that this node keeps has an input of this user.'}
+        columns={[
+          [
+            'Ledger',
+            ({ seq }) => (
+              <button type="button" class="link" onClick={() => choose(String(seq))}>
+                {seq}
+              </button>
+            )
+          ],
+          ['Agreed time', ({ time }) => time],
+          ['Inputs of all users', ({ inputs }) => formatNumber(inputs), 'number']
+        ]}
+      />
+      {found.next !== null && found.ledgers.length > 0 && (
+        <p class="empty">
+          <button
+            type="button"
+            disabled={isSearching}
+            onClick={() => setWanted(found.ledgers.length + LEDGERS_PER_SEARCH)}
+          >
+            {isSearching ? 'Searching…' : 'Search older ledgers'}
+          </button>
+        </p>
+      )}
+    </>
+  )
+}
+
 export function Ledgers({ overview, details }: Snapshot) {
   const [paused, setPaused] = useState<Overview | null>(null)
   const [hidesIdle, setHidesIdle] = useState(false)
   const [chosen, choose] = useState<string | null>(null)
+  const [user, setUser] = useState<string | null>(null)
   const { ledgers, eventful } = paused ?? overview
   const tools = (
     <>
       <Toggle label="Hide idle" isOn={hidesIdle} set={setHidesIdle} />
       <Toggle label="Pause" isOn={paused !== null} set={(isOn) => setPaused(isOn ? overview : null)} />
       {details !== null && <Prompt label="Ledger number or hash" button="Show" onSubmit={choose} />}
+      {details !== null && <Prompt label="User’s key" button="Find" onSubmit={setUser} />}
     </>
   )
   return (
@@ -121,6 +173,11 @@ export function Ledgers({ overview, details }: Snapshot) {
           ['Run time', ({ durationMs }) => formatDuration(durationMs), 'number wide']
         ]}
       />
+      {user !== null && (
+        <Dialog title={`Ledgers of user ${user.slice(0, 16)}`} onClose={() => setUser(null)}>
+          <LedgersOfUser user={user} choose={choose} />
+        </Dialog>
+      )}
       {chosen !== null && (
         <Dialog title={`Ledger ${chosen.slice(0, 16)}`} onClose={() => choose(null)}>
           {details === null ? (

@@ -7,6 +7,7 @@ import { useEffect } from 'preact/hooks'
 import type { SyncState } from '../../admin/index.js'
 import { formatBytes, formatCount } from '../../base/format.js'
 import type { Overview, Snapshot } from '../types.js'
+import { Data } from './data.js'
 import { Health, needsAttention } from './health.js'
 import { Ledgers } from './ledgers.js'
 import { Logs } from './logs.js'
@@ -17,7 +18,7 @@ import { signIn, signOut, usePolled } from './requests.js'
 import { Settings } from './settings.js'
 import { Users } from './users.js'
 
-const VIEWS = Object.entries({ Network, Ledgers, Logs, Users, Health, Settings }).map(([name, View]) => ({
+const VIEWS = Object.entries({ Network, Ledgers, Data, Logs, Users, Health, Settings }).map(([name, View]) => ({
   name,
   View,
   hash: `#${name.toLowerCase()}`

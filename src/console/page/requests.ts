@@ -1,5 +1,6 @@
 /** The console page's client for the node's API (../api.ts): requests, signing in and out, and polling. */
 import { useEffect, useState } from 'preact/hooks'
+import { QueryError, type QueryReader, type QueryRequest, readQueryAnswer } from '../../admin/query.js'
 
 const SESSION = 'session'
 const POLL_MS = 1000
@@ -15,11 +16,29 @@ export class CallError extends Error {
   }
 }
 
+interface RequestOptions {
+  body?: object
+  token?: string
+  timeoutMs?: number
+}
+
 /** Sends a GET request, or a POST request if there is a body. */
-export async function request<T>(
-  path: string,
-  options: { body?: object; token?: string; timeoutMs?: number } = {}
-): Promise<T> {
+export function request<T>(path: string, options: RequestOptions = {}): Promise<T> {
+  return call(path, options, (response) => response.json())
+}
+
+/** Runs a query on the state. Returns whether its `limit` has left rows out. */
+export function query(body: QueryRequest, reader: QueryReader): Promise<boolean> {
+  return call('v1/state/query', { body }, (response) => readQueryAnswer(chunksOf(response), reader))
+}
+
+/** Safari cannot iterate over a stream. */
+async function* chunksOf(response: Response): AsyncGenerator<Uint8Array> {
+  const stream = (response.body as ReadableStream<Uint8Array>).getReader()
+  for (let next = await stream.read(); !next.done; next = await stream.read()) yield next.value
+}
+
+async function call<T>(path: string, options: RequestOptions, read: (response: Response) => Promise<T>): Promise<T> {
   const { body, token = sessionStorage.getItem(SESSION), timeoutMs = 60_000 } = options
   const headers = { 'content-type': 'application/json', ...(token ? { authorization: `Bearer ${token}` } : {}) }
   const post = body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) }
@@ -33,11 +52,12 @@ export async function request<T>(
       signal: timeout.signal,
       ...post
     })
-    const answer = await response.json()
-    if (!response.ok) throw new CallError(response.status, answer.error)
-    return answer
+    if (!response.ok) throw new CallError(response.status, (await response.json()).error)
+    return await read(response)
   } catch (error) {
-    throw error instanceof CallError ? error : new CallError(0, 'the node does not answer')
+    throw error instanceof CallError || error instanceof QueryError
+      ? error
+      : new CallError(0, 'the node does not answer')
   } finally {
     clearTimeout(timer)
   }

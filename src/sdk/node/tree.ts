@@ -198,6 +198,7 @@ export class Tree {
     const name = nameOf(child)
     const cached = this.#cache.get(name)
     if (cached !== undefined) return cached.node
+    if (!/^\d+$/.test(name)) throw damaged(this.#dir)
     // A process that only reads is not told which files the ledgers have replaced.
     if (++this.#loads % LOADS_PER_SWEEP === 0) {
       for (const old of this.#cache.keys()) if (!fs.existsSync(`${this.#dir}/${old}`)) this.#forget(old)

@@ -82,6 +82,9 @@ export class ContractReads implements Reads, OrderedReads {
   readonly #replicas: ReplicaPool
   readonly #runners: RunnerPool<Reader>
   readonly #firstLedgers: FirstLedgers
+  readonly #stopping = new AbortController()
+  /** The calls of `withState` that have not ended. */
+  readonly #borrowers = new Set<Promise<void>>()
   #agreed: { hash: Hash; config: ConsensusConfig } | null = null
   #nextFaultLogMs = 0
 
@@ -163,8 +166,26 @@ export class ContractReads implements Reads, OrderedReads {
     this.#replicas.removeStale()
   }
 
+  /**
+   * Lends the state that a read would see to an operator's query, also if this node serves no reads. `work` must not
+   * write to it, and must end soon after its signal is aborted.
+   */
+  async withState(
+    cancelled: AbortSignal,
+    work: (state: Pick<Lease, 'stateDir' | 'version'>, signal: AbortSignal) => Promise<void>
+  ): Promise<void> {
+    const signal = AbortSignal.any([cancelled, this.#stopping.signal])
+    const borrowing = this.#replicas
+      .lease(this.#findNeeded(), signal, true)
+      .then((lease) => work(lease, signal).finally(() => lease.release()))
+    this.#borrowers.add(borrowing)
+    await borrowing.finally(() => this.#borrowers.delete(borrowing))
+  }
+
   async stop(): Promise<void> {
+    this.#stopping.abort(new ReadError('unavailable', 'the node is stopping'))
     await this.#queue.stop()
+    await Promise.allSettled(this.#borrowers)
     await this.#replicas.stop()
   }
 

@@ -52,11 +52,14 @@ interface Entry {
   /** True until the first update has ended. */
   isNew: boolean
   leases: number
+  /** How many of the leases are long ones. */
+  longLeases: number
   usedAtMs: number
 }
 
 interface Waiter {
   needed: Position
+  isLong: boolean
   sinceMs: number
   settle(result: Lease | Error): void
 }
@@ -86,13 +89,19 @@ export class ReplicaPool {
     options.agreedState.onChange = () => this.#serve()
   }
 
-  /** Waits for a replica at `needed` or beyond. Rejects with the signal's reason, or with a ReadError. */
-  lease(needed: Position, signal: AbortSignal): Promise<Lease> {
+  /**
+   * Waits for a replica at `needed` or beyond. Rejects with the signal's reason, or with a ReadError.
+   *
+   * @param isLong the holder may take minutes and cannot start over. It never gets the snapshot, and its replica does
+   *   not count against `replicasMax`, so that reads need not wait for it.
+   */
+  lease(needed: Position, signal: AbortSignal, isLong = false): Promise<Lease> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted()
       const onAbort = (): void => waiter.settle(signal.reason)
       const waiter: Waiter = {
         needed,
+        isLong,
         sinceMs: performance.now(),
         settle: (result) => {
           this.#waiters.delete(waiter)
@@ -141,7 +150,7 @@ export class ReplicaPool {
     for (const waiter of this.#waiters) {
       const fits = ({ version, leases }: Entry) => reaches(version, waiter.needed) && !(isWritable && leases > 0)
       const entry = entries.find(fits)
-      if (entry !== undefined) waiter.settle(this.#lend(entry))
+      if (entry !== undefined) waiter.settle(this.#lend(entry, waiter))
       else if (reaches(current, waiter.needed)) unserved ??= waiter
     }
     if (unserved === undefined) return
@@ -162,13 +171,14 @@ export class ReplicaPool {
   #lendSnapshot(current: StateVersion): void {
     if (this.#options.isWritable) return
     for (const waiter of this.#waiters) {
-      const lease = reaches(current, waiter.needed) ? this.#snapshot.lend(current) : null
+      const lease = !waiter.isLong && reaches(current, waiter.needed) ? this.#snapshot.lend(current) : null
       if (lease !== null) waiter.settle(lease)
     }
   }
 
-  #lend(entry: Entry): Lease {
+  #lend(entry: Entry, { isLong }: Waiter): Lease {
     entry.leases++
+    if (isLong) entry.longLeases++
     const release = async (): Promise<boolean> => {
       const isUnchanged = await entry.replica.isUnchanged().catch(() => {
         this.#remove(entry)
@@ -176,6 +186,7 @@ export class ReplicaPool {
       })
       if (!isUnchanged) entry.version = null
       entry.leases--
+      if (isLong) entry.longLeases--
       entry.usedAtMs = performance.now()
       this.#serve()
       return isUnchanged
@@ -192,7 +203,7 @@ export class ReplicaPool {
       if (isFirst) for (const waiter of this.#waiters) waiter.settle(this.#failure.error)
       return
     }
-    if (this.#entries.size >= replicasMax) return
+    if ([...this.#entries].filter(({ longLeases }) => longLeases === 0).length >= replicasMax) return
     const restMs = sinceMs + Math.max(GROW_AFTER_MS, this.#buildMs) - nowMs
     if (!isFirst && restMs > 0) {
       clearTimeout(this.#growTimer)
@@ -200,7 +211,7 @@ export class ReplicaPool {
       return
     }
     const replica = new Replica(state, { name: String(++this.#made), isWritable, log })
-    const entry = { replica, version: null, isUpdating: false, isNew: true, leases: 0, usedAtMs: nowMs }
+    const entry = { replica, version: null, isUpdating: false, isNew: true, leases: 0, longLeases: 0, usedAtMs: nowMs }
     this.#entries.add(entry)
     this.#sweepTimer ??= setInterval(() => void this.#track(this.#sweep()), SWEEP_MS).unref()
     void this.#track(this.#update(entry))

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { LedgerStore } from '../../../src/ledger/index.js'
-import { listLedgers, showLedger } from '../../../src/operator/ledger-reads.js'
+import { listLedgers, searchLedgers, showLedger } from '../../../src/operator/ledger-reads.js'
 import { GENESIS, log, makeChain, makeDir } from '../ledger/chain.js'
 
 let dir: Awaited<ReturnType<typeof makeDir>>
@@ -36,4 +36,23 @@ it('lists what is kept from there on', async () => {
   expect((await listLedgers(store, 1, 2)).map(({ seq }) => seq)).toEqual([first, first + 1])
   expect((await listLedgers(store, 0, 2)).map(({ seq }) => seq)).toEqual([0, first])
   expect((await listLedgers(store, 159, 9)).map(({ seq }) => seq)).toEqual([159, 160])
+})
+
+it("finds a user's kept ledgers in both directions, a part at a time", async () => {
+  const kept = await listLedgers(store, store.first(), 160)
+  const busy = kept.find(({ inputs }) => inputs > 0)?.seq ?? 0
+  const user = (await store.get(busy))?.ledger.inputs[0]?.user ?? expect.fail('no ledger has an input')
+  const expected: number[] = []
+  for (let seq = store.first(); seq <= 160; seq++)
+    if ((await store.get(seq))?.ledger.inputs.some((input) => input.user === user)) expected.push(seq)
+  for (const upwards of [true, false]) {
+    const found: number[] = []
+    for (let from: number | null | undefined; from !== null; ) {
+      const { ledgers, next } = await searchLedgers(store, { user: user.slice(0, 8), from, upwards, count: 3 })
+      found.push(...ledgers.map(({ seq }) => seq))
+      from = next
+    }
+    expect(found).toEqual(upwards ? expected : expected.toReversed())
+  }
+  expect(await searchLedgers(store, { user: '0'.repeat(64) })).toEqual({ ledgers: [], next: null })
 })

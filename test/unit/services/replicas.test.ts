@@ -106,13 +106,24 @@ describe('the pool of replicas', () => {
       agreedState.onChange()
     }
     await agree(1)
-    return { dir, agree, lease: (seq: number, timeMs = 0) => pool.lease({ seq, timeMs }, signal) }
+    return { dir, agree, pool, lease: (seq: number, timeMs = 0) => pool.lease({ seq, timeMs }, signal) }
   }
   const holding = (seq: number) => ({ seq: `file - ${seq}` })
   const fillDisk = () => {
     const full = { ...fs.statfsSync('.'), bavail: 1 }
     vi.spyOn(fs, 'statfsSync').mockReturnValue(full)
   }
+
+  it("serves reads beside the replicas that an operator's queries hold", async () => {
+    const { agree, lease, pool } = await openPool()
+    const held = [await pool.lease({ seq: 1, timeMs: 0 }, signal, true)]
+    await agree(2)
+    held.push(await pool.lease({ seq: 2, timeMs: 0 }, signal, true))
+    await agree(3)
+    held.push(await lease(3))
+    expect(held.map(({ stateDir }) => listTree(stateDir))).toEqual([1, 2, 3].map(holding))
+    for (const each of held) await each.release()
+  })
 
   it('keeps a lent state as it is while commits go on, within its bound', async () => {
     const { dir, agree, lease } = await openPool()
