@@ -96,7 +96,7 @@ describe('a deploy', { timeout: 600_000 }, () => {
     const { dir } = cluster.node(3)
     const tried = await callCli(['deploy', dir, hash, '--dry-run'])
     expect(tried).toMatchObject({ code: 1, stderr: expect.stringMatching(/old data.*program fails/s) })
-    expect(tried.stdout).toContain('changed bin/contract.mjs')
+    expect(tried.stdout).toMatch(/changed bin\/contract.mjs.*\n- +return 'two '.*\n\+ +return 'failing '.*diff -ru/s)
     const { pending } = await adminRequest(dir, '/v1/config')
     expect(pending.flatMap(({ supporters }) => supporters)).not.toContain(cluster.node(3).publicKey)
   })

@@ -51,7 +51,7 @@ import type { CommandOptions } from '../project/start-command.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
 import { describeChanges, findChanges } from './changes.js'
-import { finishDryRun, tryOnCopy } from './dry-run.js'
+import { finishDryRun, showTextChanges, tryOnCopy } from './dry-run.js'
 import { refuseDestructive, warnOfFaults, warnOfProgramFaults } from './faults.js'
 import { awaitFirstRun, awaitTrial } from './first-run.js'
 import { refuseUndone } from './undone.js'
@@ -135,6 +135,8 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
           ? await prepare(named, { ...options, replaces: current, workDir, signal }, wireVersion)
           : { hash: known, program: await (options.dryRun ? fetchProgram : describeProgram)(dir, known, signal) }
       const view = await show(target, inForce, current, options)
+      if (options.dryRun && !options.json)
+        await showTextChanges(dir, { hash: inForce, program: current }, target, workDir)
       const last = findLastDeploy(deployments)
       if (isUndone(last) && last.hash === target.hash)
         printNote(

@@ -3,8 +3,9 @@
  * trial of a real deploy.
  */
 import { join } from 'node:path'
-import { adminPost, adminRequest } from '../../admin/index.js'
-import { loadConfig } from '../../config/index.js'
+import { adminPost, adminRequest, type ProgramView } from '../../admin/index.js'
+import { shellWord } from '../../base/shell-word.js'
+import { loadConfig, type NodeConfig } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import type { TrialReport } from '../../debug/try-program.js'
 import { findProgram } from '../../governance/deploy/store.js'
@@ -13,10 +14,12 @@ import { CliError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS } from '../operator/long-task.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
 import { warnOfProgramFaults } from './faults.js'
+import { describeTextChanges } from './text-diff.js'
 import { selectLastWords } from './undone.js'
 
 export interface DryRunTarget {
   hash: Hash
+  program: ProgramView
   /** Puts the files into the store of a directory. It is missing for a program that is named by its hash. */
   store?: (dir: string) => Promise<void>
 }
@@ -24,17 +27,36 @@ export interface DryRunTarget {
 const NOT_HERE =
   'the program is not tried, because this node does not have its files: name its folder instead of its hash, or restart the node with this release, which fetches them'
 
+/** Finds a program's files. Those from a folder are stored below `workDir`, because a dry run adds none to the node. */
+async function locate(config: NodeConfig, { hash, store }: DryRunTarget, workDir: string) {
+  const storeDir = store === undefined ? config.dir : join(workDir, 'store')
+  await store?.(storeDir)
+  return await findProgram(config, hash === ORIGINAL_PROGRAM ? undefined : hash, storeDir)
+}
+
+/** Prints the changed lines, and for a fetched program how to compare all of it. */
+export async function showTextChanges(dir: string, inForce: DryRunTarget, target: DryRunTarget, workDir: string) {
+  const config = await loadConfig(dir, { checkFiles: false })
+  const from = await locate(config, inForce, workDir)
+  const to = await locate(config, target, workDir)
+  if (from === null || to === null)
+    return printNote('no lines are compared, because this node lacks the files of a program')
+  const lines = await describeTextChanges({ ...inForce.program, bin: from.bin }, { ...target.program, bin: to.bin })
+  if (lines.length === 0) return
+  printLine(`${lines.join('\n')}\n`)
+  if (target.store === undefined)
+    printLine(printable(`To compare everything: diff -ru ${shellWord(from.bin)} ${shellWord(to.bin)}`))
+}
+
 /** Tries a program on a copy of the state of the node in `dir`. Throws CliError if it lacks the files. */
 export async function tryOnCopy(
   dir: string,
-  { hash, store }: DryRunTarget,
+  target: DryRunTarget,
   workDir: string,
   signal: AbortSignal
 ): Promise<TrialReport> {
   const config = await loadConfig(dir, { checkFiles: false })
-  const storeDir = store === undefined ? config.dir : join(workDir, 'store')
-  await store?.(storeDir)
-  const program = await findProgram(config, hash === ORIGINAL_PROGRAM ? undefined : hash, storeDir)
+  const program = await locate(config, target, workDir)
   if (program === null) throw new CliError(NOT_HERE)
   const { contractId, seq, lcl } = await adminRequest(dir, '/v1/status')
   const node = {

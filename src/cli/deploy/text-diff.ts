@@ -1,0 +1,54 @@
+/**
+ * Shows the lines in which a new program differs from the one in force, so that an operator can read what a hash stands
+ * for. Another party wrote those lines, and may want to hide one. Whatever is left out is therefore named, and every
+ * line is escaped for the terminal.
+ */
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { structuredPatch } from 'diff'
+import type { ProgramView } from '../../admin/index.js'
+import { formatCount } from '../../base/format.js'
+import { tryDecodeText } from '../../client/frames.js'
+import { printable } from '../terminal/output.js'
+import { findChanges } from './changes.js'
+
+const LIMITS = { files: 40, fileBytes: 4 * 1024 * 1024, edits: 2000, lines: 300, lineLength: 500 }
+
+export interface ProgramOnDisk extends ProgramView {
+  /** The folder whose content is the program's bin/. */
+  bin: string
+}
+
+/** A missing file is empty. Returns null for what is too large or no text. */
+async function readText({ files, bin }: ProgramOnDisk, path: string): Promise<string | null> {
+  const file = files.find((each) => each.path === path)
+  if (file === undefined) return ''
+  if (file.link !== undefined) return `a link to ${file.link}\n`
+  if (file.bytes > LIMITS.fileBytes) return null
+  const bytes = await readFile(join(bin, path.slice('bin/'.length)))
+  return bytes.includes(0) ? null : tryDecodeText(bytes)
+}
+
+function diffLines(before: string | null, after: string | null): string[] {
+  if (before === null || after === null) return ['not shown: it is large, or no text']
+  if (before === after) return ['the text is the same']
+  const patch = structuredPatch('', '', before, after, '', '', { context: 2, maxEditLength: LIMITS.edits })
+  if (patch === undefined) return [`not shown: more than ${LIMITS.edits} lines differ`]
+  const lines = patch.hunks.flatMap((hunk) => [`@@ line ${hunk.newStart}`, ...hunk.lines])
+  // Source maps and minified scripts would bury the files that a person can read.
+  if (lines.some((line) => /^[+-]/.test(line) && line.length > LIMITS.lineLength))
+    return [`not shown: a changed line has more than ${LIMITS.lineLength} characters`]
+  const shown = lines.slice(0, LIMITS.lines).map((line) => line.slice(0, LIMITS.lineLength))
+  const hidden = lines.length - shown.length
+  return hidden === 0 ? shown : [...shown, `not shown: ${formatCount(hidden, 'more line')}`]
+}
+
+/** Returns printable lines for the added and changed files. */
+export async function describeTextChanges(from: ProgramOnDisk, to: ProgramOnDisk): Promise<string[]> {
+  const paths = findChanges(from, to).flatMap(({ kind, path }) => (kind === 'removed' ? [] : [path]))
+  const lines: string[] = []
+  for (const path of paths.slice(0, LIMITS.files))
+    lines.push('', `=== ${path}`, ...diffLines(await readText(from, path), await readText(to, path)))
+  if (paths.length > LIMITS.files) lines.push('', `not shown: ${formatCount(paths.length - LIMITS.files, 'more file')}`)
+  return lines.map(printable)
+}
