@@ -1,5 +1,5 @@
 /**
- * `npm run bench year [-- --days 365]`: what an office's traffic leaves on a validator. Four real nodes close the ledgers
+ * `npm run bench year [-- --days 365]`: what an office's traffic leaves on a validator. Real nodes close the ledgers
  * of so many days without the pauses between them, which takes a few minutes for each day.
  */
 import { randomBytes } from 'node:crypto'
@@ -15,10 +15,14 @@ import { parseOptions, readCount } from '../options.js'
 import { closeUsers, connectUsers, startNetwork } from './network.js'
 import { bytesIn } from './processes.js'
 
-const USAGE = 'usage: npm run bench year -- [--days 365] [--orders 300]'
+const USAGE = 'usage: npm run bench year -- [--days 365] [--orders 300] [--nodes 4]'
 const { values } = parseOptions(USAGE, {
   args: process.argv.slice(3),
-  options: { days: { type: 'string', default: '365' }, orders: { type: 'string', default: '300' } }
+  options: {
+    days: { type: 'string', default: '365' },
+    orders: { type: 'string', default: '300' },
+    nodes: { type: 'string', default: '4' }
+  }
 })
 const days = readCount(values.days, 'days', 1)
 const orders = readCount(values.orders, 'orders', 1)
@@ -52,7 +56,7 @@ try {
   const project = join(dir, 'project')
   await succeed('init', project)
   await writeFile(join(project, 'bin/contract.mjs'), CONTRACT)
-  const network = await startNetwork(4, { roundtime: 1 }, project)
+  const network = await startNetwork(readCount(values.nodes, 'nodes', 1), { roundtime: 1 }, project)
   try {
     const users = await connectUsers(network, 4)
     let seq = 0
