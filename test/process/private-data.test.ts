@@ -97,13 +97,18 @@ it('a private event reaches only its user, by WebSocket and by HTTP', needsLangu
   expect(await live).toEqual(['private', 'public', 'public'])
   expect(await Promise.all(clients.map((client) => firstOf(client, 0)))).toEqual(['private', 'public', 'public'])
 
-  const script = `import sys
+  const script = `import sys, time
 from hp_client import Client, Key
 for key in Key.load_or_create(sys.argv[2]), Key():
-    print(next(Client(sys.argv[1], key=key).subscribe("deal", "0", read={"get": "deal"}, on_state=print)).value)`
+    for private in True, False:
+        client = Client(sys.argv[1], key=key)
+        print(next(client.subscribe("deal", "0", read={"get": "deal"}, on_state=print, private=private)).value)
+# Without a signature, this machine's clock does not matter.
+time.time = lambda: 0
+print(next(Client(sys.argv[1]).subscribe("deal", "0")).value)`
   const args = ['-B', '-c', script, cluster.node(1).userUrl.replace('ws', 'http'), join(keys, 'bob')]
   const { stdout } = await promisify(execFile)('python3', args, { cwd: join(PACKAGE_DIR, 'dist/sdk') })
-  expect(stdout).toBe('private\npublic\n')
+  expect(stdout).toBe(`private\n${'public\n'.repeat(4)}`)
 })
 
 it('a browser opens what Node.js has sealed, and the reverse', needs('Chromium', HAS_BROWSER), async () => {

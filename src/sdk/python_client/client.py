@@ -156,16 +156,18 @@ class Client:
         on_gap: Callable[[str], object] | None = None,
         read: object = None,
         on_state: Callable[[Any], object] | None = None,
+        private: bool = False,
     ) -> Subscription:
-        """Follows the contract's public events and those for this user, and returns a `Subscription`.
+        """Follows the contract's events, and returns a `Subscription`.
 
         - `topics` is a topic or a list of topics. A topic that ends with `*` is a prefix.
         - `cursor` resumes after an earlier event. By default, only new events come.
         - `on_gap(reason)` is called if events are lost. Without it and without `read`, the loop raises the error `gap`.
         - `read` is a message whose answer goes to `on_state(answer)`: first, unless there is a `cursor`, and after each
           gap. The events that follow are exactly those that happened after this read.
+        - `private=True` signs the subscription. It then also gets this user's private events, and `read` runs as this user.
         """
-        return Subscription(self, [topics] if isinstance(topics, str) else topics, cursor, on_gap, read, on_state)
+        return Subscription(self, [topics] if isinstance(topics, str) else topics, cursor, on_gap, read, on_state, private)
 
     def close(self) -> None:
         """Closes the idle connections. Calls of other threads go on, and a later call connects again."""

@@ -53,13 +53,14 @@ class Subscription:
         on_gap: Callable[[str], object] | None,
         read: object,
         on_state: Callable[[Any], object] | None,
+        private: bool,
     ) -> None:
         if (read is None) != (on_state is None):
             raise ValueError("give both read and on_state, or neither")
         self.cursor = None if cursor is None else str(cursor)
         self._client, self._on_gap, self._on_state = client, on_gap, on_state
         self._query = {"topics": ",".join(topics), **({} if read is None else {"read": _encode(read)})}
-        self._signed = b"\n".join(_encode(part) for part in self._query.values())
+        self._is_private = private
         self._stream: http.client.HTTPResponse | None = None
         self._socket: socket.socket | None = None
         self._network, self._is_closed = b"", False
@@ -154,11 +155,14 @@ class Subscription:
             self._stop_if_closed()
             info = node.info(self._client.network, wait)
             self._network = info.network
-            expiry = _expiry_of(node, info, _LIFE_USUAL, self._client.clock_lag)
-            headers = self._client._sign(b"hp-p2p/subscribe/1\xff" + info.network + struct.pack(">Q", expiry) + self._signed)
-            headers.update({"HP-Expiry": expiry, "HP-After": self._client._seen_in(info.network)})
             query = {**self._query, **({} if self.cursor is None else {"cursor": self.cursor})}
             path = "/v1/events?" + urllib.parse.urlencode(query, quote_via=urllib.parse.quote)
+            headers: dict[str, str | int] = {"HP-After": self._client._seen_in(info.network)}
+            if self._is_private:
+                expiry = _expiry_of(node, info, _LIFE_USUAL, self._client.clock_lag)
+                signed = b"\n".join(_encode(part) for part in self._query.values())
+                headers.update(self._client._sign(b"hp-p2p/subscribe/1\xff" + info.network + struct.pack(">Q", expiry) + signed))
+                headers["HP-Expiry"] = expiry
             connection = node.ask_for_stream(path, headers, wait)
             self._socket = connection.sock
             self._stop_if_closed()
