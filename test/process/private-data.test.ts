@@ -97,18 +97,30 @@ it('a private event reaches only its user, by WebSocket and by HTTP', needsLangu
   expect(await live).toEqual(['private', 'public', 'public'])
   expect(await Promise.all(clients.map((client) => firstOf(client, 0)))).toEqual(['private', 'public', 'public'])
 
-  const script = `import sys, time
+  const script = `import hp_client, sys, time
 from hp_client import Client, Key
 for key in Key.load_or_create(sys.argv[2]), Key():
     for private in True, False:
         client = Client(sys.argv[1], key=key)
         print(next(client.subscribe("deal", "0", read={"get": "deal"}, on_state=print, private=private)).value)
+# A subscription outlives its signatures, and then misses nothing.
+hp_client._LIFE_USUAL = 2
+bob, signatures = Client(sys.argv[1], key=Key.load_or_create(sys.argv[2])), []
+sign = bob._sign
+def sign_and_emit(data):
+    signatures.append(data)
+    if len(signatures) == 2:
+        hp_client._LIFE_USUAL = 45
+        Client(sys.argv[1]).request({"set": "later", "value": "renewed", "to": sign(b"")["HP-User"]})
+    return sign(data)
+bob._sign = sign_and_emit
+print(next(bob.subscribe("later", "0", private=True)).value)
 # Without a signature, this machine's clock does not matter.
 time.time = lambda: 0
 print(next(Client(sys.argv[1]).subscribe("deal", "0")).value)`
   const args = ['-B', '-c', script, cluster.node(1).userUrl.replace('ws', 'http'), join(keys, 'bob')]
   const { stdout } = await promisify(execFile)('python3', args, { cwd: join(PACKAGE_DIR, 'dist/sdk') })
-  expect(stdout).toBe(`private\n${'public\n'.repeat(4)}`)
+  expect(stdout).toBe('private\npublic\npublic\npublic\nrenewed\npublic\n')
 })
 
 it('a browser opens what Node.js has sealed, and the reverse', needs('Chromium', HAS_BROWSER), async () => {

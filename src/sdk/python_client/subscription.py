@@ -160,7 +160,8 @@ class Subscription:
             headers: dict[str, str | int] = {"HP-After": self._client._seen_in(info.network)}
             if self._is_private:
                 expiry = _expiry_of(node, info, _LIFE_USUAL, self._client.clock_lag)
-                signed = b"\n".join(_encode(part) for part in self._query.values())
+                parts = [query["topics"], query.get("cursor", ""), *([query["read"]] if "read" in query else [])]
+                signed = b"\n".join(_encode(part) for part in parts)
                 headers.update(self._client._sign(b"hp-p2p/subscribe/1\xff" + info.network + struct.pack(">Q", expiry) + signed))
                 headers["HP-Expiry"] = expiry
             connection = node.ask_for_stream(path, headers, wait)

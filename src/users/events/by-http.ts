@@ -56,7 +56,7 @@ export function createEventsRoute(
     handle: async (exchange) => {
       const request = parseParameters(exchange.parameters, exchange.header('last-event-id'))
       if (typeof request === 'string') throw badRequest(request)
-      const user = provenSubscriber(exchange, node)
+      const { user, lifeMs } = provenSubscriber(exchange, node) ?? {}
       if (exchange.method === 'HEAD') return exchange.begin(200, HEADERS)
       const { read } = request
       const { address, signal } = exchange
@@ -79,6 +79,7 @@ export function createEventsRoute(
           ...request,
           address,
           user,
+          lifeMs,
           format: SERVER_SENT,
           signal,
           readState,

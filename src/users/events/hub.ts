@@ -18,6 +18,7 @@ import type { Head, Refusal, Subscriber } from './types.js'
 /** Subscribers are served for this long at a time. While the node is busy, a pause of equal length follows. */
 const SLICE_MS = 2
 const TICK_MS = 1000
+const EXPIRED: Refusal = { code: 'expired', reason: 'the signature has expired: sign again', isFinal: false }
 /** A subscription takes one slot for every four topics. Each allowed connection adds four slots to the limit. */
 const TOPICS_PER_SLOT = 4
 const SLOTS_PER_CONNECTION = 4
@@ -72,7 +73,7 @@ export class EventHub implements SubscriptionHost {
 
   /** Returns a refusal, or null if the subscription is open. */
   subscribe(subscriber: Subscriber): Refusal | null {
-    const { address, user, patterns, signal } = subscriber
+    const { address, user, lifeMs, patterns, signal } = subscriber
     const slots = Math.ceil(patterns.length / TOPICS_PER_SLOT)
     const refusal = this.#findRefusal(address, slots)
     if (refusal !== null || signal.aborted) return refusal
@@ -82,7 +83,9 @@ export class EventHub implements SubscriptionHost {
     }
     const ending = new AbortController()
     const subscription = new ServedSubscription(subscriber, this, ending.signal)
+    const expiry = lifeMs === undefined ? undefined : setTimeout(() => this.end(subscription, EXPIRED), lifeMs)
     const forget = (): void => {
+      clearTimeout(expiry)
       signal.removeEventListener('abort', forget)
       ending.abort(null)
       this.#forget(subscription)

@@ -28,7 +28,7 @@ export type Status =
   | ({ type: 'refused' } & Refusal)
 
 export interface Refusal {
-  code: ReadErrorCode | 'bad_request' | 'contract_error' | 'stopping' | 'internal'
+  code: ReadErrorCode | 'bad_request' | 'contract_error' | 'expired' | 'stopping' | 'internal'
   reason: string
   /** True if the same subscription would fail again, at any node. */
   isFinal: boolean
@@ -53,6 +53,8 @@ export interface Subscriber {
   address: string
   /** The key that the subscriber has proven. Without one, it gets only public events. */
   user?: PublicKey | undefined
+  /** The subscription ends after this time, because the proof of its user expires. */
+  lifeMs?: number | undefined
   patterns: readonly string[]
   /** Null begins with the newest ledger, or with the state. */
   cursor: Cursor | null

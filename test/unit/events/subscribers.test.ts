@@ -146,7 +146,7 @@ describe('server-sent events', () => {
   it('hold private events only under a fresh signature of that very subscription', async () => {
     const keyPair = createKeyPair()
     const node = await serve(['', `~${keyPair.publicKey} a "mine"\n~${'c'.repeat(64)} a "other"\na "public"\n`])
-    const signed = (message: string, domain = 'subscribe', expiry = NODE.now()) => {
+    const signed = (message: string, domain = 'subscribe', expiry = NODE.now() + 300_000) => {
       const facts = Buffer.from(`ff${NODE.networkId}${expiry.toString(16).padStart(16, '0')}`, 'hex')
       const signature = new Signer(keyPair).sign(
         Buffer.concat([Buffer.from(`hp-p2p/${domain}/1`), facts, Buffer.from(message)])
@@ -161,17 +161,25 @@ describe('server-sent events', () => {
       const { until } = await open(node.url, 'topics=a&cursor=0', headers)
       return String(await until('"isLive":true')).match(/mine|other|public/g)
     }
-    expect([await valuesOf(signed('a')), await valuesOf({})]).toEqual([['mine', 'public'], ['public']])
+    expect([await valuesOf(signed('a\n0')), await valuesOf({})]).toEqual([['mine', 'public'], ['public']])
     const cases: [query: string, headers: object, status: number][] = [
-      ['topics=a&read=get', signed('a\nget'), 200],
-      ['topics=a&read=get', signed('a'), 401],
-      ['topics=*', signed('a'), 401],
-      ['topics=a', signed('a', 'read'), 401],
-      ['topics=a', signed('a', 'subscribe', NODE.now() - 1), 400],
+      ['topics=a&read=get', signed('a\n\nget'), 200],
+      ['topics=a&read=get', signed('a\n'), 401],
+      ['topics=*', signed('a\n'), 401],
+      ['topics=a&cursor=0', signed('a\n'), 401],
+      ['topics=a&cursor=1', { ...signed('a\n1'), 'Last-Event-ID': '0' }, 401],
+      ['topics=a&cursor=1', { ...signed('a\n0'), 'Last-Event-ID': '0' }, 200],
+      ['topics=a', signed('a\n', 'read'), 401],
+      ['topics=a', signed('a\n', 'subscribe', NODE.now() - 1), 400],
       ['topics=a', { 'HP-User': keyPair.publicKey }, 400]
     ]
     for (const [query, headers, status] of cases)
       expect((await open(node.url, query, headers)).response.statusCode).toBe(status)
+
+    const subscribed = node.hub.size
+    const brief = { ...signed('a\n', 'subscribe', NODE.now() + 50), Accept: 'text/event-stream' }
+    await (await open(node.url, 'topics=a', brief)).until('"code":"expired"')
+    expect(node.hub.size).toBe(subscribed)
   })
 
   it('go on from Last-Event-ID, and end with the caller', async () => {

@@ -80,20 +80,27 @@ export function provenReader(
   return credentials.user
 }
 
-/** Returns the user who has signed a subscription to events, in its headers. @throws HttpError */
+/**
+ * Returns the user who has signed a subscription to events, in its headers, and the time until that signature expires.
+ * Whoever has seen the headers can send them again. So they cover the cursor, which keeps older events out of reach, and
+ * the caller must end the stream after `lifeMs`, which does the same for later ones.
+ *
+ * @throws HttpError
+ */
 export function provenSubscriber(
   exchange: Pick<Exchange, 'header' | 'parameters'>,
   { networkId, now }: Pick<ApiNode, 'networkId' | 'now'>
-): PublicKey | undefined {
+): { user: PublicKey; lifeMs: number } | undefined {
   const credentials = parseCredentials((name) => exchange.header(name))
   if (credentials === null) return undefined
   const expiryMs = parseReadExpiry(exchange.header('hp-expiry'), now())
-  const topics = exchange.parameters.get('topics') ?? Buffer.from('*')
+  const topics = exchange.parameters.get('topics') ?? '*'
+  const cursor = exchange.header('last-event-id') || (exchange.parameters.get('cursor') ?? '')
   const read = exchange.parameters.get('read')
-  const message = read === undefined ? topics : Buffer.concat([topics, Buffer.from('\n'), read])
+  const message = Buffer.concat([Buffer.from(`${topics}\n${cursor}`), ...(read ? [Buffer.from('\n'), read] : [])])
   const signed = encodeSigned(SUBSCRIBE_PREFIX, networkId, expiryMs, message)
   checkSignature(credentials, signed, 'this subscription, as protocols/events.md encodes it')
-  return credentials.user
+  return { user: credentials.user, lifeMs: expiryMs - now() }
 }
 
 /** The bytes that a user signs for a read. */

@@ -49,6 +49,7 @@ const SUBSCRIPTIONS = all<Exclude<Refusal['code'], 'bad_request'>>()(
   'unavailable',
   'failed',
   'contract_error',
+  'expired',
   'stopping',
   'internal'
 )
