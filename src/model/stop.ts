@@ -22,6 +22,14 @@ export interface Stop {
   cause: StopCause
 }
 
+/**
+ * The contract libraries mark their scheduled jobs as a message of the ledger's first sender, with an index from this
+ * one on. Consensus treats it like any other message, but its user is not to blame for it.
+ */
+const JOBS_INDEX = 2 ** 30
+
+export const standsForJobs = ({ index }: Pick<Stop, 'index'>): boolean => index >= JOBS_INDEX
+
 /** The errors with which a program answers stopped requests. They are agreed, so all releases must have the same. */
 export const STOP_REASONS: Record<StopCause, string> = {
   time: 'the request took longer than its budget, and had no effect',

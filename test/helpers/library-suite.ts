@@ -50,6 +50,8 @@ export class ContractDriver {
   takesPrivateEvents = true
   user = KEY
   time = 86_400
+  /** Further keys of the ledger's object. */
+  facts: object = {}
   readonly #dir: string
   readonly #argv: readonly string[]
   readonly #isResident: boolean
@@ -81,7 +83,7 @@ export class ContractDriver {
   /** Returns all that the contract writes for this input. */
   output(input: Buffer, readonly: boolean): Promise<Buffer> {
     const privateEvents = (this.takesEvents && this.takesPrivateEvents && !readonly) || undefined
-    const facts = { lcl: KEY, time: `${this.time}`, unl: [KEY], pubkey: KEY, readonly, privateEvents }
+    const facts = { lcl: KEY, time: `${this.time}`, unl: [KEY], pubkey: KEY, readonly, privateEvents, ...this.facts }
     return this.#isResident ? this.#runResident(facts, input) : this.#runOnce(facts, input)
   }
 

@@ -88,6 +88,42 @@ for (const library of LIBRARIES) {
       expect(await start(library, dir).runAt(1360)).toEqual(['a 1300', 'c 1300'])
     })
 
+    it('are marked together as a message of the sender, with a quarter of the budget', async () => {
+      const { contract, runAt } = start(library, await makeProject())
+      await runAt(1000, schedule('ring/a', 1100), schedule('ring/b', 1200), schedule('ring/c', 1200))
+      // The marks go to the log, which has the descriptor 2.
+      contract.facts = { marks: 2, budget: 4 * 0x7000 }
+      await runAt(1100)
+      await runAt(1200, ['keys', ''])
+      const marks = ['000100004000000100007000', '000100000000000000000000', '000300000000000000000000'].join('')
+      await waitUntil('the marks', () => contract.log.length >= marks.length / 2)
+      expect(Buffer.from(contract.log).toString('hex').slice(0, marks.length)).toBe(marks)
+    })
+
+    it('that were stopped give way to the requests, and are spread until one is stopped alone', async () => {
+      const { contract, runAt } = start(library, await makeProject())
+      const stopAt = async (time: number, number: number): Promise<void> => {
+        const index = 2 ** 30 + number
+        contract.facts = { stopped: [{ user: contract.user, first: index, last: index, reason: 'stopped' }] }
+        contract.time = time
+        expect([await contract.run([['keys', '']]), contract.events]).toEqual([[[]], ''])
+        contract.facts = {}
+      }
+      await runAt(1000, ...[...'abcdefg'].map((id) => schedule(`ring/${id}`, 1100)), schedule('ring/h', 1200, 60))
+      await stopAt(1100, 0)
+      await stopAt(1100, 0)
+      expect([await runAt(1100), await runAt(1100)]).toEqual([['a 1100'], ['b 1100', 'c 1100']])
+      await stopAt(1100, 3)
+      await stopAt(1100, 4)
+      expect([await runAt(1100), await runAt(1100)]).toEqual([['e 1100'], ['f 1100', 'g 1100']])
+      await waitUntil('the warning', () => faultsIn(contract.log)[0]?.found.match(/ring\/d .* ten minutes/) != null)
+      // Several missed runs are not one job, but a single due run is.
+      await stopAt(1260, 7)
+      expect([await runAt(1260), await runAt(1260)]).toEqual([['h 1200'], ['h 1260']])
+      await stopAt(1320, 10)
+      expect([await runAt(1699), await runAt(1700)]).toEqual([[], ['d 1100']])
+    })
+
     it('are refused with a bad name, time or interval, and in a read', async () => {
       const { contract } = start(library, await makeProject())
       const cases: [unknown, string][] = [

@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
+import { HotPocketClient } from '../../src/client/node.js'
 import { callCli } from '../helpers/call-cli.js'
 import { runCli } from '../helpers/cli.js'
 import { Cluster } from '../helpers/cluster.js'
@@ -45,6 +46,26 @@ it('status names a failed job across a crash, and jobs run without a request', a
   await waitUntil('the warning after the crash', isNamed)
   await cluster.node(0).stop()
   expect(readFileSync(join(dir, 'state/kv.tree/root'), 'utf8')).toContain('runs\t1\n')
+})
+
+it('a job that crashes the program fails no request, and the other jobs run once', async () => {
+  await cluster.node(0).start()
+  await waitUntil('the node', async () => (await callCli(['status', dir])).stdout.includes('the job bad has failed'))
+  const source = `import { serve } from './hp-contract.mjs'
+serve(({ text }, ledger) => {
+  if (text === 'plan') for (const name of ['note/a', 'crash', 'note/b']) ledger.schedule(name, { at: 0 })
+  return ledger.state.get('notes', '')
+}, { jobs: { crash: () => process.exit(3), note: ({ id }, { state }) => state.set('notes', state.get('notes', '') + id) } })`
+  writeFileSync(join(project, 'bin/contract.mjs'), source)
+  expect(await deploy()).toMatchObject({ code: 0 })
+  const clients = await Promise.all([0, 1, 2].map(() => HotPocketClient.connect(cluster.node(0).userUrl)))
+  onTestFinished(() => void Promise.all(clients.map((client) => client.close())))
+  await clients[0]?.request('plan')
+  const askAll = () => Promise.all(clients.map((client) => client.request('notes')))
+  await waitUntil('the other jobs', async () => (await askAll()).includes('ab'))
+  expect(await askAll()).toEqual(['ab', 'ab', 'ab'])
+  await cluster.node(0).stop()
+  expect(readFileSync(join(dir, 'state/hp-jobs/root'), 'utf8')).toContain('failed/crash\t600\n')
 })
 
 it('`dev --once` fails if onLedger throws an error', async () => {

@@ -19,7 +19,7 @@
 import { fstatSync, readSync } from 'node:fs'
 import { RETRY_LIMITS } from '../../codec/limits.js'
 import type { ConsensusConfig, PublicKey } from '../../model/index.js'
-import type { RequestReport, StopCause } from '../../model/retry.js'
+import { type RequestReport, type StopCause, standsForJobs } from '../../model/retry.js'
 import { WIRE, wireOf } from '../../model/wire.js'
 import type { Execution } from '../types.js'
 
@@ -125,13 +125,14 @@ export class RequestClock {
     if (!isSame) this.#beforeRequestMs = this.#elapsedMs
     // Each request of this kind will wait for the party line again. A wait for a server's start does not recur.
     const isCost = mark.kind === KINDS.request || (mark.kind === KINDS.wait && this.#usesPartyLine())
-    if (isCost && mark.user !== undefined) {
+    if (isCost && mark.user !== undefined && !standsForJobs(mark)) {
       this.#totalMs += passedMs
       this.costs.set(mark.user, (this.costs.get(mark.user) ?? 0) + passedMs)
     }
     if (!isRunning || this.#execution.isUntimed || this.#requestMs < this.#budgetMs) return null
     this.#overdue = mark
-    const what = mark.kind === KINDS.leftover ? 'a timer or other work that was left running' : 'a request'
+    const running = standsForJobs(mark) ? 'the work of scheduled jobs' : 'a request'
+    const what = mark.kind === KINDS.leftover ? 'a timer or other work that was left running' : running
     return `${what} took longer than the budget of ${this.#budgetMs} ms`
   }
 
@@ -215,7 +216,7 @@ export class RequestClock {
       const index = bytes.readUInt32BE(at + 4)
       // A request is marked again when it goes on after a wait.
       const isNew = user !== this.#last?.user || index !== this.#last?.index
-      if (isNew && (kind === KINDS.request || kind === KINDS.wait)) this.#begun++
+      if (isNew && !standsForJobs({ index }) && (kind === KINDS.request || kind === KINDS.wait)) this.#begun++
       this.#last = { kind, user, index, budgetMs: bytes.readUInt32BE(at + 8) }
     }
     return this.#last

@@ -15,7 +15,7 @@ const UNEXPECTED = 'the contract failed on this request'
 const ON_LEDGER = /^(onLedger|on_ledger|OnLedger) is undone: (.{0,300})/m
 /** The libraries up to release 0.4 name no ledger. So only this fixed text counts, and only as the very last line. */
 const OLD_ON_LEDGER = new RegExp(`(?:^|\\n)(onLedger|on_ledger|OnLedger): ${UNEXPECTED}\\n$`)
-const JOB = /^job [\w./:-]{1,200} has failed(?:, as have others)?, and is tried again every minute$/m
+const JOB = /^job [\w./:-]{1,200} has failed(?:, as have others)?, and is tried again every (?:minute|ten minutes)$/m
 const EDITED = /^migration (\d{1,9}) has changed since it ran\b/m
 const UNLISTED = /^migration (\d{1,9}) has run, but this program does not list it\b/m
 const HASH_DIGITS = 16

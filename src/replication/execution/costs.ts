@@ -5,7 +5,7 @@
 
 import type { Ledger, LedgerHeader, PublicKey } from '../../model/index.js'
 import { requestsIn } from '../../model/inputs/index.js'
-import { runningGroupOf, workOf } from '../../model/retry.js'
+import { runningGroupOf, standsForJobs, workOf } from '../../model/retry.js'
 import { COST_LIMITS, type Spent } from '../../users/cost-book.js'
 import type { Run } from './run.js'
 
@@ -33,6 +33,7 @@ export function lostIn({ ledger, result, costs }: Timed, next: LedgerHeader): Ma
   const lost = new Map<PublicKey, Spent>()
   if (result.report === undefined || next.result.status === 'ok') return lost
   const { suspect } = result.report
+  if (suspect !== undefined && standsForJobs(suspect)) return lost
   if (suspect !== undefined && suspect.cause !== 'full') {
     return lost.set(suspect.user, {
       requests: 1,

@@ -5,6 +5,7 @@
 
 import type { ExecutionOutcome } from '../../contract/index.js'
 import type { Ledger } from '../../model/index.js'
+import { standsForJobs } from '../../model/retry.js'
 
 /** The failed and void executions since the contract last worked. */
 export interface FailureStreak {
@@ -46,6 +47,7 @@ export class Failures {
 /** Describes a failure for the operator: its reason, and the request that was running. */
 export function describeFailure({ reason, report }: ExecutionOutcome): string {
   const { suspect } = report ?? {}
+  if (suspect !== undefined && standsForJobs(suspect)) return `${reason ?? 'failed'}, in a scheduled job`
   return `${reason ?? 'failed'}${suspect ? `, in message ${suspect.index + 1} of the user ${suspect.user}` : ''}`
 }
 

@@ -110,6 +110,28 @@ func (m *marks) request(user string, place, index int) string {
 	return ""
 }
 
+// Scheduled jobs are marked with the indexes from this one on, which no real message has.
+const jobsIndex = 1 << 30
+
+// stoppedJobs returns the number with which the jobs were marked, if the nodes have agreed that they failed an execution.
+func (m *marks) stoppedJobs() (number int64, isStopped bool) {
+	for _, each := range m.Stopped {
+		if each.First >= jobsIndex && each.First == each.Last {
+			return each.First - jobsIndex, true
+		}
+	}
+	return 0, false
+}
+
+// jobs marks the scheduled jobs as a message of a user who has input, because only then do the nodes retry the inputs.
+func (m *marks) jobs(place int, number int64) {
+	m.last = make([]byte, 12)
+	binary.BigEndian.PutUint16(m.last[2:], uint16(place))
+	binary.BigEndian.PutUint32(m.last[4:], uint32(jobsIndex+number))
+	binary.BigEndian.PutUint32(m.last[8:], uint32(m.Budget/4))
+	m.write(markRequest)
+}
+
 func (m *marks) write(kind byte) {
 	if m == nil || m.Marks == 0 || m.last == nil {
 		return
@@ -206,15 +228,19 @@ func (l *Ledger) execute(inputOf func(user string) string, handle Handler, optio
 			return nil, Refusal("the state is not migrated yet: read again after the next ledger")
 		}
 	}
-	if !l.State.readOnly {
-		l.jobs.runDue(l)
-	}
 	users := append([]string{}, l.Users...)
+	var senders []int
+	var inputs []string
 	for _, place := range l.order {
-		user := users[place]
-		if input := inputOf(user); input != "" || l.State.readOnly {
-			l.serveUser(user, place, input, handle)
+		if input := inputOf(users[place]); input != "" || l.State.readOnly {
+			senders, inputs = append(senders, place), append(inputs, input)
 		}
+	}
+	if !l.State.readOnly {
+		l.jobs.runDue(l, senders)
+	}
+	for index, place := range senders {
+		l.serveUser(users[place], place, inputs[index], handle)
 	}
 	l.Party.marks.write(markEnd)
 	if l.State.readOnly {

@@ -19,6 +19,9 @@ type Job struct {
 // A time in milliseconds, given by mistake, lies beyond maxSeconds.
 const jobsDir, minute, maxSeconds = "state/hp-jobs/", 60, 100_000_000_000
 
+// The pause of a job that has hung or crashed, and how many numbers the jobs' marks have.
+const stoppedPause, jobNumbers = 10 * minute, 1_000_000
+
 // jobs is the schedule as one execution sees it. An entry is a job's time, its interval or 0, and when it runs next.
 type jobs struct {
 	now                 int64
@@ -109,23 +112,31 @@ func (j *jobs) put(name string, at, every, due int64) {
 }
 
 // runDue runs the jobs that are due, in the order of their times and then of their names.
-func (j *jobs) runDue(l *Ledger) {
+// The senders are the places of the users with input.
+func (j *jobs) runDue(l *Ledger, senders []int) {
 	if j.opened == nil && !isThere(strings.TrimSuffix(jobsDir, "/")) {
 		return
 	}
-	j.isRunning = true
-	keys := Range{Prefix: "due/", To: dueKeyOf(j.now+1, ""), Limit: 1}
-	for count := 0; count < MaxJobs; count++ {
-		entries, _ := j.store().Range(keys)
-		if len(entries) == 0 {
-			break
+	keys := j.dueKeys("", 1)
+	if len(keys) == 0 {
+		return
+	}
+	pace := [2]int64{int64(MaxJobs), 0}
+	j.store().Get("pace", &pace)
+	most, number := pace[0], pace[1]
+	if stopped, isStopped := l.Party.marks.stoppedJobs(); isStopped {
+		// Another number stems from before an execution that has dealt with the jobs since.
+		if stopped == number {
+			j.slowDown(most, number)
 		}
-		// No job is ever put before this key, so the next scan need not pass the deleted ones again.
-		keys.From = entries[0].Key
-		name := keys.From[len(keys.To):]
-		var entry [3]int64
-		j.store().Get("job/"+name, &entry)
-		at, every, due := entry[0], entry[1], entry[2]
+		return
+	}
+	if len(senders) > 0 {
+		l.Party.marks.jobs(senders[0], number)
+	}
+	j.isRunning = true
+	for count := int64(0); count < most && len(keys) > 0; count++ {
+		name, at, every, due := j.entryOf(keys[0])
 		failure := l.transact(func() {
 			// The schedule moves on first, so that the job can replace or remove itself.
 			if every == 0 {
@@ -137,13 +148,52 @@ func (j *jobs) runDue(l *Ledger) {
 			check(j.functionOf(name)(Job{id, time.Unix(at, 0).UTC()}, l))
 		})
 		if failure != nil {
-			j.put(name, at, every, j.now+minute)
-			j.store().Set("failed/"+name, 0)
-			j.endRequest(true)
-			fmt.Fprintf(os.Stderr, "job %s is undone: %v\n", name, failure)
+			j.postpone(keys[0], minute, failure)
 		}
+		// No job is ever put before the last key, so the next scan need not pass the deleted ones again.
+		keys = j.dueKeys(keys[0].Key, 1)
 	}
 	j.isRunning = false
+	if most *= 2; len(keys) == 0 || most > int64(MaxJobs) {
+		most = int64(MaxJobs)
+	}
+	j.setPace(most, number)
+}
+
+// slowDown follows an execution that the jobs have failed. If it has run only one, that job is the cause.
+func (j *jobs) slowDown(most, number int64) {
+	keys := j.dueKeys("", 2)
+	_, at, every, _ := j.entryOf(keys[0])
+	isBehind := every != 0 && at+every <= j.now
+	if most == 1 || (len(keys) == 1 && !isBehind) {
+		j.postpone(keys[0], stoppedPause, Refusal("it took longer than its budget, or crashed the program"))
+	}
+	j.setPace(1, number)
+}
+
+func (j *jobs) dueKeys(from string, limit int) []Entry {
+	entries, _ := j.store().Range(Range{Prefix: "due/", From: from, To: dueKeyOf(j.now+1, ""), Limit: limit})
+	return entries
+}
+
+func (j *jobs) entryOf(dueKey Entry) (name string, at, every, due int64) {
+	name = dueKey.Key[len(dueKeyOf(0, "")):]
+	var entry [3]int64
+	j.store().Get("job/"+name, &entry)
+	return name, entry[0], entry[1], entry[2]
+}
+
+func (j *jobs) postpone(dueKey Entry, pause int64, failure error) {
+	name, at, every, _ := j.entryOf(dueKey)
+	j.put(name, at, every, j.now+pause)
+	j.store().Set("failed/"+name, pause)
+	j.endRequest(true)
+	fmt.Fprintf(os.Stderr, "job %s is undone: %v\n", name, failure)
+}
+
+func (j *jobs) setPace(most, lastNumber int64) {
+	j.store().Set("pace", [2]int64{most, (lastNumber + 1) % jobNumbers})
+	j.endRequest(true)
 }
 
 func (j *jobs) endRequest(isKept bool) {
@@ -163,7 +213,11 @@ func (j *jobs) finish(ledgerHash string) {
 		if next != "" {
 			others = ", as have others"
 		}
-		fmt.Fprintf(os.Stderr, "ledger %.16s: job %s has failed%s, and is tried again every minute\n", ledgerHash, name, others)
+		pause, interval := 0, "minute"
+		if j.store().Get(entries[0].Key, &pause); pause == stoppedPause {
+			interval = "ten minutes"
+		}
+		fmt.Fprintf(os.Stderr, "ledger %.16s: job %s has failed%s, and is tried again every %s\n", ledgerHash, name, others, interval)
 	}
 	j.opened.save()
 }

@@ -190,8 +190,11 @@ export class Execution {
     const { facts, users, cache = {} } = this.#job
     const isMigrated = await this.#migrate(cache)
     const warnings = this.#readOnly ? [] : checkMigrations(this.#contract.migrations ?? [], cache.migrations)
-    if (!this.#readOnly) await this.#runJobs()
-    for (const place of facts.order ?? users.keys()) await this.#serveUser(users[place] as string, place, isMigrated)
+    const senders = [...(facts.order ?? users.keys())]
+      .map((place) => ({ place, input: this.#job.inputOf(users[place] as string) }))
+      .filter(({ input }) => input !== '' || this.#readOnly)
+    if (!this.#readOnly) await this.#runJobs(senders[0]?.place)
+    for (const { place, input } of senders) await this.#serveUser(users[place] as string, place, input, isMigrated)
     marks.endRequests()
     const { onLedger } = this.#contract
     if (!this.#readOnly) {
@@ -233,8 +236,9 @@ export class Execution {
     return true
   }
 
-  #runJobs(): Promise<void> {
+  #runJobs(sender: number | undefined): Promise<void> {
     return this.#jobs.runDue(
+      sender,
       (work) => this.#transact(() => work(this.#ledger)),
       (name, refusal) => {
         console.error(`job ${name} is undone: ${refusal.message}`)
@@ -243,12 +247,10 @@ export class Execution {
     )
   }
 
-  async #serveUser(user: string, place: number, isMigrated: boolean): Promise<void> {
+  async #serveUser(user: string, place: number, given: string, isMigrated: boolean): Promise<void> {
     const readOnly = this.#readOnly
     const isRaw = this.#isRaw
-    const given = this.#job.inputOf(user)
     const [question, input] = readOnly && !isRaw ? openPartQuestion(given) : [null, given]
-    if (input === '' && !readOnly) return
     const whole = (): Message[] => [{ id: question?.id ?? '-', payload: isRaw ? input : input.replace(/\n$/, '') }]
     let count = 0
     for (const { id, payload, quote = '' } of isRaw || readOnly ? whole() : splitMessages(input)) {

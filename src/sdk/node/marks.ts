@@ -23,6 +23,8 @@ export interface BudgetFacts {
 }
 
 const KINDS = { request: 1, wait: 2, end: 3, leftover: 4 }
+/** Scheduled jobs are marked with the indexes from this one on, which no real message has. */
+const JOBS_INDEX = 2 ** 30
 /** Without a budget, an execution logs where it is after this long. */
 export const STUCK_MS = 5000
 
@@ -66,6 +68,23 @@ class Marks {
     this.#mark.writeUInt32BE(this.proposedMs, 8)
     this.#write(KINDS.request)
     return this.#facts.stopped?.find((each) => each.user === user && each.first <= index && index <= each.last)?.reason
+  }
+
+  /** Returns the number with which the jobs were marked, if the nodes have agreed that they failed an execution. */
+  get stoppedJobs(): number | undefined {
+    const stop = this.#facts.stopped?.find(({ first, last }) => first >= JOBS_INDEX && first === last)
+    return stop && stop.first - JOBS_INDEX
+  }
+
+  /**
+   * Marks the scheduled jobs as a message of a user who has input, because only then do the nodes retry the ledger's
+   * inputs. The proposed budget leaves time for several retries.
+   */
+  jobs(place: number, number: number): void {
+    this.#mark.writeUInt16BE(place, 2)
+    this.#mark.writeUInt32BE(JOBS_INDEX + number, 4)
+    this.#mark.writeUInt32BE(Math.floor((this.#facts.budget ?? 0) / 4), 8)
+    this.#write(KINDS.request)
   }
 
   /** The time until `waiting` settles does not count against the request's budget. */

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from .cache import _Cache
 from .key_files import _KeyFiles
 from .limits import Limits, Refusal
+from .marks import _Marks
 from .state import State
 from .state_files import _is_there
 from .tree import _Tree
@@ -30,6 +31,8 @@ class _Jobs:
     DIR = b"state/hp-jobs/"
     # A time in milliseconds, given by mistake, lies beyond SECONDS_MAX.
     MINUTE, SECONDS_MAX = 60, 10**11
+    # The pause of a job that has hung or crashed, and how many numbers the jobs' marks have.
+    STOPPED_PAUSE, NUMBERS = 600, 10**6
 
     def __init__(self, now: int, read_only: bool) -> None:
         self.functions: dict[str, Callable] = {}
@@ -62,10 +65,24 @@ class _Jobs:
         entry = self._store().get(f"job/{name}") if self._is_name(name) else None
         return entry if isinstance(entry, list) else []
 
-    def run_due(self, transact: Callable, call: Callable[[Callable, Job], object], log: Callable[[str], None]) -> None:
-        """Runs the jobs that are due, in the order of their times and then of their names."""
+    def run_due(self, marks: _Marks, sender: int | None, transact: Callable, call: Callable, log: Callable[[str], None]) -> None:
+        """Runs the jobs that are due, in the order of their times and then of their names.
+
+        `sender` is the place of the first user with input, if there is one.
+        """
         if self._opened is None and not _is_there(self.DIR[:-1]):
             return
+        if not (keys := self._due_keys("", 1)):
+            return
+        pace = self._store().get("pace")
+        most, number = pace if isinstance(pace, list) else (Limits.jobs, 0)
+        if (stopped := marks.stopped_jobs()) is not None:
+            # Another number stems from before an execution that has dealt with the jobs since.
+            if stopped == number:
+                self._slow_down(most, number, log)
+            return
+        if sender is not None:
+            marks.jobs(sender, number)
 
         def run() -> None:
             # The schedule moves on first, so that the job can replace or remove itself.
@@ -76,28 +93,51 @@ class _Jobs:
             call(self._function_of(name), Job(name.partition("/")[2], time))
 
         self._is_running = True
-        start, end = "", self._due_key(self._now + 1, "")
-        for _ in range(Limits.jobs):
-            entries, _next = self._store().range("due/", start=start, end=end, limit=1)
-            if not entries:
-                break
-            # No job is ever put before this key, so the next scan need not pass the deleted ones again.
-            start = entries[0][0]
-            name = start[len(end) :]
+        for _ in range(most):
+            name = keys[0].split("/", 2)[2]
             time, every, due = self.entry_of(name)
             if refusal := transact(run):
-                self._put(name, time, every, self._now + self.MINUTE)
-                self._store().set(f"failed/{name}", 0)
-                self.end_request(True)
-                self.has_failed = True
+                self._postpone(name, self.MINUTE)
                 log(f"job {name} is undone: {refusal}")
+            # No job is ever put before the last key, so the next scan need not pass the deleted ones again.
+            if not (keys := self._due_keys(keys[0], 1)):
+                break
         self._is_running = False
+        self._set_pace(min(2 * most, Limits.jobs) if keys else Limits.jobs, number)
+
+    def _slow_down(self, most: int, number: int, log: Callable[[str], None]) -> None:
+        """Follows an execution that the jobs have failed. If it has run only one, that job is the cause."""
+        name, *others = (key.split("/", 2)[2] for key in self._due_keys("", 2))
+        time, every, _ = self.entry_of(name)
+        is_behind = every and time + every <= self._now
+        if most == 1 or not (others or is_behind):
+            self._postpone(name, self.STOPPED_PAUSE)
+            log(f"job {name} is undone: it took longer than its budget, or crashed the program")
+        self._set_pace(1, number)
+
+    def _due_keys(self, start: str, limit: int) -> list[str]:
+        entries, _ = self._store().range("due/", start=start, end=self._due_key(self._now + 1, ""), limit=limit)
+        return [key for key, _ in entries]
+
+    def _postpone(self, name: str, pause: int) -> None:
+        time, every, _ = self.entry_of(name)
+        self._put(name, time, every, self._now + pause)
+        self._store().set(f"failed/{name}", pause)
+        self.end_request(True)
+        self.has_failed = True
+
+    def _set_pace(self, most: int, last_number: int) -> None:
+        self._store().set("pace", [most, (last_number + 1) % self.NUMBERS])
+        self.end_request(True)
 
     def warnings(self) -> list[str]:
         """`status` shows only what the last execution has printed, so each one repeats this until the job has succeeded."""
         entries, more = self._opened.range("failed/", limit=1) if self._opened else ([], None)
-        others = ", as have others" if more else ""
-        return [f"job {key.partition('/')[2]} has failed{others}, and is tried again every minute" for key, _ in entries]
+        if not entries:
+            return []
+        key, pause = entries[0]
+        others, interval = ", as have others" if more else "", "ten minutes" if pause == self.STOPPED_PAUSE else "minute"
+        return [f"job {key.partition('/')[2]} has failed{others}, and is tried again every {interval}"]
 
     def end_request(self, is_kept: bool) -> None:
         if self._opened:

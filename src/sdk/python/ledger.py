@@ -140,13 +140,13 @@ class Ledger:
         self._check_in_time("ledger.unschedule")
         self._jobs.unschedule(name)
 
-    def _run_jobs(self) -> None:
+    def _run_jobs(self, sender: int | None) -> None:
         def call(function: Callable, job: Job) -> None:
             # A returned error fails, as it does from a handler.
             if isinstance(result := _refuse_coroutine(function(job, self)), Exception):
                 raise result
 
-        self._jobs.run_due(self._transact, call, lambda line: print(line, file=sys.stderr, flush=True))
+        self._jobs.run_due(self._marks, sender, self._transact, call, lambda line: print(line, file=sys.stderr, flush=True))
 
     def _add_event(self, line: bytes) -> None:
         room = min(Limits.all_event_bytes - len(self._events), _SEND_SHARE * Limits.output_bytes - self._output_bytes)

@@ -11,10 +11,13 @@ import os
 
 class _Marks:
     REQUEST, WAIT, END = 1, 2, 3
+    # Scheduled jobs are marked with the indexes from this one on, which no real message has.
+    JOBS_INDEX = 2**30
 
     def __init__(self, facts: dict) -> None:
         self._fd, self._stopped = facts.get("marks"), facts.get("stopped", ())
         self.budget_seconds: float = facts.get("budget", 0) / 1000
+        self._jobs_ms: int = facts.get("budget", 0) // 4
         self._request: bytes | None = None
 
     def request(self, user: str, place: int, index: int) -> str | None:
@@ -27,6 +30,16 @@ class _Marks:
             if each["user"] == user and each["first"] <= index <= each["last"]:
                 return each["reason"]
         return None
+
+    def stopped_jobs(self) -> int | None:
+        """Returns the number with which the jobs were marked, if the nodes have agreed that they failed an execution."""
+        stops = (each["first"] for each in self._stopped if self.JOBS_INDEX <= each["first"] == each["last"])
+        return next((index - self.JOBS_INDEX for index in stops), None)
+
+    def jobs(self, place: int, number: int) -> None:
+        """Marks the scheduled jobs as a message of a user who has input, because only then do the nodes retry the inputs."""
+        self._request = ((place << 32 | self.JOBS_INDEX + number) << 32 | self._jobs_ms).to_bytes(10, "big")
+        self.write(self.REQUEST)
 
     def write(self, kind: int) -> None:
         """Writes nothing outside of the requests."""

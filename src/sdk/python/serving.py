@@ -46,13 +46,12 @@ def _execute(
         handle = _refuse_unmigrated
     # A program without migrations does not read their count.
     warnings = [] if ledger._read_only else _check_migrations(migrations, ledger._cache.migrations if migrations else None)
-    if not ledger._read_only:
-        ledger._run_jobs()
     users = list(ledger._outputs)
-    for place in ledger._order:
-        user = users[place]
-        if (data := input_of(user)) or ledger._read_only:
-            ledger._serve_user(user, place, data, handle, may_upload)
+    inputs = {place: data for place in ledger._order if (data := input_of(users[place])) or ledger._read_only}
+    if not ledger._read_only:
+        ledger._run_jobs(next(iter(inputs), None))
+    for place, data in inputs.items():
+        ledger._serve_user(users[place], place, data, handle, may_upload)
     ledger._marks.write(_Marks.END)
     if not ledger._read_only:
         if on_ledger and (refusal := ledger._transact(lambda: _refuse_coroutine(on_ledger(ledger)))):

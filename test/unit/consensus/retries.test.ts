@@ -400,6 +400,9 @@ describe('stored ledgers', () => {
       [user, { requests: 1, ms: BUDGET_MS, isLost: true }]
     ])
     expect(lostIn({ ledger: taking, result }, repeating.header).size).toBe(0)
+    const suspect = { user: taking.users[0] as string, index: 2 ** 30, cause: 'time' as const }
+    const ofJobs = { ...failed, report: { fits: 1, suspect } }
+    expect(lostIn({ ledger: taking, result: ofJobs, costs }, repeating.header).size).toBe(0)
     expect(spentIn({ ledger: repeating, result }).size).toBe(20)
     expect(spentIn({ ledger: last, result }).size).toBe(0)
   })

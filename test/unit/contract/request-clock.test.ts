@@ -62,6 +62,14 @@ describe('the clock of requests', () => {
     expect(clock.report('limit')?.suspect).toEqual({ user: USER, index: 0, cause: 'time' })
   })
 
+  it('stops scheduled jobs after the budget that they propose, and charges no user for them', () => {
+    const { clock, mark, pass } = start(false)
+    mark(REQUEST, 2 ** 30, { budgetMs: 250 })
+    expect(pass(300)).toMatch(/scheduled jobs took longer than the budget of 250 ms/)
+    expect(clock.report('limit')?.suspect).toEqual({ user: USER, index: 2 ** 30, cause: 'time' })
+    expect(clock.costs.size).toBe(0)
+  })
+
   it('counts neither waits, nor what follows the requests, nor a stall of the node', () => {
     const { mark, pass } = start()
     mark(REQUEST, 0)
