@@ -36,7 +36,9 @@ const COMPILE = [
   ...['-ffreestanding', '-nostdinc', '-fno-strict-aliasing', '-fno-stack-protector', '-fno-pie', '-fno-ident'],
   ...['-fno-unwind-tables', '-fno-asynchronous-unwind-tables', '-ffunction-sections', '-fdata-sections']
 ]
-const LINK = ['--static', '--strip-all', '--gc-sections', '--build-id=none', '-z', 'norelro', '-z', 'noexecstack']
+const LINK = ['--strip-all', '--gc-sections', '--build-id=none', '-z', 'norelro', '-z', 'noexecstack']
+const AS_PROGRAM = { compile: [], link: ['--static'] }
+const AS_LIBRARY = { compile: ['-fPIC'], link: ['--shared', '--no-rosegment', '--version-script=preload/exports.txt'] }
 
 const sha256 = (bytes) => createHash('sha256').update(bytes).digest('hex')
 
@@ -76,13 +78,18 @@ function compile(zig, program, architecture) {
   // Variables such as CPATH would change the result.
   const run = (...args) => execFileSync(join(zig, 'zig'), args, { cwd: SOURCES, env: {}, stdio: 'inherit' })
   const dir = mkdtempSync(join(tmpdir(), 'hp-native-'))
-  try {
-    const objects = listSources(program, architecture).map((source, index) => {
+  const build = (folder, output, kind) => {
+    const objects = listSources(folder, architecture).map((source, index) => {
       const object = join(dir, `${index}.o`)
-      run('clang', ...options, '-iquote.', '-c', source, '-o', object)
+      run('clang', ...options, ...kind.compile, '-iquote.', `--embed-dir=${dir}`, '-c', source, '-o', object)
       return object
     })
-    run('ld.lld', ...LINK, ...objects, '-o', join(dir, program))
+    run('ld.lld', ...kind.link, ...LINK, ...objects, '-o', join(dir, output))
+  }
+  try {
+    // The tracer contains this library, and hands it to the programs that it traces.
+    if (program === 'tracer') build('preload', 'preload.so', AS_LIBRARY)
+    build(program, program, AS_PROGRAM)
     return readFileSync(join(dir, program))
   } finally {
     rmSync(dir, { recursive: true })

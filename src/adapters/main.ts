@@ -23,6 +23,7 @@ if (command === null) throw new Error('usage: hp-adapter.mjs stdio|http [key=val
 const Adapter = command.name === 'http' ? HttpAdapter : StdioAdapter
 const options = { ...DEFAULT_OPTIONS, ...command.options }
 if (options.world === false) world.leave()
+world.patienceMs = 1000 * options.timeout
 const adapter = new Adapter(command.words, options)
 // Ask the node for more time per request than the adapter allows. The adapter's timeout then fires first, and spares
 // the network a retry.

@@ -110,7 +110,10 @@ export class StdioAdapter {
     if (stray !== null) console.error(`[adapter] ${describeStray(stray)}`)
     const fault = run.failure ?? (stray && describeStray(stray))
     const reason = fault ?? (this.#budget?.book(user, answer) === false ? NO_ROOM : null)
-    if (reason === null) return toAnswer(answer)
+    if (reason === null) {
+      world.endRequest()
+      return toAnswer(answer)
+    }
     const details = said.length > 0 ? `: ${said.toString().trim()}` : ''
     const failure = { text: reason + details, isTimeout: run.cut === 'time' }
     // Most failures have written nothing, as after a mistake in the input, and cost the other requests nothing.

@@ -38,7 +38,8 @@ export const WIRE = {
   declaredFrames: 7,
   privateEvents: 8,
   patientGroups: 8,
-  startByTime: 8
+  startByTime: 8,
+  logicalClock: 8
 } as const
 
 /** A network whose validators are all connected raises its version within this many ledgers of its genesis. */

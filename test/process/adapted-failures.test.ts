@@ -8,13 +8,13 @@ import { makeTempDir } from '../helpers/cluster.js'
 import { MAIN } from '../helpers/node-process.js'
 import { writeTree } from '../helpers/trees.js'
 
-/** Each POST adds its path to the notes, before it may go wrong. The monotonic clock differs between nodes. */
+/** Each POST adds its path to the notes, before it may go wrong. The table of mounts differs between nodes. */
 const SERVER = `
 const fs = require('fs')
 require('http').createServer(({ method, url }, response) => {
   if (method === 'GET') return response.end(fs.readFileSync('notes'))
   if (url === '/late') return response.end(), void setTimeout(() => fs.appendFileSync('notes', url), 600)
-  fs.appendFileSync('notes', url === '/random' ? '/' + process.hrtime.bigint() : url)
+  fs.appendFileSync('notes', url === '/random' ? '/' + fs.readFileSync('/proc/self/mountinfo') : url)
   if (url === '/crash') process.exit(1)
   if (url !== '/hang') response.end()
 }).listen(3000)`

@@ -8,11 +8,10 @@
  * late write, it waits in every ledger that has a successful unsafe request.
  */
 
-import { setTimeout as delay } from 'node:timers/promises'
-import { runningNow } from '../../sdk/node/running-clock.js'
 import { fileClock } from '../changes.js'
 import type { AdapterOptions } from '../options.js'
 import { warnOperator } from '../program.js'
+import { world } from '../world.js'
 import { type HttpRequest, isSafe } from './message.js'
 
 /** Without the option `linger`, a ledger waits this long if a request was acknowledged and has written nothing. */
@@ -70,7 +69,7 @@ export class LateWrites {
   /** Waits after a ledger's last request, and returns the last write of that time. */
   async linger(): Promise<LateWrite | null> {
     const { linger, survey } = this.options
-    if (!survey && linger !== undefined) return await delay(linger, null)
+    if (!survey && linger !== undefined) return await world.pass(linger).then(() => null)
     const isDue = this.#hasAcknowledged && (survey || this.#savesLate || this.hasTraceless)
     const late = isDue ? await this.#watch(survey ? SURVEY_MS : GUESS_MS) : null
     if (late === null) {
@@ -99,15 +98,15 @@ export class LateWrites {
   }
 
   async #watch(waitMs: number): Promise<LateWrite | null> {
-    const startMs = runningNow()
+    const startMs = world.elapsedMs()
     let sinceNs = fileClock() + 1n
     let late: LateWrite | null = null
-    while (runningNow() - startMs < waitMs) {
-      await delay(POLL_MS)
+    while (world.elapsedMs() - startMs < waitMs) {
+      await world.pass(POLL_MS)
       await this.writes.collect()
       const nowNs = fileClock()
       const path = this.writes.findSince(sinceNs)
-      if (path !== null) late = { path, afterMs: Math.round(runningNow() - startMs) }
+      if (path !== null) late = { path, afterMs: Math.round(world.elapsedMs() - startMs) }
       sinceNs = nowNs
     }
     return late

@@ -39,6 +39,8 @@ import { StateLogs } from './state-logs.js'
 const START_FACTOR = 3
 /** At a ledger's end, the server must be idle for this long. That catches deferred work, such as `setTimeout(save)`. */
 const HOLD_MS = 5
+/** A server is stopped before the next ledger's time is known. Its timers of up to this length still run, as they may save. */
+const FAREWELL_MS = 5000
 
 /** How a request has failed. `again` gives it a second try on a new server, and `start` holds for the rest of the ledger. */
 interface Failure {
@@ -88,7 +90,10 @@ export class LedgerServer {
     if (result === undefined) result = await this.#try(request, user, budget)
     else if (result.kind === 'again') await marks.uncounted(this.#retire())
     // The next request must not get the time and the bytes of the one that was undone.
-    else if (result.kind !== 'start') world.beginRequest()
+    else if (result.kind !== 'start') {
+      world.beginRequest()
+      world.endRequest()
+    }
     if (!Buffer.isBuffer(result) && result.kind === 'again') result = await this.#try(request, user, budget)
     if (Buffer.isBuffer(result)) return result
     const { kind, status, text } = result
@@ -132,7 +137,7 @@ export class LedgerServer {
    */
   async stop(): Promise<void> {
     if (this.#server === null) return
-    await this.#wake()
+    await this.#wake(FAREWELL_MS)
     const beganNs = await nextFileTime()
     await this.#shutDown()
     const path = this.#changes.findSince(beganNs)
@@ -159,6 +164,7 @@ export class LedgerServer {
       const [status, text] = describeMiss(result, timeout)
       return await this.#fail({ kind, status, text }, beganNs)
     }
+    world.endRequest()
     await server.settle(endMs - runningNow())
     const stray = this.#collect()
     if (stray !== null) return await this.#fail({ kind: 'other', status: 502, text: describeStray(stray) }, beganNs)
@@ -194,6 +200,7 @@ export class LedgerServer {
       if (error instanceof StartFailure) return error.message
       throw error
     }
+    await marks.uncounted(world.endStart())
     await marks.uncounted(server.settle(this.options.timeout * 1000))
     const stray = this.#collect()
     if (stray !== null) return describeStray(stray)
@@ -206,11 +213,12 @@ export class LedgerServer {
   }
 
   /** The server has been paused since the last ledger. This lets its due timers run, and warns if they write. */
-  async #wake(): Promise<void> {
+  async #wake(beyondMs = 0): Promise<void> {
     const sinceNs = this.#restsSinceNs
     this.#restsSinceNs = null
     if (sinceNs === null || this.#server === null) return
     await this.#server.settle(this.options.timeout * 1000)
+    world.catchUp(beyondMs)
     this.#collect()
     const path = this.#changes.findSince(sinceNs)
     if (path !== null) this.#late.noteOverdue(path, 'after the ledger of its last request had ended')
@@ -218,6 +226,7 @@ export class LedgerServer {
 
   async #awaitSaves(server: WebServer): Promise<LateWrite | null> {
     await server.settle(this.options.timeout * 1000, HOLD_MS)
+    world.skip(HOLD_MS)
     const late = await this.#late.linger()
     await server.settle(this.options.timeout * 1000)
     return late
@@ -232,6 +241,7 @@ export class LedgerServer {
 
   async #shutDown(): Promise<void> {
     const { timeout, shutdown } = this.options
+    world.releaseTimers()
     if ((await this.#server?.stop(timeout * 1000)) === false && shutdown)
       warnOperator(
         `the server was killed ${timeout} s after SIGTERM. What it had yet to save is lost: raise \`timeout\``

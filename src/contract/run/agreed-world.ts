@@ -51,6 +51,13 @@ export function withAgreedPath(spec: StartSpec, { execution, options, tools }: R
   return { ...spec, view, workDir: AGREED_DIR, env: { ...spec.env, HOME: AGREED_DIR, PWD: AGREED_DIR } }
 }
 
+/**
+ * The edition is part of the program's start. So the ledger in which the wire version rises restarts the adapter on all
+ * nodes, and they pass to the new rules together.
+ */
+const editionOf = ({ config }: Execution): 1 | 2 =>
+  config !== undefined && wireOf(config) >= WIRE.logicalClock ? 2 : 1
+
 /** The public fields describe the last execution. */
 export class AgreedWorld {
   lack: WorldLack | null = null
@@ -73,7 +80,7 @@ export class AgreedWorld {
     const program = execution.program ?? this.#options
     const isWanted = adapterOf(program) !== null && this.#options.readOnly === undefined
     const cause = isWanted ? await this.#findCause(execution, makeRoom) : null
-    const traced = isWanted && cause === null ? { tracing: { offersWorld: true } } : {}
+    const traced = isWanted && cause === null ? { tracing: { worldEdition: editionOf(execution) } } : {}
     this.needsCoordinatedRestart = needsCoordinatedRestart(execution, this.#options)
     const lack = cause && {
       found: `the adapted program gets no agreed clock and random bytes, because ${LACKS[cause][0]}`,

@@ -23,8 +23,11 @@ export interface SimulatedMachine {
 }
 
 export interface Tracing {
-  /** The contract is an adapter. It keeps a descriptor of the tracer, through which it starts its program in the agreed world. */
-  offersWorld: boolean
+  /**
+   * The newest edition of the agreed world that the contract may ask for, or 0 if it is no adapter. An adapter keeps a
+   * descriptor of the tracer, through which it starts its program in that world.
+   */
+  worldEdition: 0 | 1 | 2
   machine?: SimulatedMachine
 }
 
@@ -43,8 +46,8 @@ export function openTracer(libc: BoundLibc): number | null {
  *
  * @param fd the number under which the contract gets the result of `openTracer`
  */
-export function tracerCommand({ offersWorld, machine }: Tracing, fd: number): string[] {
-  const own = [fd, Number(offersWorld), Number(machine !== undefined)]
+export function tracerCommand({ worldEdition, machine }: Tracing, fd: number): string[] {
+  const own = [fd, worldEdition, Number(machine !== undefined)]
   return [`/proc/self/fd/${fd}`, ...[...own, ...numbersOf(machine)].map(String)]
 }
 

@@ -5,28 +5,60 @@
 #include <linux/futex.h>
 #include <sys/random.h>
 #include <sys/utsname.h>
+#include <sys/wait.h>
 
 #include "system/system.h"
+#include "tracer/files.h"
+#include "tracer/machine.h"
+#include "tracer/time.h"
 
-/* Only the adapter gives orders. Its program must not choose its own time or bytes. */
-static long obey(struct task *task) {
-  if (!settings.offers_world || task->number) return -EPERM;
-  if (task->args[3] == ORDER_OFFSET(ENTER_WORLD) && moment.time_ns > 0) {
-    enter_pids(task);
-    enter_files(task);
-    return 0;
-  }
-  if (task->args[3] != ORDER_OFFSET(BEGIN_MOMENT) || task->args[2] != sizeof moment) return -EINVAL;
+static long begin_moment(struct task *task) {
+  if (task->args[2] != sizeof moment) return -EINVAL;
   if (!peek(task, task->args[1], &moment, sizeof moment)) return -EFAULT;
-  begin_clock(moment.time_ns);
+  if (edition > 1) begin_logical_clock(), let_timers_run(1);
+  else begin_standing_clock(moment.time_ns);
   begin_random();
   if (!moment.is_start) begin_files();
   return sizeof moment;
 }
 
+static long enter_world(struct task *task) {
+  if (moment.time_ns <= 0) return -EINVAL;
+  enter_pids(task);
+  enter_files(task);
+  if (edition > 1) enter_logical_clock();
+  return edition;
+}
+
+/* Handles the two orders that run timers. The adapter stays in its call until they have run. */
+static enum verdict move_time(struct task *task, long order) {
+  struct {
+    long time_ns, patience_ns;
+  } step;
+  if (task->args[2] != sizeof step || !peek(task, task->args[1], &step, sizeof step)) return skip_call(task, -EINVAL), PASS;
+  skip_call(task, sizeof step);
+  let_timers_run(0);
+  return run_timers_until(order == CATCH_UP ? catch_up(step.time_ns) : extend_horizon(step.time_ns), step.patience_ns, task);
+}
+
+/* Only the adapter gives orders. Its program must not choose its own time or bytes. */
+static enum verdict obey(struct task *task) {
+  long order = task->args[3] - ORDER_OFFSET(0), result = 0;
+  if (!settings.newest_edition || task->number) result = -EPERM;
+  else if (order == BEGIN_MOMENT) result = begin_moment(task);
+  else if (order == ENTER_WORLD) result = enter_world(task);
+  else if (order == CHOOSE_EDITION && settings.newest_edition > 1) edition = 2, forget_lead();
+  else if (edition == 1 || task->id != first_id) result = -EINVAL;
+  else if (order == END_REQUEST) end_request(), let_timers_run(0);
+  else if (order == RELEASE_TIMERS) keep_lead(), let_timers_run(1);
+  else if (order == CATCH_UP || order == PASS_TIME) return move_time(task, order);
+  else result = -EINVAL;
+  return skip_call(task, result), PASS;
+}
+
 static enum verdict before_call_with_ids(struct task *task) {
   switch (task->call) {
-    case SYS_getpid: return skip_call(task, PID_BASE + task->number), PASS;
+    case SYS_getpid: return skip_call(task, own_id(task)), PASS;
     case SYS_wait4: case SYS_getpgid: case SYS_getsid: return convert_ids(task, 1), FOLLOW;
     case SYS_waitid: return convert_ids(task, 2), FOLLOW;
 #ifdef __x86_64__
@@ -76,20 +108,48 @@ static enum verdict before_other_call(struct task *task) {
   }
 }
 
+/* The calls that the second edition adds, or treats in another way. */
+static enum verdict before_logical_call(struct task *task) {
+  long *args = task->args;
+  enum verdict verdict;
+  if (is_timed_wait(task)) return before_wait(task);
+  if (is_file_change(task)) return before_file_change(task);
+  switch (task->call) {
+    case SYS_pread64: return read_random(task, 0), PASS;
+    case SYS_preadv: case SYS_preadv2: return read_random(task, 1), PASS;
+    case SYS_sendfile: case SYS_splice: return send_random(task);
+#ifdef __x86_64__
+    case SYS_alarm:
+#endif
+    case SYS_setitimer: case SYS_timer_settime: case SYS_timer_delete: case SYS_timerfd_settime: return before_alarm(task);
+    case SYS_wait4: case SYS_waitid:
+      verdict = before_call_with_ids(task);
+      return args[task->call == SYS_wait4 ? 2 : 3] & WNOHANG ? hold_poll(task) : verdict;
+#ifdef __x86_64__
+    case SYS_open: return open_stand_in(task, 0);
+#endif
+    case SYS_openat: return open_stand_in(task, 1);
+    case SYS_clock_getres: case SYS_getcpu: case SYS_getrusage: case SYS_times: case SYS_sysinfo: case SYS_uname:
+    case SYS_statfs: case SYS_fstatfs: case SYS_prctl: return before_machine_call(task);
+    default: return before_other_call(task);
+  }
+}
+
 enum verdict before_call(struct task *task) {
   long *args = task->args;
-  if (task->call == SYS_pwrite64) return skip_call(task, obey(task)), PASS;
+  if (task->call == SYS_pwrite64) return obey(task);
   /* A contract can ask for stops with a filter of its own. */
   if (!task->number && !settings.is_simulated) return PASS;
   switch (task->call) {
 #ifdef __x86_64__
     case SYS_time: return tell_seconds(task, args[0]), PASS;
 #endif
-    case SYS_clock_gettime: return tell_time(task, args[1], 1), PASS;
+    case SYS_clock_gettime: return tell_time(task, args[0], args[1], 1), PASS;
     case SYS_gettimeofday:
       if (args[1]) poke(task, args[1], &(long){0}, sizeof(long));
-      return tell_time(task, args[0], 1000), PASS;
+      return tell_time(task, CLOCK_REALTIME, args[0], MICROSECOND_NS), PASS;
     default:
+      if (IS_LOGICAL(task)) return before_logical_call(task);
       task->looks.has_worked = 1;
       return before_other_call(task);
   }
@@ -104,8 +164,12 @@ static void rewrite_processors(struct task *task, long address, long size) {
 void after_call(struct task *task, long result) {
   long *args = task->args;
   char name[32];
-  put_back(task);
-  restore_ids(task);
+  restore_call(task);
+  if (IS_LOGICAL(task)) {
+    if (is_timed_wait(task)) return after_wait(task, result);
+    if (is_file_change(task)) return after_file_change(task, result);
+    after_machine_call(task, result);
+  }
   if (result == -ETIMEDOUT) task->looks.has_slept = 1;
   if (result < 0) return;
   switch (task->call) {
@@ -117,6 +181,7 @@ void after_call(struct task *task, long result) {
     case SYS_statx: return rewrite_statx(task, args[4]);
     case SYS_getdents64: return after_listing(task);
     case SYS_uname:
+      if (task->number) return;
       poke(task, args[0] + __builtin_offsetof(struct utsname, nodename), name, append(name, "host-", settings.host) - name + 1);
       return;
     case SYS_sched_getaffinity: return rewrite_processors(task, args[2], result);

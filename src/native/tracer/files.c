@@ -1,14 +1,24 @@
 /*
- * The times and inode numbers of files. The system's files keep theirs, because interpreters validate their caches by them.
+ * Rewrites what stat(2) tells of the program's files. The system's files are left alone, because interpreters validate their
+ * caches by them.
  *
- * The state holds no times, so in the agreed world a file has the time of the program's start. Once it has changed, it has
- * the time of the moment in which the program first saw that change.
+ * The state holds no times, no inode numbers, and of a mode only the owner's bits. The real ones differ between nodes, so:
+ *
+ * - Files are numbered in the order of their first use. A table maps real inode numbers to those. Some file systems give a
+ *   deleted file's number to a new one, so the second edition watches creations and deletions (file-changes.c).
+ * - A file has the time of the program's start. Once it has changed, it has the time at which the program first saw that.
+ * - In the second edition, a file has no rights for group and others, unless this run of the program has set its mode.
+ *
+ * Real file times advance in ticks of some milliseconds, so whether two writes get the same one is chance. The second edition
+ * never asks that. A file changes at most once in a moment, and the tracer lets a tick pass between two moments.
  */
+#include "files.h"
+
 #include <fcntl.h>
 #include <sys/stat.h>
 
 #include "system/system.h"
-#include "tracer/world.h"
+#include "tracer/time.h"
 
 #define FILES (1 << 17)
 #define FILE_PROBES 64
@@ -17,41 +27,71 @@
 #define BLOCK_BYTES 4096
 #define SECTOR_BYTES 512
 #define AGREED_DEVICE 1
+/* Each moment skips to a rank that follows from its time. Threads that race for numbers thus upset only their own moment. */
+#define RANKS_PER_MS 4096
+#define TICK_POLLS_MAX 100
+#define TICK_POLL_NS 250000
 
-#define TO_NS(time) ((long)((unsigned long)(time).tv_sec * SECOND_NS + (time).tv_nsec))
 #define SET(time, ns) ((time).tv_sec = (ns) / SECOND_NS, (time).tv_nsec = (ns) % SECOND_NS)
-
-struct file {
-  unsigned long device, inode;
-  int world, rank;
-  long real_ns, agreed_ns;
-};
 
 static struct file files[FILES];
 /* 1 is the simulated machine. Each program that enters the agreed world gets the next number, and so an empty table. */
-static int agreed_world = 1, ranks[2];
+static int agreed_world = 1;
+static long ranks[2];
 /* The agreed time of the program's start, and the real time up to which files count as older. That is 0 during the start. */
 static long entered_ns, settled_ns;
-/* The latest real time that a file has shown. */
+/* The second edition: the files that have changed in this moment. */
+static struct file *changed;
+/* The first edition: the latest real time that a file has shown. */
 static long newest_ns;
-/* Times that the program has given to files. They are agreed already. */
+/* The first edition: times that the program has given to files. They are agreed already. */
 static long set_times[SET_TIMES];
 static unsigned set_count;
 static char home[PATH_BYTES];
+static unsigned owner, group;
 
 void enter_files(struct task *task) {
   long size = SYS(getcwd, home, sizeof home - 1);
   if (size > 0) home[size - 1] = '/';
+  owner = SYS(getuid), group = SYS(getgid);
   agreed_world++;
   ranks[1] = set_count = settled_ns = 0;
+  changed = 0;
   entered_ns = time_of(task);
 }
 
-/* File times advance in ticks. A change in the new moment must not get a time that the program has already seen. */
+/* Touches a file of the tracer's own, and returns the time that it gets. Since Linux 6.13, doing so twice forces a tick. */
+static long read_file_clock(void) {
+  static long probe = -1;
+  struct stat facts;
+  if (probe < 0) probe = SYS(openat, AT_FDCWD, "/tmp", O_TMPFILE | O_WRONLY, 0600);
+  if (SYS(fchmod, probe, 0600) < 0 || SYS(fstat, probe, &facts) < 0) return read_clock(CLOCK_REALTIME_COARSE);
+  return TO_NS(facts.st_ctim);
+}
+
+/* Returns a real time that no change so far has exceeded, and that all later changes will. */
+static long await_tick(void) {
+  long now_ns = read_clock(CLOCK_REALTIME);
+  for (int polls = 0; polls < TICK_POLLS_MAX && read_file_clock() <= now_ns; polls++)
+    if (polls > 0) SYS(nanosleep, &(struct timespec){.tv_nsec = TICK_POLL_NS});
+  return now_ns;
+}
+
+static void close_changes(void) {
+  long rank = (wall_time() - entered_ns) / MILLISECOND_NS * RANKS_PER_MS;
+  if (ranks[1] < rank) ranks[1] = rank;
+  if (settled_ns && !changed) return;
+  long boundary_ns = await_tick();
+  if (!settled_ns) settled_ns = boundary_ns;
+  for (; changed; changed = changed->next_changed) changed->is_changed = 0, changed->real_ns = boundary_ns;
+}
+
+/* A change in the new moment must not get a real time that the program has already seen. */
 void begin_files(void) {
+  if (edition > 1) return close_changes();
   if (settled_ns == 0) newest_ns = settled_ns = read_clock(CLOCK_REALTIME);
-  for (int naps = 0; naps < 100 && read_clock(CLOCK_REALTIME_COARSE) <= newest_ns; naps++)
-    SYS(nanosleep, &(struct timespec){.tv_nsec = 250000});
+  for (int naps = 0; naps < TICK_POLLS_MAX && read_clock(CLOCK_REALTIME_COARSE) <= newest_ns; naps++)
+    SYS(nanosleep, &(struct timespec){.tv_nsec = TICK_POLL_NS});
   newest_ns = 0;
 }
 
@@ -64,24 +104,99 @@ static int is_own(const char *path) {
   return is_within(path, home) || is_within(path, "/tmp/") || is_within(path, "/var/tmp/") || is_within(path, "/dev/shm/");
 }
 
-enum verdict judge_file(struct task *task, int fd, long address) {
+static const char *peek_path(struct task *task, long address) {
   static char path[PATH_BYTES];
-  if (!task->number) return FOLLOW;
   path[0] = 0;
   if (address) peek_text(task, address, path, sizeof path);
-  if (starts_with(path, "/proc/")) return convert_proc_path(task, address);
-  return (*path == '/' ? is_own(path) : fd == AT_FDCWD || is_own(path_of(task, fd))) ? FOLLOW : PASS;
+  return path;
 }
 
-/* Numbers files in the order of their first use, which repeats from run to run. Returns null if there is no room. */
-static struct file *find_file(struct task *task, unsigned long device, unsigned long inode) {
-  int world = task->number ? agreed_world : 1;
+static int is_own_at(struct task *task, int fd, const char *path) {
+  return *path == '/' ? is_own(path) : fd == AT_FDCWD || is_own(path_of(task, fd));
+}
+
+int is_own_file(struct task *task, int fd, long address) {
+  return is_own_at(task, fd, peek_path(task, address));
+}
+
+enum verdict judge_file(struct task *task, int fd, long address) {
+  if (!task->number) return FOLLOW;
+  const char *path = peek_path(task, address);
+  if (starts_with(path, "/proc/")) return convert_proc_path(task, address);
+  return is_own_at(task, fd, path) ? FOLLOW : PASS;
+}
+
+static int world_of(struct task *task) {
+  return task->number ? agreed_world : 1;
+}
+
+static int is_free(struct file *file) {
+  return file->world != 1 && file->world != agreed_world;
+}
+
+/* Returns the file's entry, or else one that it may take, or null if there is no room. */
+static struct file *find_entry(int world, unsigned long device, unsigned long inode) {
+  struct file *spare = 0;
   for (unsigned long probe = 0, hash = (inode + world) * 0x9e3779b97f4a7c15 >> 40; probe < FILE_PROBES; probe++) {
     struct file *file = &files[(hash + probe) % FILES];
-    if (file->world != 1 && file->world != agreed_world) *file = (struct file){device, inode, world, ranks[world > 1]++, 0, 0};
-    if (file->world == world && file->device == device && file->inode == inode) return file;
+    if (is_free(file) || (file->world == world && file->device == device && file->inode == inode)) return file;
+    if (file->is_deleted && !file->is_changed && world > 1) spare = file;
   }
-  return 0;
+  return spare;
+}
+
+struct file *find_known_file(struct task *task, unsigned long device, unsigned long inode) {
+  struct file *file = find_entry(world_of(task), device, inode);
+  return file && !is_free(file) && file->device == device && file->inode == inode ? file : 0;
+}
+
+struct file *add_file(struct task *task, unsigned long device, unsigned long inode) {
+  int world = world_of(task);
+  struct file *file = find_entry(world, device, inode);
+  if (!file) return 0;
+  /* The entry of a deleted file may still be in the list of changed files. */
+  int is_listed = !is_free(file) && file->is_changed;
+  *file = (struct file){device, inode, world, .rank = ranks[world > 1]++, .is_changed = is_listed, .next_changed = file->next_changed};
+  if (IS_LOGICAL(task)) file->agreed_ns = entered_ns;
+  return file;
+}
+
+struct file *find_file(struct task *task, unsigned long device, unsigned long inode, int has_name) {
+  struct file *file = find_known_file(task, device, inode);
+  /* A deleted file keeps its number while it is open. One that has a name again is another file. */
+  return file && !(file->is_deleted && has_name) ? file : add_file(task, device, inode);
+}
+
+long agreed_inode(struct task *task, unsigned long device, unsigned long inode) {
+  struct file *file = find_file(task, device, inode, 1);
+  return file ? INODE_BASE + file->rank : 1;
+}
+
+void note_change(struct file *file) {
+  file->agreed_ns = wall_time_without_reads();
+  file->has_set_time = 0;
+  if (file->is_changed) return;
+  file->is_changed = 1;
+  file->next_changed = changed;
+  changed = file;
+}
+
+/* @param touched_ns the real ctime. It exposes an old file whose mtime lies in the future. */
+static long date_file(struct file *file, long real_ns, long touched_ns) {
+  if (!file) return entered_ns;
+  long known_ns = file->real_ns > settled_ns ? file->real_ns : settled_ns;
+  int is_newer = settled_ns && !file->is_changed && real_ns > known_ns && touched_ns > known_ns;
+  if (file->has_set_time ? real_ns != file->agreed_ns : is_newer) note_change(file);
+  return file->agreed_ns;
+}
+
+static unsigned agreed_mode(struct file *file, unsigned mode) {
+  return (file && file->has_set_mode) || !(S_ISREG(mode) || S_ISDIR(mode)) ? mode : mode & (S_IFMT | S_IRWXU);
+}
+
+/* The state holds no hard links. */
+static unsigned agreed_links(struct file *file, unsigned links) {
+  return (file && file->is_created) || links == 0 ? links : 1;
 }
 
 void note_set_times(struct task *task, long address) {
@@ -89,7 +204,8 @@ void note_set_times(struct task *task, long address) {
   if (peek(task, address, times, sizeof times) && times[1].tv_nsec < SECOND_NS) set_times[set_count++ % SET_TIMES] = TO_NS(times[1]);
 }
 
-static long agreed_time(struct task *task, struct file *file, long real_ns) {
+static long agreed_time(struct task *task, struct file *file, long real_ns, long touched_ns) {
+  if (edition > 1) return date_file(file, real_ns, touched_ns);
   for (unsigned index = 0; index < set_count && index < SET_TIMES; index++)
     if (set_times[index] == real_ns && real_ns >= 0) return real_ns;
   if (settled_ns == 0 || real_ns <= settled_ns || !file) return entered_ns;
@@ -111,13 +227,18 @@ static long rank_of(struct task *task, struct file *file) {
 void rewrite_stat(struct task *task, long address) {
   static struct stat facts;
   if (!peek(task, address, &facts, sizeof facts) || (!task->number && !IS_RECENT(facts.st_ctim))) return;
-  struct file *file = find_file(task, facts.st_dev, facts.st_ino);
+  struct file *file = find_file(task, facts.st_dev, facts.st_ino, facts.st_nlink > 0);
   if (file) facts.st_ino = INODE_BASE + rank_of(task, file);
   if (task->number) {
-    long time_ns = agreed_time(task, file, TO_NS(facts.st_mtim));
+    long time_ns = agreed_time(task, file, TO_NS(facts.st_mtim), TO_NS(facts.st_ctim));
     SET(facts.st_mtim, time_ns);
     facts.st_atim = facts.st_ctim = facts.st_mtim;
     if (file) facts.st_dev = AGREED_DEVICE;
+    if (edition > 1) {
+      facts.st_mode = agreed_mode(file, facts.st_mode);
+      facts.st_nlink = agreed_links(file, facts.st_nlink);
+      facts.st_uid = owner, facts.st_gid = group;
+    }
     /* These depend on the file system. One link says that a folder does not count its subfolders. */
     if (S_ISDIR(facts.st_mode)) facts.st_size = BLOCK_BYTES, facts.st_nlink = 1;
     facts.st_blksize = BLOCK_BYTES;
@@ -135,15 +256,25 @@ void rewrite_statx(struct task *task, long address) {
   if (!peek(task, address, &facts, sizeof facts) || (!task->number && !IS_RECENT(facts.stx_ctime))) return;
   /* This is how stat(2) encodes a device. */
   unsigned long minor = facts.stx_dev_minor, device = (minor & 0xff) | facts.stx_dev_major << 8 | (minor & ~0xffUL) << 12;
-  struct file *file = find_file(task, device, facts.stx_ino);
+  struct file *file = find_file(task, device, facts.stx_ino, facts.stx_nlink > 0);
   if (file) facts.stx_ino = INODE_BASE + rank_of(task, file);
   if (task->number) {
     /* Newer kernels leave the time out unless it is asked for. */
-    long time_ns = facts.stx_mask & STATX_MTIME ? agreed_time(task, file, TO_NS(facts.stx_mtime)) : entered_ns;
+    long time_ns = entered_ns;
+    if (facts.stx_mask & STATX_MTIME) time_ns = agreed_time(task, file, TO_NS(facts.stx_mtime), TO_NS(facts.stx_ctime));
     SET(facts.stx_mtime, time_ns);
     facts.stx_atime = facts.stx_btime = facts.stx_ctime = facts.stx_mtime;
     facts.stx_mask |= STATX_BTIME;
     if (file) facts.stx_dev_major = 0, facts.stx_dev_minor = AGREED_DEVICE;
+    if (edition > 1) {
+      facts.stx_mode = agreed_mode(file, facts.stx_mode);
+      facts.stx_nlink = agreed_links(file, facts.stx_nlink);
+      facts.stx_uid = owner, facts.stx_gid = group;
+      /* Which further fields there are depends on the kernel and the file system. */
+      facts.stx_mask = STATX_BASIC_STATS | STATX_BTIME;
+      facts.stx_attributes = facts.stx_attributes_mask = 0;
+      for (char *byte = (char *)(&facts.stx_dev_minor + 1); byte < (char *)(&facts + 1); byte++) *byte = 0;
+    }
     if (S_ISDIR(facts.stx_mode)) facts.stx_size = BLOCK_BYTES, facts.stx_nlink = 1;
     facts.stx_blksize = BLOCK_BYTES;
     facts.stx_blocks = SECTORS(facts.stx_size);

@@ -7,3 +7,6 @@ int confine_contract(void);
 int filter_for_simulation(void);
 
 int filter_for_agreed_world(void);
+
+/* Writes the steps of the newest edition's filter to standard output. */
+int print_filter(void);

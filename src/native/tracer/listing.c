@@ -17,10 +17,12 @@
 #define ENTRY_BYTES_MIN 24
 /* This holds about half a million entries. A larger folder is listed as the kernel lists it. */
 #define FOLDER_BYTES_MAX (24L << 20)
+/* A larger folder would fill the table of files, so its listing has the same inode number in each entry. */
+#define NUMBERED_ENTRIES_MAX 10000
 
 struct cursor {
   long process, fd, used;
-  unsigned long inode;
+  unsigned long device, inode;
   char last[NAME_BYTES];
 };
 
@@ -108,14 +110,22 @@ static int open_listing(struct task *task, struct cursor *cursor) {
   static struct stat facts;
   long folder = SYS(openat, AT_FDCWD, proc_path(task, "/fd/", cursor->fd), O_RDONLY | O_DIRECTORY);
   int is_same = SYS(fstat, folder, &facts) == 0 && (!*cursor->last || facts.st_ino == cursor->inode);
+  cursor->device = facts.st_dev;
   cursor->inode = facts.st_ino;
   if (is_same && loaded != cursor) loaded = load(folder) ? cursor : 0;
   SYS(close, folder);
   return is_same && loaded == cursor;
 }
 
+static void renumber(struct task *task, struct cursor *cursor, char *listing, long size) {
+  for (struct dirent64 *entry; size > 0; listing += entry->d_reclen, size -= entry->d_reclen) {
+    entry = (void *)listing;
+    entry->d_ino = count > NUMBERED_ENTRIES_MAX ? 1 : agreed_inode(task, cursor->device, entry->d_ino);
+  }
+}
+
 void after_listing(struct task *task) {
-  static char buffer[1 << 16];
+  static char buffer[1 << 16] __attribute__((aligned(8)));
   struct cursor *cursor = find_cursor(task);
   is_reversed = !task->number && settings.reverses_entries;
   if (!cursor) return;
@@ -132,6 +142,7 @@ void after_listing(struct task *task) {
   }
   for (; next < count && size + entries[next]->d_reclen <= room; size += entries[next++]->d_reclen)
     __builtin_memcpy(buffer + size, entries[next], entries[next]->d_reclen);
+  if (IS_LOGICAL(task) && is_own_file(task, cursor->fd, 0)) renumber(task, cursor, buffer, size);
   if (!poke(task, task->args[1], buffer, size)) return set_result(task, -EFAULT);
   for (int at = 0; size > 0 && at < NAME_BYTES - 1 && (cursor->last[at] = entries[next - 1]->d_name[at]);) at++;
   set_result(task, size == 0 && next < count ? -EINVAL : size);

@@ -1,6 +1,9 @@
 /*
  * Process ids. Real ones depend on what a node has run before, so the agreed world numbers its processes in the order of their
  * birth. Real ids stay valid there, and threads keep theirs.
+ *
+ * A pid file outlives its server, because it is part of the state. If the next server had the same id, it would find itself
+ * under that id, and refuse to start. From the second edition on, the ids of each start are therefore shifted by its time.
  */
 #include <errno.h>
 #include <linux/ptrace.h>
@@ -12,6 +15,9 @@
 #define PROCESSES 4096
 /* Numbers begin anew here, so that an agreed id always has seven digits. */
 #define NUMBERS (1000 * PROCESSES)
+/* Two primes. Starts that are a few milliseconds apart get ids that are far apart. */
+#define SHIFTS 899981
+#define SHIFT_PER_MS 7919
 #define PROC_PATH_BYTES (sizeof "/proc/5000000" - 1)
 
 /* An entry outlasts its process, whose parent has yet to wait for it. Number 0 is the program's parent. */
@@ -19,11 +25,18 @@ static struct {
   int number, id;
 } processes[PROCESSES];
 static long last_number, highest_slot;
+static long shift;
+
+/* The parent is the same process in each start, so it keeps its id. */
+static long id_of(long number) {
+  return PID_BASE + (number ? shift + number : 0);
+}
 
 void enter_pids(struct task *task) {
   for (; highest_slot > 0; highest_slot--) processes[highest_slot].id = 0;
   processes[0].id = first_id;
   last_number = 0;
+  if (edition > 1) shift = moment.time_ns / MILLISECOND_NS % SHIFTS * SHIFT_PER_MS % SHIFTS;
   task->number = add_process(task->process);
 }
 
@@ -42,32 +55,28 @@ long add_process(long id) {
   return last_number;
 }
 
+long own_id(struct task *task) {
+  return id_of(task->number);
+}
+
 long to_agreed(long id) {
   for (long slot = 0; id > 0 && slot <= highest_slot; slot++)
-    if (processes[slot].id == id) return PID_BASE + processes[slot].number;
+    if (processes[slot].id == id) return id_of(processes[slot].number);
   return id;
 }
 
 long to_real(long id) {
   if (id < 0) return -to_real(-id);
-  long number = id - PID_BASE, slot = number % PROCESSES;
-  return number >= 0 && processes[slot].number == number && processes[slot].id ? processes[slot].id : id;
+  long number = id == PID_BASE ? 0 : id - PID_BASE - shift, slot = number % PROCESSES;
+  return number >= 0 && id_of(processes[slot].number) == id && processes[slot].id ? processes[slot].id : id;
 }
 
 enum verdict convert_ids(struct task *task, int which) {
   for (int index = 0; index < ARGUMENTS; index++) {
     long given = (int)task->args[index];
-    if (!(which >> index & 1) || to_real(given) == given) continue;
-    set_argument(task, index, to_real(given));
-    task->converted |= 1 << index;
+    if (which >> index & 1 && to_real(given) != given) change_argument(task, index, to_real(given));
   }
   return task->converted ? FOLLOW : PASS;
-}
-
-void restore_ids(struct task *task) {
-  for (int index = 0; index < ARGUMENTS; index++)
-    if (task->converted >> index & 1) restore_argument(task, index);
-  task->converted = 0;
 }
 
 enum verdict convert_proc_path(struct task *task, long address) {

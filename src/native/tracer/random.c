@@ -3,6 +3,7 @@
  * has its own. In the agreed world, a pool gives a request to any of its threads, so a stream belongs to a process and to the
  * kind and size of a draw. A runtime's helper thread that seeds itself then takes nothing from the handler's stream.
  */
+#include <errno.h>
 #include <sys/uio.h>
 
 #include "system/system.h"
@@ -59,10 +60,10 @@ static void make_block(const unsigned *input, unsigned *x) {
   for (int word = 0; word < BLOCK_WORDS; word++) x[word] += input[word];
 }
 
-long write_random(struct task *task, long address, long size, int kind) {
-  static unsigned buffer[1 << 14];
-  unsigned input[BLOCK_WORDS] = {0x61707865, 0x3320646e, 0x79622d32, 0x6b206574};
-  if ((unsigned long)size > DRAW_BYTES_MAX) size = DRAW_BYTES_MAX;
+/* Sets the cipher's input for the first block of a new draw. */
+static void begin_draw(struct task *task, long size, int kind, unsigned *input) {
+  static const unsigned CONSTANTS[BLOCK_WORDS] = {0x61707865, 0x3320646e, 0x79622d32, 0x6b206574};
+  __builtin_memcpy(input, CONSTANTS, sizeof CONSTANTS);
   if (task->number) {
     for (int word = 0; word < 8; word++) input[4 + word] = moment.seed[word];
     input[14] = kind << 25 | size;
@@ -73,6 +74,21 @@ long write_random(struct task *task, long address, long size, int kind) {
     input[13] = task->draws++;
     input[15] = task->id - first_id;
   }
+}
+
+const unsigned char *draw_random(struct task *task, long size, int kind) {
+  static unsigned block[BLOCK_WORDS];
+  unsigned input[BLOCK_WORDS];
+  begin_draw(task, size, kind, input);
+  make_block(input, block);
+  return (unsigned char *)block;
+}
+
+long write_random(struct task *task, long address, long size, int kind) {
+  static unsigned buffer[1 << 14];
+  unsigned input[BLOCK_WORDS];
+  if ((unsigned long)size > DRAW_BYTES_MAX) size = DRAW_BYTES_MAX;
+  begin_draw(task, size, kind, input);
   for (long done = 0, count; done < size; done += count) {
     count = size - done < (long)sizeof buffer ? size - done : (long)sizeof buffer;
     for (long word = 0; 4 * word < count; word += BLOCK_WORDS, input[12]++) make_block(input, buffer + word);
@@ -81,9 +97,31 @@ long write_random(struct task *task, long address, long size, int kind) {
   return size;
 }
 
+static int is_random_device(struct task *task, int fd) {
+  const char *path = path_of(task, fd);
+  return is_equal(path, "/dev/urandom", sizeof "/dev/urandom") || is_equal(path, "/dev/random", sizeof "/dev/random");
+}
+
+/* The tracer cannot write to the program's descriptors. So the call becomes a write(2) of a few bytes: a short transfer. */
+enum verdict send_random(struct task *task) {
+  static const char ROOM[REPLACED_BYTES_MAX];
+  long *args = task->args;
+  int is_splice = task->call == SYS_splice;
+  if (!is_random_device(task, args[is_splice ? 0 : 1])) return PASS;
+  unsigned long size = args[is_splice ? 4 : 3];
+  if (size == 0) return PASS;
+  if (size > sizeof ROOM) size = sizeof ROOM;
+  /* Some kernels refuse these calls for the devices too, so programs fall back on read(2). */
+  if ((is_splice && args[3]) || !lend(task, 1, ROOM, size)) return skip_call(task, -EINVAL), PASS;
+  write_random(task, task->replaced_at, size, FROM_DEVICE);
+  if (is_splice) change_argument(task, 0, args[2]);
+  change_argument(task, 2, size);
+  change_call(task, SYS_write);
+  return FOLLOW;
+}
+
 void read_random(struct task *task, int is_vector) {
-  const char *path = path_of(task, (int)task->args[0]);
-  if (!is_equal(path, "/dev/urandom", sizeof "/dev/urandom") && !is_equal(path, "/dev/random", sizeof "/dev/random")) return;
+  if (!is_random_device(task, task->args[0])) return;
   long count = is_vector ? task->args[2] : 1, total = 0;
   for (long index = 0; index < count && index < VECTORS_MAX && total < DRAW_BYTES_MAX; index++) {
     struct iovec part = {(void *)task->args[1], task->args[2]};

@@ -8,9 +8,11 @@
 #define TASKS 8192
 #define BUCKETS 1024
 #define PAGE_BYTES 4096
+/* On x86-64, a function may keep data this far below the stack pointer. */
+#define RED_ZONE_BYTES 128
 
 static struct task pool[TASKS], *buckets[BUCKETS], *unused;
-static long used;
+static long used, births;
 
 static struct task **link_to(long id) {
   struct task **link = &buckets[id % BUCKETS];
@@ -24,7 +26,7 @@ struct task *task_of(long id) {
   if (task) unused = task->next;
   else if (used < TASKS) task = &pool[used++];
   else return 0;
-  *task = (struct task){.id = id, .process = id};
+  *task = (struct task){.id = id, .process = id, .birth = ++births};
   return *link = task;
 }
 
@@ -32,8 +34,15 @@ void forget_task(long id) {
   struct task **link = link_to(id), *task = *link;
   if (!task) return;
   *link = task->next;
+  task->number = 0;
   task->next = unused;
   unused = task;
+}
+
+struct task *next_in_world(struct task *task) {
+  for (task = task ? task + 1 : pool; task < pool + used; task++)
+    if (task->number) return task;
+  return 0;
 }
 
 int peek(struct task *task, long address, void *bytes, long size) {
@@ -67,8 +76,45 @@ void put_back(struct task *task) {
   task->replaced_size = 0;
 }
 
+void change_argument(struct task *task, int index, long value) {
+  set_argument(task, index, value);
+  task->converted |= 1 << index;
+}
+
+void change_call(struct task *task, long number) {
+  set_call(task, number);
+  task->is_redirected = 1;
+}
+
+/* No signal handler can use that part of the stack before the call has ended. */
+int lend(struct task *task, int index, const void *bytes, long size) {
+  long address = (task->stack - RED_ZONE_BYTES - size) & -16L;
+  if (!replace(task, address, bytes, size)) return 0;
+  change_argument(task, index, address);
+  return 1;
+}
+
+void restore_call(struct task *task) {
+  put_back(task);
+  for (int index = 0; index < ARGUMENTS; index++)
+    if (task->converted >> index & 1) restore_argument(task, index);
+  /* The kernel repeats an interrupted call by this number. */
+  if (task->is_redirected) set_call(task, task->call);
+  task->converted = task->is_redirected = 0;
+}
+
+void skip_call(struct task *task, long result) {
+  set_call(task, -1);
+  set_result(task, result);
+}
+
+char *append_text(char *to, const char *text) {
+  while ((*to = *text++)) to++;
+  return to;
+}
+
 char *append(char *to, const char *text, unsigned number) {
-  while (*text) *to++ = *text++;
+  to = append_text(to, text);
   if (number >= 10) to = append(to, "", number / 10);
   *to++ = '0' + number % 10;
   *to = 0;
@@ -78,6 +124,21 @@ char *append(char *to, const char *text, unsigned number) {
 int starts_with(const char *text, const char *start) {
   while (*start && *text == *start) text++, start++;
   return *start == 0;
+}
+
+const char *find_after(const char *text, const char *part) {
+  for (; *text; text++) {
+    long at = 0;
+    while (part[at] && text[at] == part[at]) at++;
+    if (!part[at]) return text + at;
+  }
+  return 0;
+}
+
+long parse_number(const char *text) {
+  long value = 0;
+  while (*text >= '0' && *text <= '9') value = 10 * value + *text++ - '0';
+  return value;
 }
 
 const char *proc_path(struct task *task, const char *folder, long fd) {

@@ -4,6 +4,7 @@
  *
  *   tracer NUMBER... PROGRAM [ARGUMENT...]   runs a contract, with the numbers of `struct settings`
  *   tracer enter PROGRAM [ARGUMENT...]       within such a contract, runs a program in the agreed world
+ *   tracer filter                            prints the newest edition's seccomp filter, for a test to compare with the protocol
  *
  * Only the first form may trace. It refuses that to the contract before any of the contract's code runs.
  */
@@ -19,6 +20,7 @@
 #include "system/system.h"
 #include "tracer/calls.h"
 #include "tracer/filters.h"
+#include "tracer/time.h"
 
 #define CANNOT_TRACE 125
 #define CANNOT_EXECUTE 127
@@ -32,12 +34,7 @@
 struct settings settings;
 struct moment moment;
 long first_id, started_ns;
-
-static long parse(const char *text) {
-  long value = 0;
-  while (*text) value = 10 * value + *text++ - '0';
-  return value;
-}
+int edition = 1;
 
 _Noreturn static void execute(char **command, char **environment) {
   SYS(execve, command[0], command, environment);
@@ -49,7 +46,7 @@ _Noreturn static void become_contract(int go[2], char **command, char **environm
   char byte;
   SYS(close, go[1]);
   if (SYS(read, go[0], &byte, 1) != 1 || !confine_contract()) end(CANNOT_TRACE);
-  if (!settings.offers_world) SYS(close, settings.own_fd);
+  if (!settings.newest_edition) SYS(close, settings.own_fd);
   if (settings.is_simulated && !settings.moves_addresses) SYS(personality, ADDR_NO_RANDOMIZE);
   if (settings.is_simulated && !filter_for_simulation()) end(CANNOT_TRACE);
   execute(command, environment);
@@ -97,22 +94,29 @@ static enum verdict serve_call(struct task *task, int event) {
     /* A thread that executes a program takes the id of its process. */
     long former = event_message(task);
     if (former != task->id) forget_task(former);
-    task->replaced_size = task->converted = 0;
+    task->replaced_size = task->converted = task->is_redirected = task->poll_held_until_ns = task->has_stand_in = 0;
+    task->timer = (struct timer){0};
     if (task->number) SYS(ptrace, PTRACE_SETOPTIONS, task->id, 0, ALL_OPTIONS);
     if (task->number || settings.is_simulated) after_exec(task, info.stack_pointer);
     return PASS;
   }
   if (event != PTRACE_EVENT_SECCOMP) return after_call(task, info.exit.rval), PASS;
+  if (task->call != (long)info.seccomp.nr) task->timer.is_interrupted = 0;
   task->call = info.seccomp.nr;
   task->stack = info.stack_pointer;
   for (int index = 0; index < ARGUMENTS; index++) task->args[index] = info.seccomp.args[index];
   return before_call(task);
 }
 
+void release(struct task *task, enum verdict verdict) {
+  SYS(ptrace, verdict == FOLLOW ? PTRACE_SYSCALL : PTRACE_CONT, task->id);
+}
+
 static void resume(struct task *task, int status) {
   int event = status >> 16, signal = WSTOPSIG(status);
   enum verdict verdict = PASS;
-  if (event == PTRACE_EVENT_STOP && signal != SIGTRAP) {
+  task->is_stopped = event == PTRACE_EVENT_STOP && signal != SIGTRAP;
+  if (task->is_stopped) {
     /* The thread stays stopped until SIGCONT, as it would without a tracer. */
     note_pause();
     SYS(ptrace, PTRACE_LISTEN, task->id);
@@ -123,6 +127,7 @@ static void resume(struct task *task, int status) {
   if (event == PTRACE_EVENT_FORK || event == PTRACE_EVENT_VFORK || event == PTRACE_EVENT_CLONE) verdict = adopt(task);
   else if (event == PTRACE_EVENT_EXEC || event == PTRACE_EVENT_SECCOMP || signal == SYSCALL_STOP) verdict = serve_call(task, event);
   else if (!event && task->number) rewrite_sender(task, signal);
+  if (verdict == HOLD) return;
   SYS(ptrace, verdict == FOLLOW ? PTRACE_SYSCALL : PTRACE_CONT, task->id, 0, event || signal == SYSCALL_STOP ? 0 : signal);
 }
 
@@ -146,29 +151,41 @@ static void start_contract(char **command, char **environment) {
     for (int fd = 3; fd < DESCRIPTORS_MAX; fd++) SYS(close, fd);
 }
 
+/* Waits until a thread stops or ends, and returns its id. Meanwhile it runs the timers of the logical clock. */
+static long await_thread(int *status) {
+  for (;;) {
+    long idle_ns = run_timers(), id = SYS(wait4, -1, status, idle_ns == NEVER ? __WALL : __WALL | WNOHANG);
+    if (id != 0) return id;
+    struct timespec limit = {idle_ns / SECOND_NS, idle_ns % SECOND_NS};
+    SYS(rt_sigtimedwait, &(long){1L << (SIGCHLD - 1)}, 0, &limit, sizeof(long));
+  }
+}
+
 _Noreturn void run(long *stack) {
   char **words = (char **)(stack + 2), **environment = (char **)(stack + stack[0] + 2);
   enum { NUMBERS = sizeof settings / sizeof(long) };
   if (stack[0] > 2 && is_equal(*words, "enter", sizeof "enter")) {
-    if (SYS(pwrite64, -1, 0, 0, ORDER_OFFSET(ENTER_WORLD)) < 0 || !filter_for_agreed_world()) end(CANNOT_TRACE);
+    edition = SYS(pwrite64, -1, 0, 0, ORDER_OFFSET(ENTER_WORLD));
+    if (edition < 0 || !filter_for_agreed_world()) end(CANNOT_TRACE);
     /* OpenSSL mixes addresses into its generator. */
     SYS(personality, ADDR_NO_RANDOMIZE);
     execute(words + 1, environment);
   }
+  if (stack[0] == 2 && is_equal(*words, "filter", sizeof "filter")) end(!print_filter());
   if (stack[0] < NUMBERS + 2) end(CANNOT_EXECUTE);
-  for (int index = 0; index < NUMBERS; index++) ((long *)&settings)[index] = parse(*words++);
+  for (int index = 0; index < NUMBERS; index++) ((long *)&settings)[index] = parse_number(*words++);
   started_ns = read_clock(CLOCK_REALTIME);
   SYS(prctl, PR_SET_NAME, "hp-tracer");
   start_contract(words, environment);
   /* A signal to the contract's process group, or to all its processes, is not meant for the tracer. */
   SYS(rt_sigprocmask, SIG_BLOCK, &(long){~(1L << (SIGXCPU - 1))}, 0, sizeof(long));
   int status;
-  for (long id; (id = SYS(wait4, -1, &status, __WALL)) > 0;) {
+  for (long id; (id = await_thread(&status)) > 0;) {
     struct task *task = WIFSTOPPED(status) ? task_of(id) : 0;
     if (task) resume(task, status);
     else if (WIFSTOPPED(status)) SYS(kill, id, SIGKILL);
     else if (id == first_id) end(WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status));
-    else forget_task(id);
+    else forget_task(id), note_thread_end();
   }
   end(CANNOT_TRACE);
 }

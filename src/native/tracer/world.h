@@ -1,6 +1,9 @@
 /*
  * A thread lives in one of two worlds. The simulated machine is for `check`, which varies it to find what a contract leaks.
  * The agreed world is for an adapter's program, and is the same on all machines. protocols/agreed-world.md describes it.
+ *
+ * What a program sees is part of a ledger's result, so the rules of the agreed world never change. New rules form a new
+ * "edition". The first is that of release 0.4. The second applies if the node offers it and the adapter asks for it.
  */
 #pragma once
 
@@ -8,7 +11,8 @@
 
 /* The command line's numbers, in their order. src/contract/start/tracer.ts explains them. */
 struct settings {
-  long own_fd, offers_world, is_simulated;
+  /* `newest_edition` is 0 if the contract is no adapter, and gets no agreed world. */
+  long own_fd, newest_edition, is_simulated;
   long clock_ns, frozen_ns, seed, spare_pids, host, reverses_entries, moves_addresses, processors;
   long files_since_s, file_variant;
 };
@@ -16,7 +20,7 @@ struct settings {
 /* A request, or the start of a server. src/adapters/world.ts sends it. */
 struct moment {
   long time_ns;
-  /* A thread that keeps waiting for the clock sees it step after this long. With 0, it never does. */
+  /* In the first edition, a thread that keeps waiting for the clock sees it step after this long. With 0, it never does. */
   long patience_ns;
   /* Set if the moment is for a program that is about to start. */
   long is_start;
@@ -28,20 +32,26 @@ extern struct moment moment;
 /* The contract's first process, and the real time of its start. */
 extern long first_id, started_ns;
 
-/* What becomes of a call at its entry. */
-enum verdict { PASS, FOLLOW };
+extern int edition;
+
+/* Whether the thread lives by the rules of the second edition. */
+#define IS_LOGICAL(task) ((task)->number && edition > 1)
+
+/* What becomes of a call at its entry: it runs, it runs and stops again at its end, or it stays until `release`. */
+enum verdict { PASS, FOLLOW, HOLD };
+
+void release(struct task *task, enum verdict verdict);
 
 /* clock.c */
 
+/* No machine has been up for this long, so a later deadline is one of the wall clock. */
+#define WALL_SECONDS_MIN 500000000L
+
+/* Returns the thread's wall clock, without counting as a read. */
 long time_of(struct task *task);
 
-void begin_clock(long time_ns);
-
-/* Tells the clock that the program has been paused, which is no time that it has waited. */
-void note_pause(void);
-
 /* Answers a call that asks for the time. `unit_ns` is 1 for a timespec, and 1,000 for a timeval. */
-void tell_time(struct task *task, long address, long unit_ns);
+void tell_time(struct task *task, int clock, long address, long unit_ns);
 
 void tell_seconds(struct task *task, long address);
 
@@ -49,18 +59,35 @@ enum verdict convert_deadline(struct task *task, long address);
 
 enum verdict delay_go_monitor(struct task *task, long address);
 
+/* standing-clock.c */
+
+long standing_time(void);
+
+void begin_standing_clock(long time_ns);
+
+void note_look(struct task *task);
+
+/* Tells the clock that the program has been paused, which is no time that it has waited. */
+void note_pause(void);
+
 /* random.c */
 
 /* Draws of different kinds have separate streams. The flags of getrandom(2) are the kinds below these. */
-enum { FROM_DEVICE = 8, FROM_EXEC };
+enum { FROM_DEVICE = 8, FROM_EXEC, FROM_UUID };
 
 void begin_random(void);
 
 /* Returns the number of bytes written, or -1 if the address is wrong. */
 long write_random(struct task *task, long address, long size, int kind);
 
-/* Answers read(2) or readv(2) if it reads a random device. */
+/* Draws up to 64 bytes for the tracer to pass on. They last until the next draw. */
+const unsigned char *draw_random(struct task *task, long size, int kind);
+
+/* Answers a call like read(2) or readv(2) if it reads a random device. */
 void read_random(struct task *task, int is_vector);
+
+/* Handles sendfile(2) and splice(2) from a random device. */
+enum verdict send_random(struct task *task);
 
 /* files.c */
 
@@ -77,6 +104,11 @@ void rewrite_statx(struct task *task, long address);
 
 void note_set_times(struct task *task, long address);
 
+/* Returns whether the path, or with none the descriptor, belongs to the program and not to the system. */
+int is_own_file(struct task *task, int fd, long path);
+
+long agreed_inode(struct task *task, unsigned long device, unsigned long inode);
+
 /* listing.c */
 
 enum verdict before_listing(struct task *task);
@@ -92,14 +124,14 @@ void enter_pids(struct task *task);
 
 long add_process(long id);
 
+long own_id(struct task *task);
+
 /* These two leave other ids as they are. A negative id is a process group. */
 long to_agreed(long id);
 long to_real(long id);
 
 /* Converts the arguments whose bits are set in `which`. */
 enum verdict convert_ids(struct task *task, int which);
-
-void restore_ids(struct task *task);
 
 /* Makes a path that begins with /proc/ and an agreed id lead to that process. */
 enum verdict convert_proc_path(struct task *task, long address);

@@ -13,13 +13,15 @@ import { keyOf, makeDir, makeExecution, makeRunner, type TestOptions } from '../
 export const NEEDS_TRACER = skipFor(findTracingLack() ?? (existsSync('/usr/bin/python3') ? null : 'needs python3'))
 /** The ledgers of a test are a second apart from here, and no restart of all nodes lies between them. */
 export const START_MS = 1_600_000_200_123
+/** Lets a ledger run in the first edition of the agreed world, as release 0.4 runs it. */
+export const WIRE_7 = { config: { wireVersion: 7, unl: [] } as unknown as ConsensusConfig }
 export const secretOf = (seq: number): string => keyOf(0x5ec000 + seq)
 
 /** Returns a function that makes a node's runner with the real adapter around `words`. `files` are put into bin/. */
 export function useAdapter() {
   const adapter = useBundledScript(new URL('../../../src/adapters/main.ts', import.meta.url))
   return (name: 'stdio' | 'http', words: string[], files: string[], more: TestOptions = {}) => {
-    const dir = makeDir()
+    const dir = more.dir ?? makeDir()
     for (const folder of ['bin', 'state', 'cfg', 'hist', 'log']) mkdirSync(join(dir, folder))
     cpSync(adapter(), join(dir, 'bin/hp-adapter.mjs'))
     for (const file of files) cpSync(file, join(dir, 'bin', basename(file)))

@@ -1,6 +1,6 @@
 // Slow: real adapters run real programs under the tracer, in real sandboxes.
 import { createCipheriv, createHmac } from 'node:crypto'
-import { mkdirSync, readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { constants } from 'node:os'
 import { join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
@@ -8,7 +8,7 @@ import { listDescendants, readUsage } from '../../../src/contract/process/proces
 import { loadLibc } from '../../../src/system/libc.js'
 import { needsLanguage } from '../../helpers/projects.js'
 import { build, type TestOptions, until } from '../contract/helpers.js'
-import { NEEDS_TRACER, START_MS, secretOf, useAdapter } from './world-helpers.js'
+import { NEEDS_TRACER, START_MS, secretOf, useAdapter, WIRE_7 } from './world-helpers.js'
 
 const { EPERM, EACCES } = constants.errno
 const fixture = (name: string) => resolve('test/fixtures/world', name)
@@ -53,30 +53,33 @@ seen = dict(ms=time.time_ns() // 10**6, local=time.ctime(), bytes=os.urandom(8).
     expect(await probe().run([script])).toEqual([[streamOf(0), streamOf(1)]])
   })
 
-  it('ends its waits for the clock, which never goes back', async () => {
+  it('ends its waits for the clock, which never goes back, in the first edition', async () => {
     const since = 'seen = round(1000 * (time.time() - start))'
     const { run } = probe()
-    const [slept, timed, spun, polled] = await run([
-      `start = time.monotonic(); time.sleep(0.05); seen = time.monotonic() - start`,
-      // This waits for a deadline on the wall clock, which is years before the machine's.
-      `start = time.monotonic(); lock = ctypes.create_string_buffer(64); libc.sem_init(lock, 0, 0)
+    const [slept, timed, spun, polled] = await run(
+      [
+        `start = time.monotonic(); time.sleep(0.05); seen = time.monotonic() - start`,
+        // This waits for a deadline on the wall clock, which is years before the machine's.
+        `start = time.monotonic(); lock = ctypes.create_string_buffer(64); libc.sem_init(lock, 0, 0)
 libc.sem_timedwait(lock, (ctypes.c_long * 2)(*divmod(time.time_ns() + 5 * 10**7, 10**9))); seen = time.monotonic() - start`,
-      `start = time.time()\nwhile time.time() < start + 0.05: pass\n${since}`,
-      `start = time.time()\nwhile time.time() < start + 0.2: time.sleep(0.01)\n${since}`
-    ])
+        `start = time.time()\nwhile time.time() < start + 0.05: pass\n${since}`,
+        `start = time.time()\nwhile time.time() < start + 0.2: time.sleep(0.01)\n${since}`
+      ],
+      WIRE_7
+    )
     expect([slept > 0.049, timed > 0.049, spun >= 100, polled >= 1000]).toEqual([true, true, true, true])
     expect([spun % 100, polled % 1000]).toEqual([0, 0])
-    const [next] = await run(['seen = time.time_ns() // 10**6'])
+    const [next] = await run(['seen = time.time_ns() // 10**6'], WIRE_7)
     expect(next).toBeGreaterThan(START_MS + spun + polled)
   })
 
-  it('sees no more time pass than has passed, however many threads wait', async () => {
+  it('sees no more time pass than has passed, however many threads wait, in the first edition', async () => {
     const script = `
 start, real = time.time(), time.monotonic()
 threads = [threading.Thread(target=lambda: [time.time(), time.sleep(1.05), time.time()]) for _ in range(50)]
 for act in 'start', 'join': [getattr(thread, act)() for thread in threads]
 seen = [time.time() - start, time.monotonic() - real]`
-    const [[agreed, real]] = await probe().run([script])
+    const [[agreed, real]] = await probe().run([script], WIRE_7)
     expect(agreed).toBeGreaterThan(0.99)
     expect(agreed).toBeLessThanOrEqual(real)
   })
@@ -99,7 +102,7 @@ seen.append(libc.setgid(os.getgid()))`
     expect(await probe().run([script])).toEqual([[7, Math.floor(statSync('/bin/sh').mtimeMs / 1000)]])
   })
 
-  async function expectAlikeAndNew(machines: ReturnType<typeof server>[]) {
+  async function expectAlikeAndNew(machines: ReturnType<typeof server>[], times = [0, 1, 1000, 1001, 1002, 2000]) {
     const serve = async ({ run }: ReturnType<typeof server>) => [
       ...(await run(['POST /', 'POST /'])),
       ...(await run(['POST /', 'POST /', 'POST /'])),
@@ -107,7 +110,7 @@ seen.append(libc.setgid(os.getgid()))`
     ]
     const [one = [], other] = await Promise.all(machines.map(serve))
     expect(other).toEqual(one)
-    expect(one.map(({ now }) => now - START_MS)).toEqual([0, 1, 1000, 1001, 1002, 2000])
+    expect(one.map(({ now }) => now - START_MS)).toEqual(times)
     expect(new Set(one.map(({ id }) => id)).size).toBe(one.length)
     return one
   }
@@ -121,7 +124,11 @@ seen.append(libc.setgid(os.getgid()))`
 
   it('answers alike on two machines as a static Go server', needsLanguage('go'), async () => {
     const program = build('go', ['build', '-o', '%o', fixture('server.go')], { CGO_ENABLED: '0' })
-    await expectAlikeAndNew([0, 1].map(() => adapt('http', ['bin/program'], [program])))
+    // Each request sleeps for 5 ms before it reads the clock.
+    await expectAlikeAndNew(
+      [0, 1].map(() => adapt('http', ['bin/program'], [program])),
+      [5, 11, 1005, 1011, 1017, 2005]
+    )
   })
 
   it('gives a Node.js server bytes that do not depend on its addresses', async () => {
@@ -131,11 +138,104 @@ seen.append(libc.setgid(os.getgid()))`
     expect({ ...other, key: one.key }).toEqual(one)
   })
 
-  it('sees a changed file with the time of its request, and time pass while it polls', async () => {
-    const [first, second, polled] = await server().run(['POST /', 'POST /', 'POST /poll'])
+  it('sees a changed file with the time of its request, and time pass while it polls, in the first edition', async () => {
+    const [first, second, polled] = await server().run(['POST /', 'POST /', 'POST /poll'], WIRE_7)
     expect([first.changed, second.changed].map(Math.floor)).toEqual([first.now, second.now])
     expect((polled.now - second.now) % 1000).toBe(1)
     expect(polled.now).toBeGreaterThan(second.now + 1000)
+  })
+})
+
+describe('the second edition of the agreed world', { ...NEEDS_TRACER, timeout: 300_000 }, () => {
+  it('begins with the first ledger of wire version 8, and gives each start other process ids', async () => {
+    const { run } = server()
+    const [old] = await run(['POST /'], WIRE_7)
+    expect(await run(['POST /served', 'POST /served'], WIRE_7)).toEqual([{ served: 1 }, { served: 2 }])
+    const [served, first, second, polled] = await run(['POST /served', 'POST /', 'POST /', 'POST /poll'])
+    expect([served, old.pid, polled.now - second.now]).toEqual([{ served: 1 }, 5_000_001, 201])
+    expect([first.changed, second.changed].map(Math.floor)).toEqual([first.now, second.now])
+    const [restarted] = await run(['POST /'], { continues: false })
+    expect(new Set([old.pid, first.pid, restarted.pid]).size).toBe(3)
+  })
+
+  it('moves both clocks by the length of each wait, and dates the next request after it', async () => {
+    const waits = {
+      sleep: 'time.sleep(0.02)',
+      select: 'assert select.select([os.pipe()[0]], [], [], 0.02) == ([], [], [])',
+      poll: 'select.poll().poll(20)',
+      epoll: 'select.epoll().poll(0.0195)',
+      lock: 'threading.Event().wait(0.02)',
+      signal: 'signal.sigtimedwait([signal.SIGUSR1], 0.02)',
+      child: "os.system('sleep 0.02')",
+      alarm: `signal.pthread_sigmask(signal.SIG_BLOCK, [14]); signal.setitimer(0, 0.02); signal.sigwait([14])`,
+      deadline: 'libc.sem_timedwait(bytes(64), (ctypes.c_long * 2)(*divmod(time.time_ns() + 2 * 10**7, 10**9)))',
+      threads: `all = [threading.Thread(target=time.sleep, args=[0.02]) for _ in range(20)]
+for act in 'start', 'join': [getattr(thread, act)() for thread in all]`
+    }
+    const measure = (wait: string) => `import select
+wall, steady = time.time_ns(), time.monotonic_ns()
+${wait}
+seen = [wall // 10**6 - ${START_MS}, (time.time_ns() - wall) // 10**6, (time.monotonic_ns() - steady) // 10**6]`
+    const seen = await probe().run(Object.values(waits).map(measure))
+    expect(seen).toEqual(Object.keys(waits).map((_, index) => [21 * index, 20, 20]))
+  })
+
+  it('ends loops that wait for a clock', async () => {
+    const loops = ['time.time', 'time.monotonic', 'time.process_time'].flatMap((clock) =>
+      ['pass', 'time.sleep(0.0002)'].map(
+        (body) => `end = ${clock}() + 0.02\nwhile ${clock}() < end: ${body}\nseen = True`
+      )
+    )
+    expect(await probe().run(loops)).toEqual(loops.map(() => true))
+  })
+
+  it('lets a signal interrupt a sleep, and a pause not prolong it', async () => {
+    const script = `
+signal.signal(signal.SIGUSR1, lambda *_: None)
+began, left = time.time_ns(), (ctypes.c_long * 2)()
+subprocess.Popen(['sh', '-c', 'sleep 0.01; kill -STOP $PPID; sleep 0.01; kill -CONT $PPID; sleep 0.01; kill -USR1 $PPID'])
+result = libc.nanosleep((ctypes.c_long * 2)(0, 10**8), left)
+seen = [result, left[1] // 10**6, (time.time_ns() - began) // 10**6]`
+    expect(await probe().run([script])).toEqual([[-1, 70, 30]])
+  })
+
+  it("runs a server's timers by the time of the ledgers, and once more before a restart", async () => {
+    const { runner, run } = server()
+    const file = join(runner.dir, 'state/later')
+    const savedMs = () => existsSync(file) && Number(readFileSync(file, 'utf8')) - START_MS
+    await run(['POST /later'])
+    await run(['POST /'])
+    expect(savedMs()).toBe(false)
+    await run(['POST /later'])
+    expect(savedMs()).toBe(1999)
+    await run([], { renews: true })
+    expect(savedMs()).toBe(7000)
+  })
+
+  it('gives a server the same file times wherever the ticks of the kernel fall', async () => {
+    const [written, , seen] = await server().run(['POST /write', 'POST /served', 'POST /written'])
+    expect(Math.floor(seen.changed)).toBe(written.now)
+  })
+
+  it('gives agreed bytes by every call, also to a process that wants to be undumpable', async () => {
+    const script = `
+device, (out, into) = os.open('/dev/urandom', os.O_RDONLY), os.pipe()
+libc.prctl(4, 0, 0, 0, 0)
+os.sendfile(into, device, None, 8); os.splice(device, into, 8)
+part = bytearray(8); os.preadv(device, [part], 3)
+seen = [os.read(out, 8).hex(), os.read(out, 8).hex(), part.hex(), os.pread(device, 8, 0).hex(), os.read(device, 8).hex()]`
+    const [[one], [other]] = [await probe().run([script]), await probe().run([script])]
+    expect(other).toEqual(one)
+    expect(new Set(one).size).toBe(5)
+  })
+
+  it('shows the modes that the program has set, and no rights of others on older files', async () => {
+    const modes = `seen = [oct(os.stat(name).st_mode & 0o777) for name in 'ab']`
+    const seen = await probe().run([`open('a', 'w'); open('b', 'w'); os.chmod('b', 0o750); ${modes}`, modes])
+    expect(seen).toEqual([
+      ['0o644', '0o750'],
+      ['0o600', '0o700']
+    ])
   })
 })
 

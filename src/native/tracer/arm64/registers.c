@@ -22,8 +22,7 @@ void set_result(struct task *task, long value) {
   set_argument(task, 0, value);
 }
 
-void skip_call(struct task *task, long result) {
-  int none = -1;
-  SYS(ptrace, PTRACE_SETREGSET, task->id, NT_ARM_SYSTEM_CALL, &((struct iovec){&none, sizeof none}));
-  set_result(task, result);
+void set_call(struct task *task, long number) {
+  int narrow = number;
+  SYS(ptrace, PTRACE_SETREGSET, task->id, NT_ARM_SYSTEM_CALL, &((struct iovec){&narrow, sizeof narrow}));
 }

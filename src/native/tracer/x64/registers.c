@@ -19,7 +19,6 @@ void set_result(struct task *task, long value) {
   SYS(ptrace, PTRACE_POKEUSR, task->id, PLACE(rax), value);
 }
 
-void skip_call(struct task *task, long result) {
-  SYS(ptrace, PTRACE_POKEUSR, task->id, PLACE(orig_rax), -1);
-  set_result(task, result);
+void set_call(struct task *task, long number) {
+  SYS(ptrace, PTRACE_POKEUSR, task->id, PLACE(orig_rax), number);
 }

@@ -1,0 +1,45 @@
+/* The table of the program's files, which files.c keeps and file-changes.c updates. */
+#pragma once
+
+#include <fcntl.h>
+
+#include "tracer/world.h"
+
+/* O_TMPFILE includes the bit of O_DIRECTORY. */
+#define CREATING_FLAGS (O_CREAT | (O_TMPFILE & ~O_DIRECTORY))
+
+struct file {
+  unsigned long device, inode;
+  /* The run of a program that the entry belongs to. Entries of earlier runs are free. */
+  int world;
+  /* The rest of the flags serve the second edition. This one says that the file has changed in this moment. */
+  char is_changed;
+  /* What this run of the program has done to the file. */
+  char is_created, is_deleted, has_set_mode, has_set_time;
+  long rank;
+  /* `agreed_ns` stands for the real time `real_ns`. In the second edition, it stands for all real times up to that one. */
+  long real_ns, agreed_ns;
+  struct file *next_changed;
+};
+
+/* files.c. Each returns null if the table has no room. */
+
+/* Finds the file, or adds it. */
+struct file *find_file(struct task *task, unsigned long device, unsigned long inode, int has_name);
+
+/* Also returns null if the program has not used the file. */
+struct file *find_known_file(struct task *task, unsigned long device, unsigned long inode);
+
+/* Gives the file a new number, and forgets any earlier file that had its inode. */
+struct file *add_file(struct task *task, unsigned long device, unsigned long inode);
+
+/* Gives the file the present time. */
+void note_change(struct file *file);
+
+/* file-changes.c */
+
+int is_file_change(struct task *task);
+
+enum verdict before_file_change(struct task *task);
+
+void after_file_change(struct task *task, long result);
