@@ -30,8 +30,8 @@ export const COST_LIMITS = {
   accounts: 4096
 }
 
-/** A time is sustained if this many executions in a row have measured at least as much. */
-const SUSTAINED_EXECUTIONS = 3
+/** A sustained time is taken from so many of the last executions. */
+const SUSTAINED_EXECUTIONS = { least: 3, most: 8 }
 const NEGLIGIBLE_MS = 0.01
 
 export type Pool = 'known' | 'new' | 'slow'
@@ -62,19 +62,17 @@ interface Caller {
 class Estimate {
   /** It rises immediately, and falls by at most three quarters with each execution. */
   ms = 0
-  #recent: number[] = []
-  #heldUntilMs = 0
-
   /** Unlike `ms`, this ignores a single slow request among quick ones. */
-  get sustainedMs(): number {
-    return this.#recent.length < SUSTAINED_EXECUTIONS ? 0 : Math.min(...this.#recent)
-  }
+  sustainedMs = 0
+  #recent: Spent[] = []
+  #heldUntilMs = 0
 
   record({ requests, ms, isLost }: Spent, nowMs: number): void {
     const floorMs = nowMs < this.#heldUntilMs ? this.ms : this.ms / 4
     this.ms = Math.max(ms / requests, floorMs)
     if (this.ms < NEGLIGIBLE_MS) this.ms = 0
-    this.#recent = [...this.#recent, ms / requests].slice(-SUSTAINED_EXECUTIONS)
+    this.#recent = [...this.#recent, { requests, ms }].slice(-SUSTAINED_EXECUTIONS.most)
+    if (this.#recent.length >= SUSTAINED_EXECUTIONS.least) this.sustainedMs = sustainedMsOf(this.#recent)
     if (!isLost) return
     const untilMs = Math.max(nowMs, this.#heldUntilMs) + COST_LIMITS.holdFactor * ms
     this.#heldUntilMs = Math.min(untilMs, nowMs + COST_LIMITS.holdMsMax)
@@ -169,6 +167,18 @@ export class CostBook {
     const pool = this.#callers.get(user)?.isKnown ? 'known' : 'new'
     return { pool, ms: msOf(this.#pools[pool]) }
   }
+}
+
+/**
+ * The higher of two times per request. The lowest of the last few executions notices soon that all requests have become
+ * slow. The mean without the slowest execution notices a mix of slow and quick requests.
+ */
+function sustainedMsOf(executions: readonly Spent[]): number {
+  const msOf = ({ ms, requests }: Spent): number => ms / requests
+  const lowestMs = Math.min(...executions.slice(-SUSTAINED_EXECUTIONS.least).map(msOf))
+  const kept = [...executions].sort((a, b) => msOf(a) - msOf(b)).slice(0, -1)
+  const meanMs = kept.reduce((sum, { ms }) => sum + ms, 0) / kept.reduce((sum, { requests }) => sum + requests, 0)
+  return Math.max(lowestMs, meanMs)
 }
 
 function addTo<Key>(totals: Map<Key, Spent>, key: Key, { requests, ms, isLost = false }: Spent): void {

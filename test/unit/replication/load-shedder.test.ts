@@ -49,6 +49,8 @@ it('counts a burst that came before its cost was known, for as long as that cost
   executed([100, 100, 100])
   expect(countAdmitted()).toBe(0)
   executed([0])
+  expect(countAdmitted()).toBe(0)
+  executed(Array(6).fill(0))
   expect(countAdmitted()).toBe(1000)
   executed([100, 100, 100])
   drain()

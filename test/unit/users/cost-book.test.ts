@@ -216,3 +216,24 @@ describe('the time of a proposal', () => {
     expect([pending.time.fits(), pending.time.fits(keyOf(1))]).toEqual([2, 2])
   })
 })
+
+describe('the time for which a request may be refused', () => {
+  function sustainedAfter(times: number[]): number {
+    const { pending, ran } = queue()
+    for (const [user, ms] of times.entries()) ran([user], ms)
+    return pending.costs.sustained(keyOf(times.length)).ms
+  }
+
+  it('ignores a single slow execution', () => {
+    expect(sustainedAfter([2000, 2000])).toBe(0)
+    expect(sustainedAfter([1, 1, 1, 2000])).toBeLessThanOrEqual(1)
+  })
+
+  it('rises with three slow executions in a row', () => {
+    expect(sustainedAfter([0, 0, 0, 0, 0, 400, 400, 400])).toBe(400)
+  })
+
+  it('does not vanish with a single quick one', () => {
+    expect(sustainedAfter([400, 400, 400, 400, 0])).toBe(300)
+  })
+})
