@@ -3,6 +3,7 @@ import { workOf } from '../../../src/model/retry.js'
 import { WIRE, wireOf } from '../../../src/model/wire.js'
 import type { Random } from '../random.js'
 import { BAD_KINDS } from './bad-profile.js'
+import { isMarked } from './load-profile.js'
 import type { MarkedConduct } from './marked-run.js'
 import type { Program } from './program.js'
 import type { Stage } from './stage.js'
@@ -11,7 +12,7 @@ import type { WholeNode } from './whole-node.js'
 /** The node's clock sees a request late, and looks only now and then. So an `edge` may take this much longer. */
 const EDGE_MS = 150
 
-/** Draws which requests are bad, what they take on each node, and whom the liars blame. */
+/** Draws which requests are bad, what requests take on each node, and whom the liars blame. */
 export class BadRequests {
   readonly #stage: Stage
   readonly #random: Random
@@ -43,14 +44,15 @@ export class BadRequests {
   }
 
   conductOf(node: WholeNode, seq: number): MarkedConduct | null {
-    if (this.#share === 0) return null
     const { checks, profile } = this.#stage
+    if (!isMarked(profile)) return null
     const { budgetMs = 0 } = profile
     return {
       program: this.#program,
       budgetMs,
       msOf: (text) => {
         if (text.startsWith('hang')) return Number.POSITIVE_INFINITY
+        if (text.startsWith('work')) return Number(text.split(' ')[1]) * (0.98 + 0.04 * this.#random.fraction())
         if (text.startsWith('edge')) return budgetMs + EDGE_MS * this.#random.fraction()
         return text.startsWith('slow') ? budgetMs * (0.6 + 0.2 * this.#random.fraction()) : 0
       },

@@ -3,6 +3,7 @@ import type { BatchInput } from '../../../src/consensus/request-batches.js'
 import type { Hash, RequestAnswer } from '../../../src/model/index.js'
 import { RecordedAnswers } from '../../../src/replication/execution/ledger-requests.js'
 import type { Outcome } from '../../../src/users/requests/types.js'
+import { isMarked } from './load-profile.js'
 import type { Stage } from './stage.js'
 import type { WholeNode } from './whole-node.js'
 
@@ -33,7 +34,7 @@ export class BatchOutcomes {
   }
 
   get #hasRetries(): boolean {
-    return Boolean(this.#stage.profile.badShare)
+    return isMarked(this.#stage.profile)
   }
 
   /** Says which outcome is overdue after the faults, or null. A retry must not lose those who wait. */

@@ -16,6 +16,7 @@ import { mayDropOutputs } from '../own-outputs.js'
 import { expectedQuorum } from '../profile.js'
 import { SignedHistory } from '../signed-history.js'
 import { ModelFiles, runContract, seqOfAnswer } from './contract.js'
+import { isMarked } from './load-profile.js'
 import { runMarkedContract } from './marked-contract.js'
 import type { WholeMark } from './marks.js'
 import type { WholeProfile } from './profile.js'
@@ -33,6 +34,10 @@ export type WholeViolationKind =
   | 'signed-input'
   | 'batch'
   | 'retry'
+  | 'honest-failure'
+  | 'backlog'
+  | 'discarded'
+  | 'throughput'
   | 'config'
   | 'program'
   | 'wire'
@@ -103,8 +108,9 @@ export class WholeChecks {
   voids = 0
   fails = 0
 
-  constructor(config: ConsensusConfig, { badShare, byzantine, n, quorum }: WholeProfile, marks: Set<WholeMark>) {
-    this.#isMarked = Boolean(badShare)
+  constructor(config: ConsensusConfig, profile: WholeProfile, marks: Set<WholeMark>) {
+    const { byzantine, n, quorum } = profile
+    this.#isMarked = isMarked(profile)
     this.retries = new RetryChecks((...broken) => this.fail(...broken), marks, byzantine <= n - quorum)
     this.#configs = [{ from: 1, config }]
   }

@@ -77,6 +77,17 @@ export class Faults {
   }
 
   crash(node: WholeNode, kind = this.#drawKind()): void {
+    this.#end(node, kind)
+    this.#startLater(node)
+  }
+
+  /** The node stays down for exactly this time. */
+  crashFor(node: WholeNode, downMs: number): void {
+    this.#end(node, this.#drawKind())
+    this.#startIn(node, downMs)
+  }
+
+  #end(node: WholeNode, kind: CrashKind): void {
     this.#stage.note(`${node.name}: ${kind}`)
     this.#stage.marks.add(kind === 'power' ? 'power cut' : 'killed')
     node.crash(kind)
@@ -87,7 +98,6 @@ export class Faults {
       this.#damageLedger(node)
     }
     this.#mayLose(node)
-    this.#startLater(node)
   }
 
   /** The node has sent a proposal or vote: it may forget it while the ledger is still open, and say something else. */
@@ -139,7 +149,11 @@ export class Faults {
 
   #startLater(node: WholeNode): void {
     const downMs = this.#stage.healed === null ? this.#stage.profile.downMs : AFTER_FAULTS_DOWN_MS
-    this.#stage.clock.schedule(this.#stage.random.fraction() * 2 * downMs, () => {
+    this.#startIn(node, this.#stage.random.fraction() * 2 * downMs)
+  }
+
+  #startIn(node: WholeNode, ms: number): void {
+    this.#stage.clock.schedule(ms, () => {
       if (this.#stage.healed === null || this.#stage.healed.includes(node)) node.start()
     })
   }

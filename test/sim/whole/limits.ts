@@ -15,6 +15,7 @@ interface Scale {
 
 /** Proposals of one validator for one seq that are looked at, and those that votes name. */
 const looked = ({ members, liars }: Scale): number => 3 * members + liars * (3 + 2 * members)
+const perUser = ({ users }: Scale): number => Math.max(users, MOST_OF_OTHERS)
 const perMember = ({ members }: Scale): number => members
 
 /** What may be in each collection that can hold more than a few things, from the limits that the sources promise. */
@@ -22,6 +23,7 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   'RoundVotes.precommit': perMember,
   'RoundVotes.prevote': perMember,
   'ForwardBook.known': 2048,
+  'BatchIntake.justTaken': ({ users }) => 1024 * users,
   'BatchIntake.waiting': ({ users }) => 1024 * users,
   // One for each of those batches.
   'LoadShedder.charges': ({ users }) => 1024 * users,
@@ -32,6 +34,9 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   'OwnMessages.votes': ({ round }) => 2 * round + 64,
   'ContentFinder.asked': (scale) => 32 * looked(scale),
   'ContentFinder.hints': ({ members }) => 32 * members,
+  'CostBook.callers': perUser,
+  // An address has two.
+  'CostBook.accounts': (scale) => 2 * perUser(scale),
   'Decision.dissenters': perMember,
   'Decision.voted': ({ round }) => 2 * round + 64,
   'Demotions.untilMs': perMember,
@@ -52,8 +57,11 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   // Hashes in a journal of 4 MiB, of records that take at least 150 bytes with the proposals that name them.
   'Journal.parts': 28_000,
   'LedgerResults.listeners': 65_536,
+  'LoadShedder.refused': perUser,
   'LocalResult.saved': 1024 + 64,
   'FastForward.late': 1024,
+  'OriginShares.loads': perUser,
+  'PendingInputs.deferred': perUser,
   'PendingInputs.entries': ({ users }) => 1024 * users,
   'PendingInputs.queues': ({ users }) => users,
   'RequestService.afterLedger': 65_536,
@@ -67,10 +75,12 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
   'ProposalPool.checked': (scale) => 2 * looked(scale),
   'ProposalPool.named': looked,
   'ProposalPool.seen': ({ members }) => 3 * members,
-  'PipeliningThrottle.last': 64,
-  'PipeliningThrottle.patient': 64,
+  'PipeliningThrottle.closedLoop': 64,
+  'PipeliningThrottle.authors': perUser,
   'ResultTally.counted': perMember,
   'ResultTally.counts': perMember,
+  // The contract has a file for each user, and a few others.
+  'SnapshotFiles.touched': ({ users }) => users + MOST_OF_OTHERS,
   'SignedInputs.unreported': 4096,
   'SignedInputs.waiting': ({ users }) => users,
   // What one ledger takes and carries.
@@ -89,12 +99,16 @@ const MOST: Record<string, number | ((scale: Scale) => number)> = {
 /** All others. */
 const MOST_OF_OTHERS = 32
 
-/** Says which collection of a node holds more than it may; null when none does. */
-export function findOverflow({ node }: WholeNode, profile: WholeProfile, members: number): string | null {
+/**
+ * Says which collection of a node holds more than it may; null when none does.
+ *
+ * @param loadKeys how many keys a scene of load has used so far
+ */
+export function findOverflow({ node }: WholeNode, profile: WholeProfile, members: number, loadKeys = 0): string | null {
   if (node === null) return null
   const { byzantine } = profile
   // One user of batches never connects.
-  const users = profile.users + Number(profile.batchEveryMs > 0)
+  const users = profile.users + Number(profile.batchEveryMs > 0) + loadKeys
   const scale: Scale = { members, liars: byzantine, users: users + byzantine, round: node.driver.round }
   const sizes = collectionSizes({ debugCollections: () => node })
   if (!('ConsensusDriver.queue' in sizes)) return 'its collections where the simulator cannot count them'

@@ -42,6 +42,8 @@ export const WHOLE_MARKS = [
   'bad input found alone',
   'group past its deadline',
   'request blamed by a liar',
+  'request refused for overload',
+  'halt while groups wait',
   'config changed by the contract',
   'output delivered',
   'output before its ledger',

@@ -3,10 +3,11 @@ import type { Random } from '../random.js'
 import type { BadProfile } from './bad-profile.js'
 import { type BatchProfile, NO_BATCHES } from './batch-profile.js'
 import type { LinkFaults } from './hub.js'
+import type { LoadProfile } from './load-profile.js'
 import { NO_ROLLOUT, type RolloutProfile } from './rollout-profile.js'
 
 /** What one seed draws. */
-export interface WholeProfile extends LinkFaults, RolloutProfile, BatchProfile, BadProfile {
+export interface WholeProfile extends LinkFaults, RolloutProfile, BatchProfile, BadProfile, LoadProfile {
   /** Another course of the same faults; 0 is the one of the seed. */
   turn: number
   n: number

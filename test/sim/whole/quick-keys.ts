@@ -22,7 +22,7 @@ const keyPairs = new Map<number, keys.KeyPair>()
 const signers = new WeakMap<keys.KeyPair, keys.Signer>()
 
 export function keyPairOf(seed: number): keys.KeyPair {
-  const pair = keyPairs.get(seed) ?? keys.createKeyPair(Buffer.alloc(32, seed))
+  const pair = keyPairs.get(seed) ?? keys.createKeyPair(Buffer.alloc(32, seed < 256 ? seed : `${seed} `))
   keyPairs.set(seed, pair)
   return pair
 }

@@ -13,7 +13,18 @@ export interface RolloutProfile {
 
 export const NO_ROLLOUT: RolloutProfile = { firstWire: WIRE.newest, updateEveryMs: 1000, deployEveryMs: 0 }
 
-const STREAMS = ['profile', 'updates', 'deploys', 'batch profile', 'batches', 'bad profile', 'bad requests'] as const
+const STREAMS = [
+  'profile',
+  'updates',
+  'deploys',
+  'batch profile',
+  'batches',
+  'bad profile',
+  'bad requests',
+  'load profile',
+  'load network',
+  'load'
+] as const
 
 /** Each stream has a generator of its own, so that it changes nothing else that a seed draws. */
 export function rolloutRandom(seed: number, stream: (typeof STREAMS)[number]): Random {

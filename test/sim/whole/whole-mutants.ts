@@ -3,6 +3,7 @@ import { Random } from '../random.js'
 import { BATCH_MUTANTS } from './batch-mutants.js'
 import { NO_BATCHES } from './batch-profile.js'
 import { DISK_MUTANTS } from './disk-mutants.js'
+import { LOAD_MUTANTS } from './load-mutants.js'
 import type { WholeMutant } from './mutant-profiles.js'
 import { OUTPUT_MUTANTS } from './output-mutants.js'
 import { PEER_MUTANTS } from './peer-mutants.js'
@@ -24,7 +25,8 @@ export const WHOLE_MUTANTS: WholeMutant[] = [
   ...ROLLOUT_MUTANTS,
   ...RESIDENT_MUTANTS,
   ...BATCH_MUTANTS,
-  ...RETRY_MUTANTS
+  ...RETRY_MUTANTS,
+  ...LOAD_MUTANTS
 ].map((mutant) => ({
   ...mutant,
   override: { ownOutputsRate: 0, isResident: false, ...NO_ROLLOUT, ...NO_BATCHES, ...mutant.override }

@@ -22,6 +22,8 @@ import { Hub } from './hub.js'
 import { releaseJoinedSignals } from './joined-signals.js'
 import { Liar } from './liar.js'
 import { findOverflow } from './limits.js'
+import { drawLoad, drawLoadProfile, LOAD_MAX_MS } from './load-profile.js'
+import { LoadScenes } from './load-scenes.js'
 import type { WholeMark } from './marks.js'
 import { Operators } from './operators.js'
 import { drawWholeProfile, fitWhole, type WholeProfile } from './profile.js'
@@ -103,6 +105,7 @@ class WholeWorld implements Stage {
   readonly #conducts: Conducts
   readonly #crowd: Crowd
   readonly #batches: BatchUsers
+  readonly #load: LoadScenes | undefined
   readonly #audit: Audit
   readonly #operators: Operators
   readonly #updates: Updates
@@ -123,12 +126,14 @@ class WholeWorld implements Stage {
       ...drawRollout(seed),
       ...drawBatches(seed),
       ...drawBadProfile(seed, override),
+      ...drawLoadProfile(seed, override),
       ...others
     }
     this.random = this.profile.turn > 0 ? new Random(seed + this.profile.turn * 2 ** 32) : drawn
     const random = this.random
     const { n, quorum, byzantine, observers, threshold, roundtimeMs, minRoundtimeMs, history, inputEveryMs } =
       this.profile
+    const load = this.profile.load && drawLoad(seed, this.profile.load)
     this.#program = program
     useRealSignatures(this.profile.realSignatures)
     program.useSmallLimits(this.profile.hasSmallLimits && !this.profile.realSignatures)
@@ -146,6 +151,8 @@ class WholeWorld implements Stage {
       ledgerOutputBytes: 100_000,
       nplBytes: 1000,
       execTimeoutMs: 10_000,
+      // Under load, time must be what limits a ledger, and the limit of an execution is a real network's.
+      ...(load && { ledgerInputBytes: 1_000_000, execTimeoutMs: 30_000 }),
       ...(this.profile.firstWire >= WIRE.upgrades && { wireVersion: this.profile.firstWire }),
       // Early answers bear only as many liars as may be down.
       ...(byzantine > n - quorum && this.profile.firstWire >= WIRE.strictAnswers && { strictAnswers: 1 }),
@@ -198,6 +205,7 @@ class WholeWorld implements Stage {
     this.#conducts = new Conducts(this, seed, this.#faults, this.#operators.patches)
     this.#crowd = new Crowd(this, users)
     this.#batches = new BatchUsers(this, rolloutRandom(seed, 'batches'), users)
+    this.#load = load && new LoadScenes(this, rolloutRandom(seed, 'load'), load, this.#faults)
     this.#audit = new Audit(this, clean)
     if (n === 1) this.marks.add('one validator')
   }
@@ -279,11 +287,14 @@ class WholeWorld implements Stage {
     this.#faults.plan()
     this.#crowd.begin()
     this.#batches.begin()
+    this.#load?.begin()
     this.#operators.begin()
     this.#updates.begin()
     this.#deploys.begin()
     this.every(COUNT_EVERY_MS, () => this.#countAll())
-    await this.#runUntil(faultMs, () => this.checks.newest >= faultLedgers)
+    await this.#runUntil(faultMs, () => this.checks.newest >= faultLedgers || this.#load?.isOver === true)
+    if (this.#load?.isOver === false && this.profile.faultMs >= LOAD_MAX_MS)
+      this.checks.fail('no-progress', 'the scene of load has not reached its end')
     const healingMs = this.#mustGoOn ? await this.#heal() : null
     if (this.checks.violation === null && this.#mustGoOn) {
       this.#audit.begin()
@@ -354,7 +365,7 @@ class WholeWorld implements Stage {
   #countAll(): void {
     for (const of of this.nodes) {
       if (!of.isUp || this.isLiar(of)) continue
-      const overflow = findOverflow(of, this.profile, this.nodes.length)
+      const overflow = findOverflow(of, this.profile, this.nodes.length, this.#load?.keys)
       if (overflow !== null) this.checks.fail('limit', `${of.name} keeps ${overflow}`)
     }
   }

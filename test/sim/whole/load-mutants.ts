@@ -1,0 +1,65 @@
+import type { Replacement } from '../replacements.js'
+import type { WholeMutant } from './mutant-profiles.js'
+
+const MARKS = 'contract/run/marks.ts'
+const LAST_CHECK = '    if (!isRunning || this.#execution.isUntimed || this.#requestMs < this.#budgetMs) return null'
+
+/** Release 0.4 ended an execution as `full` once its requests had taken two budgets together. */
+const TWO_BUDGETS: Replacement[] = [
+  {
+    file: MARKS,
+    from: LAST_CHECK,
+    to: `if (!isSame && mark.kind === KINDS.request && !this.#execution.isUntimed && this.#totalMs >= 2 * this.#budgetMs) {
+      this.isFull = true
+      return 'the requests took longer than two budgets together'
+    }\n${LAST_CHECK}`
+  },
+  { file: MARKS, from: "return failure === 'limit' && isLate ? 'full'", to: "return this.isFull ? 'full'" }
+]
+const NO_CAP: Replacement = {
+  file: 'users/ledger-time.ts',
+  from: 'if (this.#costs.isEmpty && room.any === Number.POSITIVE_INFINITY) return',
+  to: 'return'
+}
+const NO_SHEDDING: Replacement = {
+  file: 'replication/inputs/load-shedder.ts',
+  from: 'const hasRoom = leftMs >= 1',
+  to: 'const hasRoom = true'
+}
+
+/** Faults that let honest load do harm. */
+export const LOAD_MUTANTS: WholeMutant[] = [
+  {
+    name: 'load: ledgers take all that waits, and end at two budgets, as in release 0.4',
+    replacements: [...TWO_BUDGETS, NO_CAP, NO_SHEDDING],
+    expected: ['backlog'],
+    override: {
+      n: 4,
+      load: { scene: 'burst', entrance: 'validators', requestMs: 200, utilization: 0.75, burstMs: 8000 }
+    }
+  },
+  {
+    name: 'load: an overload is queued',
+    replacements: [NO_SHEDDING],
+    expected: ['backlog'],
+    override: { n: 4, load: { scene: 'overload', requestMs: 500 } }
+  },
+  {
+    name: 'load: the quickest of three executions decides what is refused',
+    replacements: [
+      {
+        file: 'users/cost-book.ts',
+        from: 'Math.max(lowestMs, meanMs)',
+        to: 'lowestMs'
+      }
+    ],
+    expected: ['backlog'],
+    override: { n: 4, load: { scene: 'overload', entrance: 'validators', requestMs: 200, spread: 0.9, keys: 4096 } }
+  },
+  {
+    name: 'load: a halt uses up the deadline of a group',
+    replacements: [{ file: 'consensus/retries.ts', from: 'wire < WIRE.patientGroups ? 1 : PATIENCE_FACTOR', to: '1' }],
+    expected: ['honest-failure'],
+    override: { n: 4, load: { scene: 'halt', entrance: 'validator', haltMs: 70_000 } }
+  }
+]

@@ -1,0 +1,40 @@
+// Slow: it runs whole nodes, and compiles them again for each mutant.
+import { describe, expect, test } from 'vitest'
+import { importBundled } from '../bundle.js'
+import type { WholeMark } from './marks.js'
+import type { WholeProfile } from './profile.js'
+
+const { huntWhole, loadProgram, simulateWhole, WHOLE_MUTANTS } =
+  await importBundled<typeof import('./index.js')>('test/sim/whole/index.ts')
+
+const mutantOf = (start: string) => WHOLE_MUTANTS.find(({ name }) => name.startsWith(`load: ${start}`))!
+const COLLAPSE = mutantOf('ledgers take all that waits')
+const IMPATIENCE = mutantOf('a halt uses up the deadline')
+
+const RUNS: [string, Partial<WholeProfile>, WholeMark[]][] = [
+  ['a burst at four validators', COLLAPSE.override!, []],
+  [
+    'an overload at seven validators',
+    { n: 7, load: { scene: 'overload', entrance: 'validators', requestMs: 500 } },
+    ['request refused for overload']
+  ],
+  [
+    'an overload at an observer',
+    { n: 4, load: { scene: 'overload', entrance: 'observer', requestMs: 500 } },
+    ['request refused for overload', 'input forwarded by an observer']
+  ],
+  ['a halt while bad requests are isolated', IMPATIENCE.override!, ['halt while groups wait', 'request stopped']]
+]
+
+describe('whole nodes under honest load', { timeout: 300_000 }, () => {
+  test.each(RUNS)('fail no honest request and drain the backlog after %s', async (_, override, marks) => {
+    const outcome = await simulateWhole(await loadProgram(), 1, { override })
+    expect(outcome.violation, `seed 1 with ${JSON.stringify(override)}`).toBeNull()
+    expect([...outcome.marks]).toEqual(expect.arrayContaining(marks))
+  })
+
+  // The others run with npm run mutants.
+  test.each([COLLAPSE, IMPATIENCE])('find the fault $name', async (mutant) => {
+    expect(await huntWhole(mutant, 3)).not.toBeNull()
+  })
+})
