@@ -17,6 +17,7 @@ const USAGE = `usage: npm run histories -- [options]
                    ${HISTORY_FAULTS.join(' ')}
   --users N        (default: 6)
   --pause MS       the mean pause between a user's steps; 500 is a modest load (default: 100)
+  --overload       the users offer more slow requests than the network can run
   --copy DIR       test this built checkout: its nodes, libraries and client
   --packages DIR   a folder node_modules with better-sqlite3, for the variants node-db
   --verbose        print each fault`
@@ -30,6 +31,7 @@ const { values } = parseOptions(USAGE, {
     kinds: { type: 'string' },
     users: { type: 'string', default: '6' },
     pause: { type: 'string', default: '100' },
+    overload: { type: 'boolean', default: false },
     copy: { type: 'string' },
     packages: { type: 'string' },
     verbose: { type: 'boolean', default: false }
@@ -56,6 +58,7 @@ const settings = {
   seconds: readCount(values.seconds, 'seconds'),
   users: readCount(values.users, 'users', 1),
   pauseMs: readCount(values.pause, 'pause'),
+  hasOverload: values.overload,
   build: values.copy === undefined ? OWN_BUILD : await loadBuild(values.copy).catch(({ message }) => refuse(message)),
   packages: values.packages,
   override: kinds === undefined ? {} : { kinds },
@@ -67,6 +70,7 @@ const endMs = beginMs + readCount(values.minutes, 'minutes') * 60_000
 const variants = chooseVariants()
 const sameOptions = (['seconds', 'kinds', 'users', 'pause', 'copy', 'packages'] as const)
   .flatMap((name) => (values[name] === undefined ? [] : [`--${name} ${values[name]}`]))
+  .concat(values.overload ? '--overload' : [])
   .join(' ')
 
 const totals = new Totals()

@@ -44,6 +44,8 @@ export interface Manifest {
   threshold: number
   quorum: number
   roundtimeMs: number
+  /** No seed draws it. */
+  execTimeoutMs?: number
   contract: 'book' | 'echo'
   sandbox: 'off' | 'auto'
   transport: 'ws' | 'tcp'

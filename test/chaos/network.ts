@@ -104,6 +104,7 @@ export class ChaosNetwork {
           peers: ports.flatMap((other, at) => (at === index ? [] : [address(other.proxy)])),
           roundtime: manifest.roundtimeMs,
           threshold: manifest.threshold,
+          ...(manifest.execTimeoutMs !== undefined && { exectimeout: manifest.execTimeoutMs }),
           sandbox: manifest.sandbox,
           pubmaxcpm: 0,
           ...(project !== undefined && { wireversion: build.wireVersion, reads: 'on', ...contract.keys })

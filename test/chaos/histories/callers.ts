@@ -2,17 +2,20 @@
 import { randomUUID } from 'node:crypto'
 import type { WebSocket } from 'ws'
 import type { HotPocketClient, HotPocketClientError } from '../../../src/client/node.js'
+import { STOP_REASONS } from '../../../src/model/stop.js'
 import type { NodeProcess } from '../../helpers/node-process.js'
 import type { Random } from '../../sim/random.js'
 import type { Build } from '../build.js'
 import type { Call, Outcome } from './history.js'
 
-export type Reply = Pick<Call, 'outcome' | 'session' | 'node'>
+export type Reply = Pick<Call, 'outcome' | 'session' | 'node' | 'volley'>
 
 export interface Caller {
   readonly name: string
   /** Whether a request may be sent again, and must still run only once. */
   readonly mayRepeat: boolean
+  /** Names the present connection, if the requests that are sent over it must run in their order. */
+  connection(): string | undefined
   /** Returns a function that sends the request, each time that it is called. */
   prepare(message: string, random: Random): () => Promise<Reply>
   read(message: string): Promise<Reply>
@@ -41,6 +44,18 @@ const KIND_OF_CODE: Record<string, Outcome['kind']> = {
   bad_answer: 'answered'
 }
 
+/** Clients and nodes of earlier wire versions know no `notRunFrom`. */
+const NOT_RUN_WIRE = 8
+/** The texts of outcomes that show an overload, beside HTTP's `busy`. */
+const NOT_RUN = 'no_effect, not run'
+const EXPIRED_WHILE_BUSY = 'no_effect, busy'
+
+function textOf({ code, message, retryAfterMs }: HotPocketClientError): string {
+  if (code === 'contract_error') return message
+  if (code !== 'no_effect' || retryAfterMs === undefined) return code
+  return message === STOP_REASONS.full ? NOT_RUN : EXPIRED_WHILE_BUSY
+}
+
 /** A user of the JavaScript client. One client is one session. */
 export class LibraryCaller implements Caller {
   readonly mayRepeat = false
@@ -48,13 +63,16 @@ export class LibraryCaller implements Caller {
   private constructor(
     readonly name: string,
     private readonly client: HotPocketClient,
-    private readonly cut: () => void
+    private readonly cut: () => void,
+    readonly connection: () => string,
+    private readonly build: Build
   ) {}
 
   /** @param network the network's id, if the client is to verify receipts */
   static async connect(name: string, build: Build, urls: string[], random: Random, network?: string): Promise<Caller> {
     const open = build.client.wsOpener()
     let socket: WebSocket | undefined
+    let connections = 0
     const client = await build.client.HotPocketClient.connect(random.shuffle(urls), {
       network,
       patienceMs: random.pick([2000, 10_000]),
@@ -63,11 +81,18 @@ export class LibraryCaller implements Caller {
       openWebSocket: (url) => {
         const opened = open(url)
         socket = opened as unknown as WebSocket
+        connections++
         return opened
       }
     })
     client.on('error', () => {})
-    return new LibraryCaller(name, client, () => socket?.terminate())
+    return new LibraryCaller(
+      name,
+      client,
+      () => socket?.terminate(),
+      () => String(connections),
+      build
+    )
   }
 
   prepare(message: string, random: Random): () => Promise<Reply> {
@@ -95,9 +120,11 @@ export class LibraryCaller implements Caller {
       return { outcome: { kind: 'answered', text: String(await answer) }, session: this.name }
     } catch (error) {
       if ((error as Error).name !== 'HotPocketClientError') throw error
-      const { code, message } = error as HotPocketClientError
-      const outcome = { kind: KIND_OF_CODE[code] ?? 'unknown', text: code === 'contract_error' ? message : code }
-      return { outcome, session: this.name }
+      const text = textOf(error as HotPocketClientError)
+      if (text === STOP_REASONS.full && this.build.wireVersion < NOT_RUN_WIRE)
+        return { outcome: { kind: 'no effect', text: NOT_RUN }, session: this.name }
+      const kind = KIND_OF_CODE[(error as HotPocketClientError).code] ?? 'unknown'
+      return { outcome: { kind, text }, session: this.name }
     }
   }
 }
@@ -159,6 +186,8 @@ export class HttpCaller implements Caller {
   move(random: Random): void {
     this.#node = random.pick(this.nodes)
   }
+
+  connection(): undefined {}
 
   async close(): Promise<void> {}
 

@@ -35,6 +35,7 @@ export function speaking(dialect: Dialect, caller: Caller): Caller {
   return {
     name: caller.name,
     mayRepeat: caller.mayRepeat,
+    connection: () => caller.connection(),
     prepare(message, random) {
       const send = caller.prepare(dialect.spell(message, false), random)
       return () => send().then(understand)

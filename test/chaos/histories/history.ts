@@ -27,6 +27,8 @@ export interface Call {
   session?: string | undefined
   /** The process of the node that was asked, if it is known. A read must include each request that it has answered. */
   node?: string | undefined
+  /** Names the calls that one client has made at once, and has ended without a change of its connection. */
+  volley?: string | undefined
 }
 
 /** What one node holds after all calls have ended and the network has healed. */

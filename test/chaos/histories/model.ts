@@ -14,6 +14,7 @@ export type Rule =
   | 'forbidden effect'
   | 'wrong answer'
   | 'real time'
+  | 'client order'
   | 'stale read'
   | 'final state'
 
@@ -28,6 +29,7 @@ export function checkHistory(history: History): Finding[] {
   model.checkEffects()
   model.checkAnswers()
   model.checkRealTime()
+  model.checkVolleys()
   model.checkReads()
   model.checkFinals()
   return model.findings
@@ -51,14 +53,17 @@ function groupBy(calls: Call[], keyOf: (call: Call) => string | undefined): Map<
   return groups
 }
 
-/** On a starved machine the nodes may stop any request. Like every refusal, it must then have no effect. */
-const STOPPED = /^(the request (took longer than its budget|crashed the program|broke a limit)|not run, because)/
+/**
+ * On a starved machine the nodes may stop any request. Like every refusal, it must then have no effect. A request that
+ * was not run for lack of time is not among these: it must end as `no effect`, and never look like a refusal.
+ */
+const STOPPED = /^the request (took longer than its budget|crashed the program|broke a limit)/
 
 const hasReply = ({ outcome }: Call): boolean =>
   outcome.kind === 'answered' || (outcome.kind === 'refused' && !STOPPED.test(outcome.text))
 
 const mayStay = ({ isRead, command }: Call): boolean =>
-  !isRead && command.verb === 'write' && command.ending === 'answer'
+  !isRead && command.verb === 'write' && ENDINGS[command.ending].reply === 'answer'
 
 /** The library refuses a read of a database that no ledger has made yet. That is true only of position 0. */
 const isBeforeMigration = ({ isRead, outcome }: Call): boolean =>
@@ -176,6 +181,18 @@ class Model {
       return call.isRead ? [] : [{ call, position }]
     })
     this.#checkFollows('real time', this.history.calls, requests)
+  }
+
+  /** A volley runs in the order of its calls, even if the client has had to send some of them again. */
+  checkVolleys(): void {
+    for (const calls of groupBy(this.history.calls, ({ volley }) => volley).values()) {
+      const replied = calls.filter(hasReply).sort((a, b) => a.startMs - b.startMs)
+      for (const [index, call] of replied.entries()) {
+        const earlier = replied[index - 1]
+        if (earlier !== undefined && (positionBefore(call) ?? Infinity) < (positionAfter(earlier) ?? 0))
+          this.#find('client order', `${show(call)}, ran before ${show(earlier)}`)
+      }
+    }
   }
 
   /** A read may be behind other users' requests, but not behind its own session or its node's answers. */

@@ -14,7 +14,7 @@ import { createHash } from 'node:crypto'
 export const CELLS = 4096
 
 /**
- * What a write does after it has made its changes. Only `answer` lets them stay. A new ending needs a row here, and a
+ * What a write does after it has made its changes. They stay only if its reply is `answer`. A new ending needs a row here, and a
  * line in each contract.
  *
  * `weight` says how often users choose it. `reply` is the one reply that the contract may give: the register's answer,
@@ -22,6 +22,8 @@ export const CELLS = 4096
  */
 export const ENDINGS = {
   answer: { weight: 70, reply: 'answer' },
+  /** The request sleeps for 300 ms, and then answers. Users choose it only in a run with overload. */
+  slow: { weight: 0, reply: 'answer' },
   refuse: { weight: 20, reply: 'refusal' },
   throw: { weight: 9, reply: 'failure' },
   /** The program exits. The nodes stop the request, or fail its ledger. */

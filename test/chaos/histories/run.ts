@@ -15,7 +15,7 @@ import { askFinals } from './finals.js'
 import type { History } from './history.js'
 import { checkHistory, type Finding } from './model.js'
 import { type Variant, writeRegister } from './variants.js'
-import { Workload } from './workload.js'
+import { OVERLOAD, Workload } from './workload.js'
 
 /** The small disks have no room for large requests, and a node of another version serves no users of this network. */
 export const HISTORY_FAULTS = FAULT_KINDS.filter((kind) => kind !== 'disk-full' && kind !== 'version')
@@ -33,6 +33,8 @@ export interface HistoryOptions {
   users: number
   /** The mean pause between a user's steps. */
   pauseMs: number
+  /** The users offer more slow requests than the network can run. */
+  hasOverload?: boolean
   /** The first fault of each round. With a script, `seconds` does not count. */
   script?: FaultKind[]
   override?: Partial<Manifest>
@@ -64,6 +66,7 @@ export async function runHistory(options: HistoryOptions): Promise<HistoryOutcom
       ...{ validators: 4, threshold: 67, hasWildClocks: false, smallDisks: [], kinds: HISTORY_FAULTS },
       // A program gets the agreed clock and bytes only in a sandbox.
       ...(variant.store === 'server' && { sandbox: 'auto' as const }),
+      ...(options.hasOverload && { execTimeoutMs: OVERLOAD.execTimeoutMs }),
       ...{ freezeMaxMs: 15_000, ...options.override }
     })
     const network = await ChaosNetwork.create(manifest, project, build)
@@ -131,7 +134,8 @@ class HistoryRun {
     await watch.untilInStep(1, PATIENCE_MS)
     const dialect: Dialect = options.variant.store === 'server' ? WEB : PLAIN
     const callers: Caller[] = []
-    const workload = new Workload(callers, options.seed, options.pauseMs, () => performance.now() - this.#startMs)
+    const now = (): number => performance.now() - this.#startMs
+    const workload = new Workload(callers, options.seed, options.pauseMs, now, options.hasOverload)
     this.history.calls = workload.calls
     try {
       for (let index = 0; index < options.users; index++) callers.push(speaking(dialect, await this.#connect(index)))
@@ -171,6 +175,7 @@ class HistoryRun {
     const { network, watch } = this
     const { script, seconds } = this.options
     await this.#untilServed()
+    if (this.options.hasOverload) await this.#untilBusy()
     const endMs = performance.now() + seconds * 1000
     for (let round = 0; script === undefined ? performance.now() < endMs : round < script.length; round++) {
       const { faults } = drawRound(network.manifest, round, script?.[round])
@@ -199,6 +204,12 @@ class HistoryRun {
       return Math.min(reads, answered.length - reads) >= wanted
     }
     return this.watch.until(`answers to ${wanted} requests and reads`, isServed, PATIENCE_MS)
+  }
+
+  /** A run in which no node has refused a request would say nothing about overload. */
+  #untilBusy(): Promise<void> {
+    const isBusy = () => this.history.calls.some(({ isRead, outcome }) => !isRead && outcome.text === 'busy')
+    return this.watch.until('a request that is refused as busy', isBusy, PATIENCE_MS)
   }
 
   /** Under load, a starved node may stay a little behind for good. That suits the users' reads, so it counts as healed. */

@@ -9,6 +9,11 @@ const LANES = [{ requests: 1 }, { requests: 1 }, { requests: 0 }]
 /** `pubmaxsize` where hp.cfg does not set it. */
 const MESSAGE_BYTES = 1024 * 1024
 const REPEATS = 3
+/**
+ * In a run with overload, users make many slow requests at once. The first volley meets a node that expects no cost, so
+ * it goes into one batch, which takes longer than the limit of an execution.
+ */
+export const OVERLOAD = { execTimeoutMs: 6000, volley: { first: 30, most: 24 }, volleyWeight: 100 }
 /** Every call has a timeout far below this, so only a client that hangs reaches it. */
 const HUNG_MS = 600_000
 
@@ -67,7 +72,8 @@ export class Workload {
     private readonly callers: Caller[],
     private readonly seed: number,
     private readonly pauseMs: number,
-    private readonly now: () => number
+    private readonly now: () => number,
+    private readonly hasOverload = false
   ) {}
 
   /** The users work while `work` runs. All their calls have ended afterwards. */
@@ -88,16 +94,23 @@ export class Workload {
   }
 
   async #lane(caller: Caller, name: string, requests: number, seeds: Random): Promise<void> {
+    if (this.hasOverload && name === `${this.callers[0]?.name}.0`)
+      await this.#volley(caller, `${name}.first`, OVERLOAD.volley.first, new Random(seeds.between(0, 2 ** 31)))
     for (let step = 0; !this.#isOver; step++) {
       // Each step has its own generator, so that its outcome does not change the later steps.
       const random = new Random(seeds.between(0, 2 ** 31))
       const id = `${name}.${step}`
+      const volleys = this.hasOverload ? OVERLOAD.volleyWeight * requests : 0
+      // Volleys grow, so that the nodes have measured slow requests before they get too many.
+      const most = Math.min(OVERLOAD.volley.most, 1 + 3 * step)
       await weighted(random, [
+        [volleys, () => this.#volley(caller, id, random.between(Math.ceil(most / 2), most), random)],
         [55 * requests, () => this.#request(caller, drawWrite(random, id), random)],
         [8 * requests, () => this.#request(caller, drawLook(random, id), random)],
         [25, () => this.#read(caller, drawLook(random, id))],
         [1, () => this.#read(caller, { ...drawWrite(random, id), ending: 'answer', padding: 0 })],
-        [5, async () => this.#move(caller, random)]
+        // A volley takes seconds, and its order counts only if its connection lasts.
+        [this.hasOverload ? 0.2 : 5, async () => this.#move(caller, random)]
       ])()
       // Half of the steps follow at once, as they do in a program.
       if (random.chance(0.5)) await delay(random.between(0, 4 * this.pauseMs))
@@ -109,8 +122,24 @@ export class Workload {
     caller.move(random)
   }
 
-  async #request(caller: Caller, command: Command, random: Random): Promise<void> {
-    const send = caller.prepare(messageOf(command), random)
+  /** The requests get equal generators. They thus have one timeout and one life, without which they would share no batch. */
+  async #volley(caller: Caller, id: string, count: number, random: Random): Promise<void> {
+    const seed = random.between(0, 2 ** 31)
+    const requests = Array.from({ length: count }, (_, index) => {
+      const write: Write = { ...drawWrite(random, `${id}.${index}`), count: 1, ending: 'slow', padding: 0 }
+      return this.#request(caller, write, new Random(seed), id)
+    })
+    await Promise.all(requests)
+  }
+
+  async #request(caller: Caller, command: Command, random: Random, volley?: string): Promise<void> {
+    const prepared = caller.prepare(messageOf(command), random)
+    const send = async (): Promise<Reply> => {
+      const connection = caller.connection()
+      const reply = await prepared()
+      // A client that loses its connection may miss a refusal, so a later request may overtake (protocols/requests.md).
+      return connection !== undefined && connection === caller.connection() ? { ...reply, volley } : reply
+    }
     for (let sent = 1; ; sent++) {
       const { kind } = (await this.#note(caller, false, command, send)).outcome
       // Users repeat what is in doubt. Now and then they repeat what is certain, as after an answer that was lost.

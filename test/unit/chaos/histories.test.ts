@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { STOP_REASONS } from '../../../src/model/stop.js'
 import type { Call, History, Outcome } from '../../chaos/histories/history.js'
 import { checkHistory, type Rule } from '../../chaos/histories/model.js'
 import { CELLS, type Command, type Ending, type Look, Register, type Write } from '../../chaos/histories/register.js'
@@ -78,6 +79,13 @@ describe('the model accepts', () => {
     expect(broken(calls, [a])).toEqual([])
   })
 
+  it('a volley of slow requests, of which one is not run and one is repeated after `busy`', () => {
+    const [x, y, z] = [write('x', 'slow'), write('y', 'slow'), write('z', 'slow')]
+    const volley = { volley: 'v' }
+    const calls = [request(x, [0, 9], [], volley), request(y, [1, 9], 'no effect', volley)]
+    expect(broken([...calls, request(z, [2, 3], 'not taken'), request(z, [4, 9], [x])], [x, z])).toEqual([])
+  })
+
   it('a node that was asked before a request of unknown outcome arrived', () => {
     const history = historyOf([request(a, [0, 1], []), request(b, [2, 3], 'unknown')], [a, b])
     expect(rulesOf({ ...history, finals: [finalOf('node 0', [a])] })).toEqual([])
@@ -149,6 +157,16 @@ describe('the model rejects', () => {
     expect(broken([request(a, [0, 1], [b]), request(b, [2, 3], [])], [b, a])).toEqual(['real time'])
     expect(broken([request(a, [0, 1], [b]), request(b, [2, 3], 'unknown')], [b, a])).toEqual(['real time'])
     expect(broken([request(a, [0, 1], []), request(look('l'), [2, 3], [])], [a])).toEqual(['real time'])
+  })
+
+  it('a request that overtakes an earlier one of its volley', () => {
+    const volley = { volley: 'v' }
+    expect(broken([request(a, [0, 9], [b], volley), request(b, [1, 9], [], volley)], [b, a])).toEqual(['client order'])
+  })
+
+  it("a request that was not run, and looks like the contract's refusal", () => {
+    const outcome: Outcome = { kind: 'refused', text: STOP_REASONS.full }
+    expect(broken([request(a, [0, 1], [], { outcome })], [])).toEqual(['wrong answer'])
   })
 
   it('a read that sees a write before it is sent', () => {
