@@ -18,7 +18,9 @@ import { startNetwork } from './network.js'
 const USAGE = 'usage: npm run bench attack -- --on requests [--seconds 30] [--budget 2000] [--only REGEXP]'
 const ATTACKER = '127.0.0.66'
 const HONEST_EVERY_MS = 200
-const SCENES = ['none', 'hang', 'loop', 'crash', 'random']
+const VALIDATORS = 4
+/** The first word is the bad request. The attacker sends to the first validator, unless the name says otherwise. */
+const SCENES = ['none', 'hang', 'loop', 'crash', 'random', 'hang at an observer']
 
 const { values } = parseOptions(USAGE, {
   allowPositionals: true,
@@ -55,12 +57,15 @@ async function timeRequest(url: string): Promise<number | null> {
 
 /** Each scene has a network of its own, because the attacker's requests still wait at its end. */
 async function play(scene: string, project: string): Promise<string[]> {
-  const network = await startNetwork(4, { wireversion: WIRE.newest, pubmaxcpm: 0 }, project)
+  const observers = scene.endsWith('observer') ? 1 : 0
+  const settings = { wireversion: WIRE.newest, pubmaxcpm: 0 }
+  const network = await startNetwork(VALIDATORS + observers, settings, project, observers)
+  const entrance = network.urls[observers > 0 ? VALIDATORS : 0] as string
   const attackers: RawUser[] = []
   const attack = async (): Promise<void> => {
-    const user = await RawUser.join(network.urls[0] as string, undefined, ATTACKER)
+    const user = await RawUser.join(entrance, undefined, ATTACKER)
     attackers.push(user)
-    user.send(`${scene}\n`)
+    user.send(`${scene.split(' ')[0]}\n`)
   }
   try {
     for (const url of network.urls) await timeRequest(url)
@@ -68,7 +73,7 @@ async function play(scene: string, project: string): Promise<string[]> {
     for (let step = 0; step * HONEST_EVERY_MS < 1000 * seconds; step++) {
       const pause = delay(HONEST_EVERY_MS)
       if (scene !== 'none' && (step * HONEST_EVERY_MS) % 1000 === 0) await attack()
-      requests.push(timeRequest(network.urls[step % 4] as string))
+      requests.push(timeRequest(network.urls[step % network.urls.length] as string))
       await pause
     }
     const times = (await Promise.all(requests)).filter((ms) => ms !== null).sort((a, b) => a - b)

@@ -36,18 +36,24 @@ async function copyWriter(dir: string): Promise<string> {
  * A network of real processes on loopback; `settings` go into every hp.cfg.
  *
  * @param contractName `echo` or `writer`, which are echoes in C, or the path of a program
+ * @param observers how many of the nodes, counted from the last, are no validators
  */
 export async function startNetwork(
   count: number,
   settings: Record<string, unknown> | ((index: number) => object) = {},
-  contractName = 'echo'
+  contractName = 'echo',
+  observers = 0
 ): Promise<BenchNetwork> {
   const dir = await mkdtemp(join(tmpdir(), 'hp-p2p-bench-'))
   const contract = contractName === 'writer' ? await copyWriter(dir) : contractName
   const network = await openNetwork({ dir: join(dir, 'network'), nodes: count, contract, basePort: undefined })
+  const configs = await Promise.all(
+    network.nodeDirs.map(async (at) => parseConfigText((await readConfigText(at)).text))
+  )
+  const unl = configs.slice(0, count - observers).map(({ pubkey }) => pubkey)
   for (const [index, nodeDir] of network.nodeDirs.entries()) {
     const own = typeof settings === 'function' ? settings(index) : settings
-    await writeConfig(nodeDir, { ...parseConfigText((await readConfigText(nodeDir)).text), ...own })
+    await writeConfig(nodeDir, { ...configs[index], ...(observers > 0 && { unl }), ...own })
   }
   const nodes = network.nodeDirs.map((nodeDir) => new NodeProcess(nodeDir))
   const stop = async (): Promise<void> => {

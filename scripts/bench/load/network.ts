@@ -1,0 +1,76 @@
+import { copyFile, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { openNetwork } from '../../../dist/cli/devnet/network.js'
+import { parseConfigText, readConfigText, writeConfig } from '../../../dist/config/index.js'
+import { HOST, userUrls } from '../../../src/cli/devnet/ports.js'
+import { loadBuild, OWN_BUILD } from '../../../test/chaos/build.js'
+import { NodeProcess } from '../../../test/helpers/node-process.js'
+import { buildRelease, OLD_RELEASES } from '../../../test/helpers/old-release.js'
+
+const VALIDATORS = 4
+const START_MS = 120_000
+
+export interface Build {
+  name: string
+  main: string
+  wireVersion: number
+}
+
+export interface LoadNetwork {
+  ports: number[]
+  /** Throws if a node has ended. */
+  check(): void
+  stop(): Promise<void>
+}
+
+/** @param name `this`, the number of a release, which is then built in `workDir`, or the folder of a built copy */
+export async function findBuild(name: string, workDir: string): Promise<Build> {
+  const release = OLD_RELEASES.find((each) => each.name === `release ${name}`)
+  if (release !== undefined)
+    return { name, main: buildRelease(release.commit, join(workDir, name)), wireVersion: release.wire }
+  const { main, wireVersion } = name === 'this' ? OWN_BUILD : await loadBuild(name)
+  return { name, main, wireVersion }
+}
+
+/** All builds run this copy's contract library, so that only their nodes differ. */
+export async function writeProject(dir: string): Promise<void> {
+  await mkdir(join(dir, 'bin'), { recursive: true })
+  await copyFile(new URL('contract.mjs', import.meta.url), join(dir, 'bin/contract.mjs'))
+  await copyFile(new URL('../../../dist/sdk/contract.js', import.meta.url), join(dir, 'bin/hp-contract.mjs'))
+  const description = { binary: 'node', binargs: ['bin/contract.mjs'], resident: true }
+  await writeFile(join(dir, 'contract.json'), JSON.stringify(description))
+}
+
+/** The nodes believe X-Forwarded-For. They limit no rate of connections, so that only their ledgers limit the load. */
+export async function startLoadNetwork(build: Build, project: string, workDir: string): Promise<LoadNetwork> {
+  const dir = await mkdtemp(join(workDir, 'network-'))
+  const network = await openNetwork({ dir, nodes: VALIDATORS, contract: project, basePort: undefined })
+  const urls = userUrls(network)
+  const ports = urls.map((url) => Number(new URL(url).port))
+  const settings = { wireversion: build.wireVersion, pubproxies: [HOST], pubmaxconnrate: 0, pubmaxaddrconnrate: 0 }
+  const nodes: NodeProcess[] = []
+  for (const [index, nodeDir] of network.nodeDirs.entries()) {
+    await writeConfig(nodeDir, { ...parseConfigText((await readConfigText(nodeDir)).text), ...settings })
+    const node = new NodeProcess(nodeDir, '', urls[index] as string, { pubport: 0, peerport: 0, tcpport: 0 })
+    node.main = build.main
+    node.nodeFlags = ['--single-threaded-gc']
+    nodes.push(node)
+  }
+  const stop = async (): Promise<void> => {
+    await Promise.all(nodes.map((node) => node.stop()))
+    await rm(dir, { recursive: true, force: true })
+  }
+  try {
+    await Promise.all(nodes.map((node) => node.start()))
+    for (const node of nodes)
+      await node.waitFor('all validators', ({ seq, quorum }) => seq > 0 && quorum.present === VALIDATORS, START_MS)
+  } catch (error) {
+    await stop()
+    throw error
+  }
+  const check = (): void => {
+    const dead = nodes.find(({ isRunning }) => !isRunning)
+    if (dead !== undefined) throw new Error(`a node of ${build.name} has ended:\n${dead.tail()}`)
+  }
+  return { ports, check, stop }
+}
