@@ -69,7 +69,7 @@ export const STAND_INS: ReadonlyMap<string, object> = new Map(
     'operator/doctor/running': { examineNode: async () => ({}) },
     'operator/monitoring/index': {},
     'operator/operations': { createOperations: () => ({}) },
-    'base/package': { VERSION: 'simulated' },
+    'base/package': { VERSION: 'simulated', PACKAGE_DIR: '/package' },
     'users/listener': {},
     'users/user-server': { UserServer }
   })
