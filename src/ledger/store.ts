@@ -377,7 +377,8 @@ export class LedgerStore extends LedgerReader {
     while (this.first() < target && this.#mayPrune()) {
       await this.#exclusive(async () => {
         const chain = this.started()
-        if (!this.#mayPrune()) return
+        // A `skipTo` may have had its turn first.
+        if (!this.#mayPrune() || chain.first >= target) return
         const last = Math.min(chain.first + PRUNE_BATCH, target) - 1
         await this.db.write(await pruneOps(this.db, this.table, chain.first, last), { sync: false })
         chain.first = last + 1

@@ -77,6 +77,17 @@ describe('going on from a later ledger', () => {
     expect(await verifyChain(next)).toMatchObject({ ok: true, checked: 10 })
   })
 
+  it('is not undone by a pruning that begins meanwhile', async () => {
+    const far = await open()
+    await fill(far, 120)
+    const store = await open()
+    await fill(store, 100)
+    const start = await startAt(far, 110)
+    await Promise.all([store.skipTo(start), store.prune(20)])
+    expect(store.first()).toBe(111)
+    expect(await verifyChain(await reopen(1))).toMatchObject({ ok: true })
+  })
+
   it('refuses a ledger that is not later, one that is not proven, and another past, and keeps what it has', async () => {
     const far = await open()
     await fill(far, 120)
