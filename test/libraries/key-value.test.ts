@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { blake3Hex } from '../../src/crypto/index.js'
@@ -20,7 +20,8 @@ async function makeState(): Promise<string> {
 
 function hashesOf(dir: string): Record<string, string> {
   const tree = join(dir, 'state/kv.tree')
-  return Object.fromEntries(readdirSync(tree).map((name) => [name, blake3Hex(readFileSync(join(tree, name)))]))
+  const names = [...readdirSync(tree), ...(existsSync(`${tree}.purge`) ? ['../kv.tree.purge'] : [])]
+  return Object.fromEntries(names.map((name) => [name, blake3Hex(readFileSync(join(tree, name)))]))
 }
 
 const byBytes = ([a]: [string, unknown], [b]: [string, unknown]) => Buffer.compare(Buffer.from(a), Buffer.from(b))
@@ -68,6 +69,7 @@ it.each(Array.from({ length: Number(process.env.HP_KV_SEEDS ?? 1) }, (_, seed) =
         model.get(from) ?? null
       ]
       for (const { dir, writer, reader } of stores) {
+        writer.time += 700
         const answers = await writer.run([['batch', '', changes], ['batch', 'refuse', undone], ...looks])
         expect(answers).toEqual([null, '! no', ...seen])
         for (const [index, look] of looks.entries()) expect(await reader.run([look], true)).toEqual([seen[index]])
@@ -80,15 +82,18 @@ it.each(Array.from({ length: Number(process.env.HP_KV_SEEDS ?? 1) }, (_, seed) =
   }
 )
 
-it('writes few bytes for a few changes in a large store', async () => {
+it.each(['changes', 'deletions'])('writes few bytes for a few %s in a large store', async (kind) => {
   const dir = await makeState()
   const contract = new ContractDriver(dir, commands[0] as string[], true)
   await contract.run([['batch', '', Array.from({ length: 300_000 }, (_, index) => [`account ${index}`, 1000])]])
+  // The first deletion starts a purge, and the next one is not due during this test.
+  if (kind === 'deletions') for (let count = 0; count < 2; count++) await contract.run([['delete', 'account 0']])
   const random = new Random(1)
   let written = 0
   for (let ledger = 0, before = new Set(Object.keys(hashesOf(dir))); ledger < 100; ledger++) {
+    const value = kind === 'changes' ? ledger : null
     await contract.run([
-      ['batch', '', Array.from({ length: 100 }, () => [`account ${random.between(0, 299_999)}`, ledger])]
+      ['batch', '', Array.from({ length: 100 }, () => [`account ${random.between(0, 299_999)}`, value])]
     ])
     const names = readdirSync(join(dir, 'state/kv.tree'))
     const changed = names.filter((name) => name === 'root' || !before.has(name))
@@ -125,6 +130,38 @@ it.each(commands)('keeps no version of a deleted value in any file (%s)', async 
   expect(countSecrets()).toBe(2)
   await contract.run([['delete', 'key 15']])
   expect(countSecrets()).toBe(0)
+})
+
+it.each(commands)('purges a large store in steps, and again after half an hour (%s)', async (...argv) => {
+  const dir = await makeState()
+  const contract = new ContractDriver(dir, argv, true)
+  const tree = join(dir, 'state/kv.tree')
+  const has = (text: string) => readdirSync(tree).some((name) => readFileSync(join(tree, name)).includes(text))
+  const keys = Array.from({ length: 120 }, (_, index) => `key ${100 + index}`)
+  await contract.run([['batch', '', keys.map((key) => [key, `${key} secret`.padEnd(130_000)])]])
+  await contract.run([['batch', '', keys.map((key) => [`${key} note`, `${key} private`])]])
+  const deleteNotes = (...some: string[]) => contract.run([['batch', '', some.map((key) => [`${key} note`, null])]])
+  const idle = async (seconds: number) => {
+    contract.time += seconds
+    for (let count = 0; count < 3; count++) await contract.run([])
+  }
+  const note = () => readFileSync(`${tree}.purge`, 'latin1')
+
+  await deleteNotes('key 100')
+  expect(note()).toMatch(/^88200 0 key \d+\t\n$/)
+  await idle(0)
+  expect(note()).toBe('88200 0 \n')
+  await deleteNotes('key 101', 'key 160', 'key 219')
+  await contract.run([['set', 'key 160 note', 'new']])
+  await idle(1799)
+  expect(has('key 219 private')).toBe(true)
+  await idle(1)
+  const asked = ['key 100', 'key 101', 'key 102', 'key 160', 'key 219']
+  expect(asked.filter((key) => has(`${key} private`))).toEqual(['key 102'])
+  expect(await contract.run([['get', 'key 160 note']])).toEqual(['new'])
+  const before = hashesOf(dir)
+  await idle(10_000)
+  expect(hashesOf(dir)).toEqual(before)
 })
 
 it.each(commands)('moves many files over several ledgers, and loses no change meanwhile (%s)', async (...argv) => {

@@ -252,6 +252,6 @@ func (l *Ledger) execute(inputOf func(user string) string, handle Handler, optio
 			fmt.Fprintf(os.Stderr, "ledger %.16s: OnLedger is undone: %v\n", l.Hash, failure)
 		}
 	}
-	l.State.save()
+	l.State.save(l.jobs.now)
 	l.jobs.finish(l.Hash)
 }

@@ -219,5 +219,5 @@ func (j *jobs) finish(ledgerHash string) {
 		}
 		fmt.Fprintf(os.Stderr, "ledger %.16s: job %s has failed%s, and is tried again every %s\n", ledgerHash, name, others, interval)
 	}
-	j.opened.save()
+	j.opened.save(j.now)
 }

@@ -208,11 +208,11 @@ func (s *State) moveKeyFiles() {
 	}
 }
 
-func (s *State) save() {
+func (s *State) save(now int64) {
 	s.moveKeyFiles()
 	lines := sortedKeys(s.changes)
 	for index, key := range lines {
 		lines[index] = key + s.changes[key]
 	}
-	s.tree.apply(lines)
+	s.tree.apply(lines, now)
 }

@@ -198,33 +198,90 @@ func (t *tree) listsAt(key string) (lists [][]string, end string) {
 	}
 }
 
-func hasTombstone(lines []string) bool {
-	for _, line := range lines {
-		if strings.HasSuffix(line, "\t") {
-			return true
-		}
-	}
-	return false
-}
+// A tombstone ("mark") is padded with one tab for this many bytes of the deleted value, so that large deletions reach
+// the leaves soon.
+const bytesPerMark = 4
 
-// withoutNeedless drops the deletions of keys that are missing.
-func (t *tree) withoutNeedless(lines []string) (changes []string) {
+// withMarks weighs the deletions among the lines. A key that is missing needs no mark.
+func (t *tree) withMarks(lines []string) (changes []string) {
 	for _, line := range lines {
-		if !strings.HasSuffix(line, "\t") || len(t.get(line)) > 0 {
+		if !strings.HasSuffix(line, "\t") {
 			changes = append(changes, line)
+		} else if size := len(t.get(line)); size > bufferBytes*bytesPerMark {
+			changes = append(changes, line+strings.Repeat("\t", bufferBytes))
+		} else if size > 0 {
+			changes = append(changes, line+strings.Repeat("\t", size/bytesPerMark))
 		}
 	}
 	return changes
 }
 
-// apply writes sorted changes to the files.
-func (t *tree) apply(lines []string) {
-	changes := t.withoutNeedless(lines)
-	if len(changes) == 0 {
-		return
+// apply writes sorted changes to the files, and goes on with a purge. now is the ledger's time in seconds.
+func (t *tree) apply(lines []string, now int64) {
+	changes, hasDeleted := t.withMarks(lines), false
+	if len(changes) > 0 {
+		t.write(changes, nil)
 	}
+	for _, line := range changes {
+		hasDeleted = hasDeleted || strings.HasSuffix(line, "\t")
+	}
+	t.purge(now, hasDeleted && len(t.getRoot().children) > 0)
+}
+
+// A purge moves all buffered lines into their leaves, so that no deleted value stays there. These are the least time
+// between the starts of two, and the steps in one execution.
+const purgeSeconds, purgeSteps = 1800, 4
+
+// purgeNote says when the next purge may start, whether one is wanted, and the key at which the current one goes on, if any.
+var purgeNote = regexp.MustCompile(`^(\d{1,15}) ([01]) ((?:[^\t\n]*\t)?)\n$`)
+
+func (t *tree) purge(now int64, hasDeleted bool) {
+	path, stored := strings.TrimSuffix(t.dir, "/")+".purge", "0 0 \n"
+	if isThere(path) {
+		stored = string(must(os.ReadFile(path)))
+	}
+	note := purgeNote.FindStringSubmatch(stored)
+	if note == nil {
+		panic(damaged(path))
+	}
+	earliest, wanted, from := must(strconv.ParseInt(note[1], 10, 64)), note[2], note[3]
+	if hasDeleted {
+		wanted = "1"
+	}
+	if wanted == "1" && from == "" && now >= earliest {
+		earliest, wanted, from = now+purgeSeconds, "0", "\t"
+	}
+	for step := 0; step < purgeSteps && from != ""; step++ {
+		from = t.purgeFrom(from)
+	}
+	if text := fmt.Sprintf("%d %s %s\n", earliest, wanted, from); text != stored {
+		check(os.WriteFile(path, []byte(text), 0o644))
+	}
+}
+
+// purgeFrom purges the keys from from to the end of the lowest inner node. It returns that end, which is empty after the last.
+func (t *tree) purgeFrom(from string) (end string) {
+	var due []string
+	endOfChild := ""
+	for n := t.getRoot(); len(n.children) > 0; n = t.load(n.children[n.childAt(from)]) {
+		due, end = append(due, n.lines[sort.SearchStrings(n.lines, from):]...), endOfChild
+		if next := n.childAt(from) + 1; next < len(n.children) {
+			endOfChild = keyOfLine(n.children[next])
+		}
+	}
+	sort.Strings(due)
+	if end != "" {
+		due = due[:sort.SearchStrings(due, end)]
+	}
+	if len(due) > 0 {
+		t.write(nil, due)
+	}
+	return end
+}
+
+func (t *tree) write(changes, due []string) {
 	check(os.MkdirAll(t.dir, 0o755))
-	nodes := t.update(t.getRoot(), changes)
+	nodes := t.update(t.getRoot(), changes, due)
 	for len(nodes) > 1 {
 		nodes = (&node{children: t.store(nodes, "\t")}).split()
 	}
@@ -235,22 +292,25 @@ func (t *tree) apply(lines []string) {
 	check(file.Close())
 }
 
-// update returns the nodes that take the place of old.
-func (t *tree) update(old *node, changes []string) []*node {
+// update returns the nodes that take the place of old. The keys of the sorted lines due must reach their leaves.
+func (t *tree) update(old *node, changes, due []string) []*node {
 	n := &node{children: old.children, lines: merge(old.lines, changes)}
 	excess := bytesOf(n.lines) - bufferBytes
-	if len(n.children) == 0 || (excess <= 0 && !hasTombstone(changes)) {
+	if len(n.children) == 0 || (excess <= 0 && len(due) == 0) {
 		return n.split()
 	}
-	parts := n.cut(1)
+	parts, dueOf := n.cut(1), map[*node][]string{}
+	for index, part := range (&node{children: n.children, lines: due}).cut(1) {
+		dueOf[parts[index]] = part.lines
+	}
 	fullest := append([]*node{}, parts...)
 	sort.SliceStable(fullest, func(i, j int) bool { return bytesOf(fullest[i].lines) > bytesOf(fullest[j].lines) })
 	for _, part := range fullest {
-		if excess <= 0 && !hasTombstone(part.lines) {
+		if excess <= 0 && len(dueOf[part]) == 0 {
 			continue
 		}
 		start, name, _ := strings.Cut(part.children[0], "\t")
-		nodes := t.update(t.load(part.children[0]), part.lines)
+		nodes := t.update(t.load(part.children[0]), part.lines, dueOf[part])
 		t.forget(name)
 		check(os.Remove(t.dir + name))
 		excess -= bytesOf(part.lines)

@@ -206,7 +206,7 @@ export class Execution {
       for (const warning of warnings) console.error(`ledger ${facts.lcl.slice(0, 16)}: ${warning}`)
       if (this.#contract.mayUpload !== undefined) this.#uploads.dropAbandoned()
       this.#fileDisk.save()
-      this.#state.save()
+      this.#state.save(Number(facts.time))
       this.#jobs.save()
     }
     this.#transaction.commit(this.#job.leaveToNode)

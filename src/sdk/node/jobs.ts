@@ -176,7 +176,7 @@ export class Jobs {
   }
 
   save(): void {
-    this.#opened?.save()
+    this.#opened?.save(this.#now)
   }
 
   get #store(): Store {

@@ -110,9 +110,9 @@ export class Store implements State {
     this.#undo.clear()
   }
 
-  save(): void {
+  save(now: number): void {
     this.#files.moveInto(this.#changes)
-    this.#tree.apply(Array.from(this.#changes, ([key, value]) => key + value).sort())
+    this.#tree.apply(Array.from(this.#changes, ([key, value]) => key + value).sort(), now)
   }
 
   get #files(): KeyFiles {

@@ -5,8 +5,11 @@
  *
  * The files are part of the hashed state. The same changes must therefore give the same bytes on every node, and the
  * constants and splitting rules here are part of the format. Only the root's file is ever overwritten. A deletion is
- * never buffered. Its tombstone goes down to the leaf at once, and replaces every older value of the key on its way, so
- * that no file keeps one. protocols/key-value.md has the format.
+ * stored as a tombstone, called a "mark", until it reaches a leaf. protocols/key-value.md has the format.
+ *
+ * A tombstone could wait in a buffer for ever, and the deleted value would stay below it. Moving each one down at once
+ * would rewrite a leaf for every deletion. A deletion therefore asks for a "purge": a pass over all keys that moves the
+ * buffered lines into their leaves. Purges are spaced out, and each execution does a bounded part of one.
  */
 import { fs } from './builtins.js'
 import { bisect, bytesOf, keyOfLine, merge } from './lines.js'
@@ -18,6 +21,17 @@ const TYPED_FORMAT = 'kv2'
 const BUFFER_BYTES = 65_536
 const LEAF_BYTES = 131_072
 const FANOUT = 16
+/**
+ * A tombstone is padded with one tab for this many bytes of the deleted value, so that large deletions fill the buffer
+ * and reach the leaves soon.
+ */
+const BYTES_PER_MARK = 4
+/** The least time between the starts of two purges. */
+const PURGE_SECONDS = 1800
+/** The steps of a purge in one execution. Each rewrites at most the leaves of one inner node. */
+const PURGE_STEPS = 4
+/** When the next purge may start, whether one is wanted, and the key at which the current one goes on, if any. */
+const PURGE_NOTE = /^(\d{1,15}) ([01]) ((?:[^\t\n]*\t)?)\n$/
 const CACHE_BYTES = 96 * 1024 * 1024
 /** What a line takes in memory beside its text. */
 const LINE_OVERHEAD = 48
@@ -31,7 +45,6 @@ interface Node {
 }
 
 const childAt = ({ children }: Node, key: string): number => bisect(children, `${key}~`, 1) - 1
-const isTombstone = (line: string): boolean => line.endsWith('\t')
 const nameOf = (child: string): string => child.slice(child.indexOf('\t') + 1)
 
 const damaged = (path: string): Error => new Error(`${path} is damaged: it is cut short, or is no file of the store`)
@@ -121,12 +134,50 @@ export class Tree {
     }
   }
 
-  /** Writes sorted changes to the files. */
-  apply(lines: string[]): void {
-    const changes = lines.filter((line) => !isTombstone(line) || this.get(line) !== '')
-    if (changes.length === 0) return
+  /**
+   * Writes sorted changes to the files, and goes on with a purge. Call it once in each execution.
+   *
+   * @param now the ledger's time in seconds
+   */
+  apply(lines: string[], now: number): void {
+    const changes = lines.flatMap((line) => (line.endsWith('\t') ? this.#markOf(line) : line))
+    if (changes.length > 0) this.#write(changes, [])
+    this.#purge(now, changes.some((line) => line.endsWith('\t')) && this.#getRoot().children.length > 0)
+  }
+
+  #purge(now: number, hasDeleted: boolean): void {
+    const path = `${this.#dir}.purge`
+    const stored = readIfThere(path)
+    if (stored === null && !hasDeleted) return
+    const note = PURGE_NOTE.exec(stored ?? '0 0 \n')
+    if (note === null) throw damaged(path)
+    let [earliest, isWanted, from] = [Number(note[1]), hasDeleted || note[2] === '1', note[3] as string]
+    if (isWanted && from === '' && now >= earliest) [earliest, isWanted, from] = [now + PURGE_SECONDS, false, '\t']
+    for (let step = 0; step < PURGE_STEPS && from !== ''; step++) from = this.#purgeFrom(from)
+    const text = `${earliest} ${Number(isWanted)} ${from}\n`
+    if (text !== stored) fs.writeFileSync(path, text, 'latin1')
+  }
+
+  /** Purges the keys from `from` to the end of the lowest inner node. Returns that end, which is empty after the last. */
+  #purgeFrom(from: string): string {
+    const lists: string[][] = []
+    let [end, endOfChild] = ['', '']
+    for (let node = this.#getRoot(); node.children.length > 0; ) {
+      lists.push(node.lines)
+      end = endOfChild
+      const index = childAt(node, from)
+      const next = node.children[index + 1]
+      if (next !== undefined) endOfChild = keyOfLine(next)
+      node = this.#load(node.children[index] as string)
+    }
+    const due = lists.flatMap((lines) => lines.slice(bisect(lines, from), end === '' ? undefined : bisect(lines, end)))
+    if (due.length > 0) this.#write([], due.sort())
+    return end
+  }
+
+  #write(changes: string[], due: string[]): void {
     fs.mkdirSync(this.#dir, { recursive: true })
-    let nodes = this.#update(this.#getRoot(), changes)
+    let nodes = this.#update(this.#getRoot(), changes, due)
     while (nodes.length > 1) nodes = splitInner({ children: this.#store(nodes, '\t'), lines: [] })
     this.#root = nodes[0] ?? { children: [], lines: [] }
     if (changes.some((line) => line.includes('\r'))) this.#format = TYPED_FORMAT
@@ -138,21 +189,33 @@ export class Tree {
     fs.closeSync(fd)
   }
 
-  /** Returns the nodes that take the place of `node`. */
-  #update(node: Node, changes: string[]): Node[] {
+  /** Returns the tombstone for a key, or nothing if the key is missing. */
+  #markOf(key: string): string[] {
+    const bytes = this.get(key).length
+    return bytes === 0 ? [] : [key + '\t'.repeat(Math.min(Math.floor(bytes / BYTES_PER_MARK), BUFFER_BYTES))]
+  }
+
+  /**
+   * Returns the nodes that take the place of `node`.
+   *
+   * @param due sorted lines whose keys must reach their leaves
+   */
+  #update(node: Node, changes: string[], due: string[]): Node[] {
     let { children } = node
     let lines = merge(node.lines, changes)
     let excess = bytesOf(lines) - BUFFER_BYTES
-    if (children.length > 0 && (excess > 0 || changes.some(isTombstone))) {
+    if (children.length > 0 && (excess > 0 || due.length > 0)) {
+      const dueOf = group(due, children)
       const parts = group(lines, children).map((own, index) => ({
         children: children.slice(index, index + 1),
         lines: own,
+        due: dueOf[index] as string[],
         bytes: bytesOf(own)
       }))
       for (const part of [...parts].sort((a, b) => b.bytes - a.bytes)) {
-        if (excess <= 0 && !part.lines.some(isTombstone)) continue
+        if (excess <= 0 && part.due.length === 0) continue
         const child = part.children[0] as string
-        const nodes = this.#update(this.#load(child), part.lines)
+        const nodes = this.#update(this.#load(child), part.lines, part.due)
         this.#forget(nameOf(child))
         fs.unlinkSync(`${this.#dir}/${nameOf(child)}`)
         part.children = this.#store(nodes, keyOfLine(child))
@@ -163,7 +226,7 @@ export class Tree {
       lines = ([] as string[]).concat(...parts.map((part) => part.lines))
     }
     if (children.length > 0) return splitInner({ children, lines })
-    return splitLeaf(lines.filter((line) => !isTombstone(line)))
+    return splitLeaf(lines.filter((line) => !line.endsWith('\t')))
   }
 
   /** Writes new files, and returns their lines for the parent. The first one begins at `start`. */

@@ -145,7 +145,7 @@ class _Jobs:
 
     def save(self) -> None:
         if self._opened:
-            self._opened._save()
+            self._opened._save(self._now)
 
     def _store(self) -> State:
         if self._opened is None:

@@ -64,7 +64,7 @@ def _execute(
             ledger._uploads.drop_abandoned()
             ledger._file_disk.end_request(True)
         ledger._file_disk.save()
-        ledger.state._save()
+        ledger.state._save(ledger.time)
         ledger._jobs.save()
     ledger._file_writes = ledger._transaction.commit(ledger._node_writes)
 

@@ -150,6 +150,6 @@ class State:
                 self._changes[key] = data
         self._undo.clear()
 
-    def _save(self) -> None:
+    def _save(self, now: int) -> None:
         self._files.move_into(self._changes)
-        self._tree.apply(sorted(key + data for key, data in self._changes.items()))
+        self._tree.apply(sorted(key + data for key, data in self._changes.items()), now)

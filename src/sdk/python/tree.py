@@ -72,6 +72,12 @@ class _Tree:
     # The library for Node.js begins the second format. A store keeps the one that it has.
     FORMATS = (b"kv1 ", b"kv2 ")
     BUFFER_BYTES, LEAF_BYTES, FANOUT = 65536, 131072, 16
+    # A tombstone ("mark") is padded with one tab for this many bytes of the deleted value, so that large deletions
+    # reach the leaves soon.
+    BYTES_PER_MARK = 4
+    # A purge moves all buffered lines into their leaves, so that no deleted value stays there. These are the least time
+    # between the starts of two, and the steps in one execution.
+    PURGE_SECONDS, PURGE_STEPS = 1800, 4
     CACHE_BYTES, LINE_OVERHEAD, LOADS_PER_SWEEP = 96 << 20, 48, 32
 
     def __init__(self, folder: bytes = b"state/kv.tree/") -> None:
@@ -109,13 +115,49 @@ class _Tree:
             lists.append(lines)
         return lists, end
 
-    def apply(self, changes: list[bytes]) -> None:
-        """Writes sorted changes to the files."""
-        changes = [line for line in changes if line[-1] != 9 or self.get(line)]
-        if not changes:
+    def apply(self, changes: list[bytes], now: int) -> None:
+        """Writes sorted changes to the files, and goes on with a purge. `now` is the ledger's time in seconds."""
+        changes = [change for line in changes if (change := self._mark_of(line) if line[-1] == 9 else line)]
+        if changes:
+            self._write(changes, [])
+        self._purge(now, any(line[-1] == 9 for line in changes) and bool((self._root or self._read_root())[0]))
+
+    def _purge(self, now: int, has_deleted: bool) -> None:
+        path = self._folder[:-1] + b".purge"
+        stored = _read_file(path) if _is_there(path) else None
+        if stored is None and not has_deleted:
             return
+        # When the next purge may start, whether one is wanted, and the key at which the current one goes on, if any.
+        note = re.fullmatch(rb"(\d{1,15}) ([01]) ((?:[^\t\n]*\t)?)\n", b"0 0 \n" if stored is None else stored)
+        if note is None:
+            raise self._damaged(path)
+        earliest, is_wanted, start = int(note[1]), has_deleted or note[2] == b"1", note[3]
+        if is_wanted and not start and now >= earliest:
+            earliest, is_wanted, start = now + self.PURGE_SECONDS, False, b"\t"
+        for _ in range(self.PURGE_STEPS):
+            start = start and self._purge_from(start)
+        if (data := b"%d %d %s\n" % (earliest, is_wanted, start)) != stored:
+            with open(path, "wb") as file:
+                file.write(data)
+
+    def _purge_from(self, start: bytes) -> bytes:
+        """Purges the keys from `start` to the end of the lowest inner node. Returns that end, which is empty after the last."""
+        children, lines = self._root or self._read_root()
+        lists, end, end_of_child = [], b"", b""
+        while children:
+            lists.append(lines)
+            end, index = end_of_child, bisect_left(children, start + b"~", 1)
+            if index < len(children):
+                end_of_child = _key_of_line(children[index])
+            children, lines = self._load(children[index - 1])
+        due = [line for each in lists for line in each[bisect_left(each, start) : bisect_left(each, end) if end else None]]
+        if due:
+            self._write([], sorted(due))
+        return end
+
+    def _write(self, changes: list[bytes], due: list[bytes]) -> None:
         os.makedirs(self._folder, exist_ok=True)
-        nodes = self._update(self._root or self._read_root(), changes)
+        nodes = self._update(self._root or self._read_root(), changes, due)
         while len(nodes) > 1:
             nodes = self._split_inner(self._store(nodes, b"\t"), [])
         self._root = nodes[0] if nodes else ([], [])
@@ -124,21 +166,21 @@ class _Tree:
             file.write(b"%s%d\n%s" % (self._store_format, self._next_name, self._format(self._root)))
             file.truncate()
 
-    @staticmethod
-    def _has_tombstone(lines: list[bytes]) -> bool:
-        return any(line[-1] == 9 for line in lines)
+    def _mark_of(self, key: bytes) -> bytes:
+        """A key that is missing needs no mark."""
+        size = len(self.get(key))
+        return key + b"\t" * min(size // self.BYTES_PER_MARK, self.BUFFER_BYTES) if size else b""
 
-    def _update(self, node: tuple, changes: list[bytes]) -> list[tuple]:
-        """Returns the nodes that take the place of `node`."""
+    def _update(self, node: tuple, changes: list[bytes], due: list[bytes]) -> list[tuple]:
+        """Returns the nodes that take the place of `node`. The keys of the sorted lines `due` must reach their leaves."""
         children, lines = node[0], _merge(node[1], changes)
-        excess = _bytes_of(lines) - self.BUFFER_BYTES
-        if children and (excess > 0 or self._has_tombstone(changes)):
-            groups, places = _group(lines, children), [[child] for child in children]
+        if children and ((excess := _bytes_of(lines) - self.BUFFER_BYTES) > 0 or due):
+            groups, due_of, places = _group(lines, children), _group(due, children), [[child] for child in children]
             for size, index in sorted((-_bytes_of(group), index) for index, group in enumerate(groups)):
-                if excess <= 0 and not self._has_tombstone(groups[index]):
+                if excess <= 0 and not due_of[index]:
                     continue
                 start, _, name = children[index].partition(b"\t")
-                nodes = self._update(self._load(children[index]), groups[index])
+                nodes = self._update(self._load(children[index]), groups[index], due_of[index])
                 self._forget(name)
                 os.remove(self._folder + name)
                 places[index], groups[index] = self._store(nodes, start + b"\t"), []
