@@ -15,8 +15,10 @@ const CONTROLS = /(?![\t\n]|\r\n)[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu
 /**
  * The start of a formula, also in full-width signs, wherever a spreadsheet may begin a cell. One that splits at
  * semicolons or tabs, as in much of Europe, overlooks our quotes, and begins cells in the middle of a text.
+ * The spaces and quotes before it are one class, because a repeated alternative overflows the stack on a long text.
  */
-const FORMULA = /(^|[;\t\n])(?=(?:[^\S\t\n]|")*[=+\-@\uff1d\uff0b\uff0d\uff20])/g
+const FORMULA =
+  /(^|[;\t\n])(?=["\r \u00a0\u1680\u2000-\u200a\u202f\u205f\u3000\ufeff]*[=+\-@\uff1d\uff0b\uff0d\uff20])/g
 
 /** A cell as plain text, which is not yet safe to print. */
 export function textOfCell(cell: Exclude<Cell, null>): string {

@@ -42,6 +42,13 @@ describe('CSV', () => {
   ])('keeps value %# from acting in a spreadsheet or a terminal', async (cell, field) => {
     expect(await exportRows('csv', ['=a'], [[cell]])).toBe(`\ufeff"'=a"\r\n${field}\r\n`)
   })
+
+  it('is not ended by a text with millions of spaces', async () => {
+    const spaces = ' \u3000'.repeat(5_000_000)
+    const parts: string[] = []
+    await createExporter('csv', (part) => void parts.push(part)).rows([[`${spaces}=1`]])
+    expect(parts.join('') === `"'${spaces}=1"\r\n`).toBe(true)
+  })
 })
 
 describe('JSON', () => {
