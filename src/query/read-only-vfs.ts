@@ -31,7 +31,9 @@ function openFile(path: string): OpenFile {
 
 /** Registers the VFS for the database at this path of the state. */
 export function installVfs({ capi, wasm, vfs }: Sqlite3Static, path: string): void {
-  const files = new Map(['', '-wal', '-journal'].map((suffix) => [DATABASE + suffix, openFile(path + suffix)]))
+  // SQLite keeps the log and the journal beside the file that a link leads to.
+  const real = locate(path) ?? path
+  const files = new Map(['', '-wal', '-journal'].map((suffix) => [DATABASE + suffix, openFile(real + suffix)]))
   if (files.get(DATABASE) === EMPTY)
     throw new Error(`the state has no database ${path}: list its keys, or its paths to find a database`)
   const find = (name: number): OpenFile | undefined => files.get(wasm.cstrToJs(name) ?? '')

@@ -175,6 +175,8 @@ describe('the process of a query', { timeout: 120_000 }, () => {
     const job = { database: 'app.db', sql: "select a from t where t match 'pays'" }
     expect(ask(dir, job).slice(1)).toEqual([['Zoë pays'], { isCut: false }])
     expect([readdirSync(join(dir, 'state')), contents()]).toEqual(before)
+    symlinkSync('app.db', join(dir, 'state/current.db'))
+    expect(ask(dir, { ...job, database: 'current.db' }).slice(1)).toEqual([['Zoë pays'], { isCut: false }])
     runPython('pragma wal_checkpoint(truncate)', 'db.close()')
     expect(ask(dir, job).slice(1)).toEqual([['Zoë pays'], { isCut: false }])
   })
