@@ -13,6 +13,8 @@ import { printable } from '../terminal/output.js'
 import { findChanges } from './changes.js'
 
 const LIMITS = { files: 40, fileBytes: 4 * 1024 * 1024, edits: 2000, lines: 300, lineLength: 500 }
+/** These have no shape, yet they make two strings differ, and some are valid names in JavaScript. */
+const INVISIBLE = /\p{Default_Ignorable_Code_Point}/gu
 
 export interface ProgramOnDisk extends ProgramView {
   /** The folder whose content is the program's bin/. */
@@ -29,16 +31,24 @@ async function readText({ files, bin }: ProgramOnDisk, path: string): Promise<st
   return bytes.includes(0) ? null : tryDecodeText(bytes)
 }
 
+/** Source maps and minified scripts would bury what a person can read. */
+function leaveOutIfLong(line: string): string {
+  if (line.length <= LIMITS.lineLength) return line
+  const kind = { '+': 'an added', '-': 'a removed' }[line.charAt(0)] ?? 'an unchanged'
+  return `not shown: ${kind} line of ${formatCount(line.length - 1, 'character')}`
+}
+
+function escapeLine(line: string): string {
+  return printable(line).replace(INVISIBLE, (mark) => `\\u{${mark.codePointAt(0)?.toString(16)}}`)
+}
+
 function diffLines(before: string | null, after: string | null): string[] {
   if (before === null || after === null) return ['not shown: it is large, or no text']
   if (before === after) return ['the text is the same']
   const patch = structuredPatch('', '', before, after, '', '', { context: 2, maxEditLength: LIMITS.edits })
   if (patch === undefined) return [`not shown: more than ${LIMITS.edits} lines differ`]
   const lines = patch.hunks.flatMap((hunk) => [`@@ line ${hunk.newStart}`, ...hunk.lines])
-  // Source maps and minified scripts would bury the files that a person can read.
-  if (lines.some((line) => /^[+-]/.test(line) && line.length > LIMITS.lineLength))
-    return [`not shown: a changed line has more than ${LIMITS.lineLength} characters`]
-  const shown = lines.slice(0, LIMITS.lines).map((line) => line.slice(0, LIMITS.lineLength))
+  const shown = lines.slice(0, LIMITS.lines).map(leaveOutIfLong)
   const hidden = lines.length - shown.length
   return hidden === 0 ? shown : [...shown, `not shown: ${formatCount(hidden, 'more line')}`]
 }
@@ -50,5 +60,5 @@ export async function describeTextChanges(from: ProgramOnDisk, to: ProgramOnDisk
   for (const path of paths.slice(0, LIMITS.files))
     lines.push('', `=== ${path}`, ...diffLines(await readText(from, path), await readText(to, path)))
   if (paths.length > LIMITS.files) lines.push('', `not shown: ${formatCount(paths.length - LIMITS.files, 'more file')}`)
-  return lines.map(printable)
+  return lines.map(escapeLine)
 }

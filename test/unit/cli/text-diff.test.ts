@@ -27,6 +27,24 @@ it('shows changed lines as harmless text, and names all that it leaves out', asy
     ...['=== bin/code', '@@ line 1', ' a', '-b', '+\\x1b[2Kc'],
     ...['=== bin/data', 'not shown: it is large, or no text'],
     ...['=== bin/long', '@@ line 1', 'not shown: 101 more lines'],
-    ...['=== bin/map', 'not shown: a changed line has more than 500 characters']
+    ...['=== bin/map', '@@ line 1', 'not shown: an added line of 600 characters', '\\ No newline at end of file']
+  ])
+})
+
+it('shows the characters that have no shape', async () => {
+  const to = await programOf({ 'a\u200b': '\ufeffif (admin\u200b, \u3164) run("\u{e0041}\u200f é")\n' })
+  expect(await describeTextChanges(await programOf({}), to)).toEqual([
+    ...['', '=== bin/a\\u{200b}', '@@ line 1'],
+    '+\\u{feff}if (admin\\u{200b}, \\u{3164}) run("\\u{e0041}\\u{200f} é")'
+  ])
+})
+
+it('lets no long line hide the changes beside it', async () => {
+  const long = 'x'.repeat(600)
+  const from = await programOf({ code: `${long}\na\n` })
+  const to = await programOf({ code: `${long}\nb\n//${long}\n` })
+  expect((await describeTextChanges(from, to)).slice(3)).toEqual([
+    'not shown: an unchanged line of 600 characters',
+    ...['-a', '+b', 'not shown: an added line of 602 characters']
   ])
 })
