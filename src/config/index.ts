@@ -13,7 +13,14 @@ export {
 export { findOriginalRoot, isDeployed } from './deployed.js'
 export { ConfigError, type ConfigErrorCode, type ConfigProblem } from './errors.js'
 export { createConfigSchema } from './json-schema.js'
-export { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey, DEFAULT_HP_PORT, LOG_LEVELS } from './keys.js'
+export {
+  CONFIG_KEY_NAMES,
+  CONFIG_KEYS,
+  type ConfigKey,
+  DEFAULT_CONTRACT_ID,
+  DEFAULT_HP_PORT,
+  LOG_LEVELS
+} from './keys.js'
 export { findInPath, type LoadOptions, loadConfig } from './load.js'
 export { nearestWord } from './nearest.js'
 export { contractPaths } from './paths.js'

@@ -41,7 +41,7 @@ export const INT32_MAX = 2 ** 31 - 1
 export const LOG_LEVELS: readonly LogLevel[] = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent']
 
 /** The contract id of a network that names none, such as a prototype's. The UNL still tells networks apart. */
-const DEFAULT_CONTRACT_ID = 'hotpocket'
+export const DEFAULT_CONTRACT_ID = 'hotpocket'
 
 export const DEFAULT_HP_PORT = 8081
 

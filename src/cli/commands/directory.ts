@@ -12,7 +12,14 @@ import { AdminError, withCommandLock } from '../../admin/index.js'
 import { makeDurable } from '../../base/durable-file.js'
 import { removeAll } from '../../base/files.js'
 import { shellWord } from '../../base/shell-word.js'
-import { CONFIG_KEY_NAMES, CONFIG_KEYS, contractPaths, createContractDir, loadConfig } from '../../config/index.js'
+import {
+  CONFIG_KEY_NAMES,
+  CONFIG_KEYS,
+  contractPaths,
+  createContractDir,
+  DEFAULT_CONTRACT_ID,
+  loadConfig
+} from '../../config/index.js'
 import { QUIET_ROUNDTIME_MS } from '../../model/pace.js'
 import { WIRE } from '../../model/wire.js'
 import { hasSecretName } from '../../programs/left-out.js'
@@ -124,7 +131,8 @@ async function createWithProgram(
  * unsigned inputs, users need signed requests from the first ledger on.
  */
 async function foundingKeysOf(project: string): Promise<object> {
-  const { name, unsignedinputs } = await readContractJson(project)
+  // The founders of one network need the same id, and each may have the project in a folder of another name.
+  const { name, unsignedinputs } = await readContractJson(project, undefined, DEFAULT_CONTRACT_ID)
   return { contractid: name, ...(unsignedinputs === 'off' && { unsignedinputs, wireversion: WIRE.newest }) }
 }
 
@@ -246,7 +254,7 @@ export function addDirectoryCommands(program: Command): void {
   addGrantOptions(addPortOptions(create))
     .option('--closed', 'admit only invited nodes, so that strangers get no ledgers, state or program')
     .addOption(execTimeoutOption())
-    .option('--contractid <text>', "name of the contract, the same on every node (default: the project's name)")
+    .option('--contractid <text>', 'name of the contract, the same on every node (default: name in contract.json)')
     .option('--json', 'print JSON')
     .addHelpText(
       'after',

@@ -110,7 +110,7 @@ function parseObject(text: string, path: string): Record<string, unknown> {
 }
 
 /** Throws a ConfigError with one line for each mistake. */
-export function parseContractJson(text: string, path: string): ContractJson {
+export function parseContractJson(text: string, path: string, defaultName?: string): ContractJson {
   const { $schema: _, ...given } = parseObject(text, path)
   const problems: ConfigProblem[] = []
   const report = (code: ConfigErrorCode, key: string, words: string) =>
@@ -120,7 +120,7 @@ export function parseContractJson(text: string, path: string): ContractJson {
     report('unknown-key', key, `unknown key ${showValue(key)}: ${adviseOnUnknown(key)}`)
   if (given.binary === undefined)
     report('missing-key', 'binary', 'binary is missing: put in what to start, such as "bin/contract" or "node"')
-  const name = nameOfFile(dirname(resolve(path))).slice(0, 64)
+  const name = defaultName ?? nameOfFile(dirname(resolve(path))).slice(0, 64)
   const values: Record<string, unknown> = { name, description: '', binargs: [], sample: ['hello'] }
   for (const [key, read] of KEYS) {
     try {
@@ -136,10 +136,14 @@ export function parseContractJson(text: string, path: string): ContractJson {
   return values as ContractJson
 }
 
-/** @param warn hears of what is valid, and probably not meant */
+/**
+ * @param warn hears of what is valid, and probably not meant
+ * @param defaultName replaces the folder's name for a file that has no `name`
+ */
 export async function readContractJson(
   folder: string,
-  warn: (words: string) => void = () => {}
+  warn: (words: string) => void = () => {},
+  defaultName?: string
 ): Promise<ContractJson> {
   const path = join(folder, CONTRACT_JSON)
   const refuse = (error: unknown): never =>
@@ -156,5 +160,5 @@ export async function readContractJson(
   // The decoder drops a byte order mark.
   const text = new TextDecoder().decode(bytes)
   if (text.includes('\uFFFD')) warn(`${path} holds letters that are not UTF-8, each read as \uFFFD: save it as UTF-8`)
-  return parseContractJson(text, path)
+  return parseContractJson(text, path, defaultName)
 }

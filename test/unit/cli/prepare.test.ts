@@ -50,6 +50,10 @@ it('a note says that the page is older than its sources, unless the build renews
   expect(await notesWith({ build: ['touch', 'public/index.html'] })).toEqual([])
 })
 
+it('`new` takes no name from the folder, which differs among the founders of one network', async () => {
+  expect((await loadConfig((await runNew(await projectOf())).dir)).contractId).toBe('hotpocket')
+})
+
 describe('what belongs to a program', () => {
   it('is neither a secret nor a pipe, and `new` says so', async () => {
     const secrets = ['bin/.env', 'bin/.token', 'bin/lib/.env.production', 'bin/lib/.git/config', 'state/.env']
