@@ -48,11 +48,13 @@ export interface TrialReport {
 /**
  * Runs the program's first ledger, without inputs, on a copy of the agreed state. It runs twice, because the network
  * would discard an execution whose results differ.
+ *
+ * @param isTrusted false for a program that may run only in a sandbox without network. Otherwise AuditError is thrown.
  */
 export async function tryProgram(
   program: FoundProgram,
   node: TriedNode,
-  workDir: string,
+  { workDir, isTrusted }: { workDir: string; isTrusted: boolean },
   signal: AbortSignal
 ): Promise<TrialReport> {
   const { config, agreed, tip } = node
@@ -61,10 +63,14 @@ export async function tryProgram(
     await copy.copyPrivateFiles()
     const stateRoot = await copyState(copy, node, workDir)
     const scratch = await copy.nodeWith(program, node.contractId)
+    // The sandbox of this command counts, and it can be missing although the node has one.
+    const { active, reason } = scratch.runner.sandbox
+    const unconfined = active ? null : (reason ?? '"sandbox" is off in hp.cfg')
+    if (!isTrusted) requireConfined(unconfined, config)
     const onTrial = { ...agreed, fallback: agreed.program ?? ORIGINAL_PROGRAM }
     const ledger = { seq: tip.seq + 1, lcl: tip.hash, timeMs: Date.now(), unl: agreed.unl, users: [], config: onTrial }
     const secret = wireOf(agreed) >= WIRE.secrets ? randomBytes(32).toString('hex') : undefined
-    const facts = { stateRoot, durationMs: 0, reason: null, lines: [], unconfined: scratch.runner.sandbox.reason }
+    const facts = { stateRoot, durationMs: 0, reason: null, lines: [], unconfined }
     const runs: ScratchRun[] = []
     let printed = ''
     while (runs.length < 2) {
@@ -94,6 +100,15 @@ export async function tryProgram(
   } finally {
     await copy.close()
   }
+}
+
+/** With the machine's network, a program could reach local services, and send the node's private files away. */
+function requireConfined(unconfined: string | null, { contract }: NodeConfig): void {
+  if (unconfined === null && contract.sandbox.network === 'none') return
+  const how = unconfined === null ? "with this machine's network" : `without a sandbox (${unconfined})`
+  throw new AuditError(
+    `the program is not tried, because it is new to the network and would run ${how}. Add --unconfined if you trust it, or --no-try to only compare it`
+  )
 }
 
 /** A busy node changes its snapshot faster than it can be copied. A backup is slower, but holds one state. */

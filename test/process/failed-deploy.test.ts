@@ -94,7 +94,7 @@ describe('a deploy', { timeout: 600_000 }, () => {
     const { hash } = await callJson<{ hash: string }>(['deploy', first.dir, failing, '--dry-run', '--no-try'])
     expect((await callCli(['deploy', first.dir, failing])).code).toBe(0)
     const { dir } = cluster.node(3)
-    const tried = await callCli(['deploy', dir, hash, '--dry-run'])
+    const tried = await callCli(['deploy', dir, hash, '--dry-run', '--unconfined'])
     expect(tried).toMatchObject({ code: 1, stderr: expect.stringMatching(/old data.*program fails/s) })
     expect(tried.stdout).toMatch(/changed bin\/contract.mjs.*\n- +return 'two '.*\n\+ +return 'failing '.*diff -ru/s)
     const { pending } = await adminRequest(dir, '/v1/config')

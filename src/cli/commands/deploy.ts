@@ -17,6 +17,7 @@ async function runDeploy(
   const named = options.list ? undefined : words.at(-1)
   if (!options.list && (named === undefined || (await isContractDir(named))))
     throw usageError('the program is missing: a file, folder or hash comes last; --list shows the deployed programs')
+  if (options.unconfined && !options.dryRun) throw usageError('--unconfined goes only with --dry-run')
   const given = named === undefined ? words : words.slice(0, -1)
   const dirs = given.length > 0 ? given : [defaultDir(command)]
   for (const dir of dirs) await requireContractDir(dir)
@@ -46,6 +47,7 @@ export function addDeployCommand(program: Command): void {
       "show the hash and what would change, try the program on a copy of the node's state, and approve nothing"
     )
     .option('--no-try', 'with --dry-run: do not run the program')
+    .option('--unconfined', 'with --dry-run: try a hash even without a sandbox, or with network access')
     .option('--list', 'show the deployed and the pending programs')
     .option('--binary <program>', 'what to start: a deployed file or an interpreter')
     .option('--binargs <arguments>', 'its arguments, separated by spaces')

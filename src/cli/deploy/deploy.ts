@@ -60,6 +60,8 @@ export interface DeployOptions extends ApprovalOptions, CommandOptions, Pick<Gra
   dryRun?: boolean
   /** False if a dry run is not to run the program. */
   try?: boolean
+  /** Lets a dry run try a program that is named by its hash, even where no sandbox confines it. */
+  unconfined?: boolean
 }
 
 interface Target {
@@ -156,7 +158,9 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
         signal.throwIfAborted()
       }
       const isTried = options.dryRun && options.try !== false
-      const trial = isTried ? await tryOnCopy(dir, target, workDir, signal) : null
+      // A hash stands for another party's code, which the operator has had no chance to read yet.
+      const isTrusted = known === null || hasRun(deployments, known) || options.unconfined === true
+      const trial = isTried ? await tryOnCopy(dir, target, { workDir, isTrusted }, signal) : null
       if (options.dryRun && options.json) printValue({ ...view, trial })
       return { ...target, trial }
     })

@@ -44,15 +44,16 @@ export async function showTextChanges(dir: string, inForce: DryRunTarget, target
   const lines = await describeTextChanges({ ...inForce.program, bin: from.bin }, { ...target.program, bin: to.bin })
   if (lines.length === 0) return
   printLine(`${lines.join('\n')}\n`)
+  // Without these options, diff skips added files and those with a zero byte, and their text could steer the terminal.
   if (target.store === undefined)
-    printLine(printable(`To compare everything: diff -ru ${shellWord(from.bin)} ${shellWord(to.bin)}`))
+    printLine(printable(`To compare everything: diff -ruNa ${shellWord(from.bin)} ${shellWord(to.bin)} | cat -v`))
 }
 
 /** Tries a program on a copy of the state of the node in `dir`. Throws CliError if it lacks the files. */
 export async function tryOnCopy(
   dir: string,
   target: DryRunTarget,
-  workDir: string,
+  { workDir, isTrusted }: { workDir: string; isTrusted: boolean },
   signal: AbortSignal
 ): Promise<TrialReport> {
   const config = await loadConfig(dir, { checkFiles: false })
@@ -69,7 +70,7 @@ export async function tryOnCopy(
       adminPost(dir, '/v1/backup', { path, keys: false }, { timeoutMs: LONG_TASK_TIMEOUT_MS, signal })
   }
   const { tryProgram } = await import('../../debug/try-program.js')
-  return await tryProgram(program, node, join(workDir, 'trial'), signal)
+  return await tryProgram(program, node, { workDir: join(workDir, 'trial'), isTrusted }, signal)
 }
 
 /** Ends a dry run. Throws CliError if the program would not pass its trial. */
