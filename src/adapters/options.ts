@@ -27,6 +27,8 @@ export interface AdapterOptions {
   shutdown?: boolean
   /** With false, the program sees each machine's own clock and random bytes. */
   world?: boolean
+  /** http: the server's port for requests, if it opens several. */
+  port?: number
   /** http: the paths at which the safe methods go through a ledger too. */
   writes?: string[]
   /** The key `data` of contract.json. */
@@ -49,7 +51,8 @@ export const openRequestsOf = (requests: number): number => requests - Math.floo
 const RANGES = new Map([
   ['timeout', [1, 3600]],
   ['requests', [1, 65_536]],
-  ['linger', [0, 20_000]]
+  ['linger', [0, 20_000]],
+  ['port', [1, 65_535]]
 ])
 const SWITCHES = ['stderr', 'restart', 'shutdown', 'world']
 /** The keys of `adapteroptions` in contract.json. */
@@ -59,6 +62,7 @@ const READ_ONLY_BY: Partial<Record<string, AdapterName>> = {
   stderr: 'stdio',
   restart: 'http',
   shutdown: 'http',
+  port: 'http',
   writes: 'http'
 }
 

@@ -98,6 +98,14 @@ export function failLedger(reason: string): never {
   process.exit(1)
 }
 
+/**
+ * Prints a line right after the last words of a server that did not start. The node copies those into its own log. Users
+ * do not get them, because they differ between nodes and may hold secrets.
+ */
+export function markFailedStart(reason: string): void {
+  console.error(`[adapter] The start fails: ${reason}`)
+}
+
 const warnings = new Set<string>()
 
 /**

@@ -36,6 +36,8 @@ export const WIRE = {
   strictAnswers: 7,
   idempotentBatches: 7,
   declaredFrames: 7,
+  standIns: 8,
+  responseParts: 8,
   privateEvents: 8,
   patientGroups: 8,
   startByTime: 8,

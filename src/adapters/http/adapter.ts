@@ -9,14 +9,16 @@ import { running } from '../../sdk/node/ledger-secrets.js'
 import { LedgerBudget, toAnswer } from '../budget.js'
 import { isWritable } from '../files.js'
 import type { AdapterOptions } from '../options.js'
+import { callerHeaders } from './callers.js'
 import { CookieJar } from './cookie-jar.js'
-import { headersForServer } from './headers.js'
+import { headerOf, headersForServer } from './headers.js'
 import { makePrivateFolder } from './machine.js'
 import {
   type Header,
   HttpMessageError,
   type HttpRequest,
   isSafe,
+  PART,
   parseRequest,
   parseResponse,
   SAFE_METHODS,
@@ -61,12 +63,15 @@ export class HttpAdapter {
     this.#reader = new ReadServer(words, options, 'state', this.#folder, placeCopy(this.#folder))
   }
 
-  async handle(message: Pick<Request, 'user' | 'bytes' | 'readOnly'>, ledger: Pick<Ledger, 'time' | 'hash'>) {
+  async handle(message: Pick<Request, 'user' | 'bytes' | 'readOnly'>, ledger: Pick<Ledger, 'time' | 'hash' | 'unl'>) {
     const { user, readOnly } = message
     const given = readRequest(message.bytes)
     const requestWith = (last: Header): HttpRequest => {
       const agreed: Header[] = [['hp-user', user], ['hp-time', String(ledger.time)], ['hp-ledger', ledger.hash], last]
-      return { ...given, headers: headersForServer(given.headers, agreed) }
+      return {
+        ...given,
+        headers: headersForServer(given.headers, [...callerHeaders(given.headers, ledger.unl), ...agreed])
+      }
     }
     if (readOnly && !isSafe(given.method))
       return toAnswer(
@@ -76,7 +81,10 @@ export class HttpAdapter {
       return toAnswer(ownResponse(405, 'this path changes the state, which a read cannot: send a request', WRITES))
     // A ledger's hash alone is no version: reads get it with the state before its execution, and then with the one after.
     const version = `${ledger.hash} ${running.facts?.state}`
-    if (readOnly) return toAnswer(await this.#reader.serve(requestWith(['hp-readonly', '1']), version))
+    if (readOnly)
+      return toAnswer(
+        await this.#reader.serve(requestWith(['hp-readonly', '1']), version, headerOf(given.headers, PART))
+      )
     this.#budget ??= new LedgerBudget(this.#requestsMax)
     const refusal = this.#budget.admit(user)
     if (refusal !== null) return toAnswer(ownResponse(503, refusal, ['retry-after', '1']))

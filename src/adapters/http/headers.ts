@@ -28,7 +28,7 @@ export const OVER_TLS: Header = ['x-forwarded-proto', 'https']
 
 export const isFromCallers = (name: string): boolean => !NOT_FROM_CALLERS.test(name) && !OF_PROXIES.test(name)
 
-const headerOf = (headers: Header[], wanted: string): string | undefined =>
+export const headerOf = (headers: Header[], wanted: string): string | undefined =>
   headers.find(([name]) => name === wanted)?.[1]
 
 export const hostOf = (headers: Header[]): string => headerOf(headers, 'host') || 'localhost'

@@ -163,6 +163,12 @@ export interface TcpListener {
   port: number
 }
 
+/** A socket that listens on all addresses of IPv6 usually takes IPv4 too, but /proc does not tell. */
+function hostsOf(local: string): string[] {
+  if (/^0{32}:/.test(local)) return ['127.0.0.1', '::1']
+  return [/^0{24}01000000:/.test(local) ? '::1' : '127.0.0.1']
+}
+
 /** Lists the TCP ports on which these processes listen, the lowest first. It finds none without /proc. */
 export function findTcpListeners(pids: number[]): TcpListener[] {
   const held = new Set(listOpenFiles(pids)?.map(({ path }) => path))
@@ -170,10 +176,7 @@ export function findTcpListeners(pids: number[]): TcpListener[] {
     .split('\n')
     .map((line) => line.trim().split(/\s+/))
     .filter((fields) => fields[3] === LISTENING && held.has(`socket:[${fields[9]}]`))
-    .map(([, local = '']) => ({
-      host: /^0{24}01000000:/.test(local) ? '::1' : '127.0.0.1',
-      port: Number.parseInt(local.slice(-4), 16)
-    }))
+    .flatMap(([, local = '']) => hostsOf(local).map((host) => ({ host, port: Number.parseInt(local.slice(-4), 16) })))
     .sort((a, b) => a.port - b.port)
 }
 

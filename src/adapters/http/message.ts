@@ -36,6 +36,31 @@ export const STARTING: Header = ['hp-adapter', 'starting']
  */
 export const WRITES: Header = ['hp-adapter', 'writes']
 
+/** With this header of a read, the node asks for a part of the response (see parts.ts). Its value is a cursor. */
+export const PART = 'hp-part'
+export const FIRST_PART = 'first'
+
+/** What the read server says about a response that holds only a part of the body. */
+export interface PartFacts {
+  /** The length of the whole body, if it is known. */
+  length: number | null
+  /** The cursor of the next part, or null after the last. */
+  next: string | null
+}
+
+export const encodePart = ({ length, next }: PartFacts): Header => [
+  'hp-adapter',
+  `part ${length ?? '-'} ${next ?? '-'}`
+]
+
+/** Returns null for a response that is whole. */
+export function findPart(headers: Header[]): PartFacts | null {
+  const text = headers.find(([name]) => name === 'hp-adapter')?.[1] ?? ''
+  const [, length, next] = /^part (\d{1,15}|-) ([!-~]{1,256})$/.exec(text) ?? []
+  if (length === undefined || next === undefined) return null
+  return { length: length === '-' ? null : Number(length), next: next === '-' ? null : next }
+}
+
 /** The methods that IANA's registry marks as safe. They are reads, and all others go through a ledger. */
 export const SAFE_METHODS = ['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PROPFIND', 'REPORT', 'SEARCH', 'QUERY']
 

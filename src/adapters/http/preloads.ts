@@ -1,7 +1,10 @@
 /**
- * Node.js and Python load these before the server. They put a unix socket in the place of any TCP port that it binds, so a
- * server with a fixed port runs many times on one machine, and nobody else reaches it. The server still sees a client
- * on the loopback.
+ * Node.js and Python load these before the server. Where the server may not have the TCP port that it binds, they put a
+ * unix socket in its place. That holds for all ports if the network is shared, so that a server with a fixed port runs
+ * many times on one machine and nobody else reaches it. On the sandbox's own loopback, it holds only for the privileged
+ * ports. The server still sees a client on the loopback.
+ *
+ * Requests go to HP_SOCKET. It takes the place of the port HP_PORT if that is set, and otherwise of the first one.
  */
 import { NODE_GENERATORS } from './node-generators.js'
 
@@ -9,17 +12,21 @@ const NODE = `
 const { existsSync } = require('node:fs')
 const { Server } = require('node:net')
 const listen = Server.prototype.listen
+const { HP_SOCKET: first, HP_SWAP_BELOW: below, HP_PORT: wanted } = process.env
 let count = 0
 Server.prototype.listen = function (...args) {
   const port = Number((typeof args[0] === 'object' && args[0] !== null ? args[0].port : args[0]) ?? Number.NaN)
   const isAnyPort = args[0] === undefined || typeof args[0] === 'function'
-  if (Number.isNaN(port) && !isAnyPort) return listen.apply(this, args)
-  const first = process.env.HP_SOCKET
-  const isFirst = count++ === 0 && (require('node:cluster').isWorker || !existsSync(first))
-  this.address = () => ({ address: '127.0.0.1', family: 'IPv4', port: port || 0 })
+  if (!first || (Number.isNaN(port) && !isAnyPort)) return listen.apply(this, args)
+  // The peer of a TCP socket would be spelled differently on machines with and without IPv6.
   this.prependListener('connection', (socket) => {
     for (const name of ['remoteAddress', 'localAddress']) Object.defineProperty(socket, name, { value: '127.0.0.1' })
   })
+  if ((port || 65535) >= Number(below)) return listen.apply(this, args)
+  const isWanted = wanted ? port === Number(wanted) : count === 0
+  const isFirst = isWanted && (require('node:cluster').isWorker || !existsSync(first))
+  count++
+  this.address = () => ({ address: '127.0.0.1', family: 'IPv4', port: port || 0 })
   const path = isFirst ? first : first + process.pid + '.' + count
   return listen.call(this, path, ...args.filter((each) => typeof each === 'function'))
 }
@@ -29,16 +36,17 @@ const PYTHON = `
 import os, socket
 
 def redirect(Socket=socket.socket, Raw=socket.socket.__base__):
-    first = os.environ["HP_SOCKET"]
+    first, below, port = os.environ["HP_SOCKET"], int(os.environ["HP_SWAP_BELOW"]), os.environ.get("HP_PORT")
     is_ip = lambda self: self.family in (socket.AF_INET, socket.AF_INET6) and self.type == socket.SOCK_STREAM
     is_moved = lambda self: is_ip(self) and not isinstance(Raw.getsockname(self), tuple)
     address = ("127.0.0.1", int(os.environ["PORT"]))
 
     def bind(self, wanted):
-        if not is_ip(self):
+        if not is_ip(self) or (wanted[1] or 65535) >= below:
             return Raw.bind(self, wanted)
+        is_first = (not port or wanted[1] == int(port)) and not os.path.exists(first)
         with Socket(socket.AF_UNIX) as other:
-            Raw.bind(other, "%s%d.%s" % (first, os.getpid(), os.urandom(4).hex()) if os.path.exists(first) else first)
+            Raw.bind(other, first if is_first else "%s%d.%s" % (first, os.getpid(), os.urandom(4).hex()))
             os.set_blocking(other.fileno(), os.get_blocking(self.fileno()))
             os.dup2(other.fileno(), self.fileno(), self.get_inheritable())
 

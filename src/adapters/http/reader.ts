@@ -10,10 +10,12 @@ import { marks } from '../../sdk/node/marks.js'
 import { nextFileTime } from '../changes.js'
 import { Mirror } from '../mirror.js'
 import type { AdapterOptions } from '../options.js'
+import { markFailedStart } from '../program.js'
 import { whileStopped } from '../quiet.js'
 import { exchange } from './exchange.js'
 import { listOpenFiles } from './machine.js'
 import { type HttpRequest, STARTING } from './message.js'
+import { fetchPart, type Send } from './parts.js'
 import { describeMiss, ownResponse, toMessage } from './responses.js'
 import { StartFailure, WebServer } from './server.js'
 import { StateCopy } from './state-copy.js'
@@ -48,8 +50,16 @@ export class ReadServer {
     this.#mirror = new Mirror(options, stateDir, 'adapter-read-program')
   }
 
-  /** @param version changes whenever the state does */
-  async serve(request: HttpRequest, version: string, endMs = performance.now() + START_WAIT_MS): Promise<Buffer> {
+  /**
+   * @param version changes whenever the state does
+   * @param cursor names a part of the response, if the node takes parts
+   */
+  async serve(
+    request: HttpRequest,
+    version: string,
+    cursor?: string,
+    endMs = performance.now() + START_WAIT_MS
+  ): Promise<Buffer> {
     const { timeout } = this.options
     await this.#follow(version)
     const wasListening = Boolean(this.#server?.address)
@@ -57,19 +67,22 @@ export class ReadServer {
     try {
       if (server === null || !(await server.waitUntilListening(endMs - performance.now())))
         return ownResponse(503, 'the server is starting: ask again', STARTING, ['retry-after', '1'])
+      // What the start has written stays in the copy, as it does in the state of the ledgers' server.
+      if (!wasListening) await marks.uncounted(this.#acceptStart(server))
     } catch (error) {
       if (!(error instanceof StartFailure)) throw error
       await this.stop()
+      markFailedStart(error.message)
       return ownResponse(503, error.message)
     }
-    // What the start has written stays in the copy, as it does in the state of the ledgers' server.
-    if (!wasListening) await this.#acceptStart(server)
-    if (this.#copy.isBehind) return await this.serve(request, version, endMs)
-    const result = server.address
-      ? toMessage(await exchange(server.address, request, timeout * 1000), request)
-      : 'broken'
+    if (this.#copy.isBehind) return await this.serve(request, version, cursor, endMs)
+    const send: Send = async (asked, filter) =>
+      server.address ? await exchange(server.address, asked, timeout * 1000, filter) : 'broken'
+    const part = await fetchPart(send, request, cursor)
+    if (part === 'changed') return ownResponse(409, 'the response has changed since its first part: ask again')
+    const result = typeof part === 'string' ? part : toMessage(part.response, request, part.header ? [part.header] : [])
     if (typeof result === 'string') await this.stop()
-    if (result === 'broken' && wasListening) return await this.serve(request, version)
+    if (result === 'broken' && wasListening) return await this.serve(request, version, cursor)
     return typeof result === 'string' ? ownResponse(...describeMiss(result, timeout)) : result
   }
 
@@ -110,12 +123,12 @@ export class ReadServer {
     if (!this.#copy.rebuild(COPY_WAIT_MS)) return null
     this.#mirror.attach(dir)
     await nextFileTime()
-    this.#server = new WebServer(this.words, dir, this.folder, this.#mirror.bin)
+    this.#server = new WebServer(this.words, dir, this.folder, { bin: this.#mirror.bin, port: this.options.port })
     return this.#server
   }
 
   async #acceptStart(server: WebServer): Promise<void> {
-    await server.settle(SETTLE_MS)
+    await server.finishStart(SETTLE_MS)
     this.#mirror.collect(() => server.pids())
     if (this.#copy.findWrites().length > 0) await nextFileTime()
   }

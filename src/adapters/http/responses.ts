@@ -2,16 +2,9 @@
  * Builds the answer to an HTTP message: either the server's response with its headers filtered, or the adapter's own
  * error response.
  */
-import type { Miss } from './exchange.js'
+import type { Miss, Received } from './exchange.js'
 import { agreeableHeaders, hostOf } from './headers.js'
-import {
-  encodeResponse,
-  type Header,
-  type HttpRequest,
-  type HttpResponse,
-  parseResponse,
-  RESPONSE_BYTES_MAX
-} from './message.js'
+import { encodeResponse, type Header, type HttpRequest, parseResponse, RESPONSE_BYTES_MAX } from './message.js'
 
 /** A response of the adapter itself. */
 export function ownResponse(status: number, text: string, ...headers: Header[]): Buffer {
@@ -28,12 +21,15 @@ export function describeMiss(miss: Miss, timeout: number): [status: number, text
 /**
  * Encodes the server's response in the form that all nodes can agree on. One that the node could not parse counts as
  * `broken`.
+ *
+ * @param own the adapter's headers for the node
  */
-export function toMessage(response: HttpResponse | Miss, request: HttpRequest): Buffer | Miss {
+export function toMessage(response: Received | Miss, request: HttpRequest, own: Header[] = []): Buffer | Miss {
   if (typeof response === 'string') return response
+  if (response.isCut) return 'size'
   const isRead = request.headers.some(([name]) => name === 'hp-readonly')
   const headers = agreeableHeaders(response.headers, hostOf(request.headers), isRead)
-  const message = encodeResponse({ ...response, headers })
+  const message = encodeResponse({ ...response, headers: [...own, ...headers] })
   try {
     parseResponse(message)
     return message

@@ -5,12 +5,13 @@
 
 import type { ChildProcess } from 'node:child_process'
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
-import { connect, type NetConnectOpts, type Socket } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { marks } from '../../sdk/node/marks.js'
 import { runningNow } from '../../sdk/node/running-clock.js'
 import { NOT_FOUND, startProgram, warnOperator } from '../program.js'
 import { endProcesses, Quiet } from '../quiet.js'
+import type { Address } from './connection.js'
 import {
   birthOf,
   findTcpListeners,
@@ -31,7 +32,10 @@ const POLLS_PER_SEARCH = 4
 /** A request that has used up its time still gets this long to go quiet. */
 const SETTLE_MS_MIN = 500
 /** The server may read this port, so it is the same on all nodes. */
-const PORT = '8000'
+const PORT = 8000
+/** A contract may not bind the ports below this one. */
+const UNPRIVILEGED_PORTS = 1024
+const ALL_PORTS = 65_536
 
 const SHARED_NETWORK =
   'the server listens on a TCP port, where others on this machine could reach it: run the node in a sandbox without network, or listen on the unix socket that HP_SOCKET names'
@@ -39,13 +43,22 @@ const SHARED_NETWORK =
 /** The server will not serve. The message is the same on all nodes, and meant for users. */
 export class StartFailure extends Error {}
 
+interface ServerOptions {
+  /** The mirror of bin/, if there is one. */
+  bin?: string | undefined
+  /** The option `port`. */
+  port?: number | undefined
+}
+
+const placeOf = (address: Address): string | number => ('path' in address ? address.path : address.port)
+
 /**
  * One run of the web server. It stays in the contract's process group, so the node pauses and kills it with the
  * adapter.
  */
 export class WebServer {
   /** Null until it takes connections. */
-  address: NetConnectOpts | null = null
+  address: Address | null = null
   readonly #child: ChildProcess
   readonly #socketPath: string
   /**
@@ -55,19 +68,29 @@ export class WebServer {
   readonly #family = new Map<number, string>()
   readonly #quiet = new Quiet(() => this.pids())
   #exit: string | null = null
-  #probe: Socket | null = null
+  readonly #namedPort: number | undefined
+  /** Where a server with several ports most likely takes requests, the likeliest first. */
+  readonly #likelyPorts: number[]
+  #probe: { socket: Socket; place: string | number } | null = null
+  #failedProbes = 0
 
-  /** @param folder a private folder, whose `server` is replaced. @param bin the mirror of bin/, if there is one */
-  constructor(words: readonly string[], stateDir: string, folder: string, bin?: string) {
+  /** @param folder a private folder, whose `server` is replaced */
+  constructor(words: readonly string[], stateDir: string, folder: string, { bin, port }: ServerOptions = {}) {
     const own = `${folder}/server`
     rmSync(own, { recursive: true, force: true })
     mkdirSync(own)
     for (const [name, text] of Object.entries(PRELOADS)) writeFileSync(`${own}/${name}`, text)
     this.#socketPath = `${own}/socket`
+    this.#namedPort = port
+    const inCommand = words.flatMap((word) => /(?:^|[:=]|^-p)(\d{2,5})\/?$/.exec(word)?.[1] ?? [])
+    this.#likelyPorts = [PORT, ...inCommand.map(Number)]
     const env = {
       HP_SOCKET: this.#socketPath,
       HOST: '127.0.0.1',
-      PORT,
+      PORT: String(port ?? PORT),
+      // These two are for preloads.ts.
+      HP_SWAP_BELOW: String(hasOwnNetwork() ? UNPRIVILEGED_PORTS : ALL_PORTS),
+      HP_PORT: String(port ?? ''),
       // The adapter's own headers would take a large head beyond the default of Node.js.
       NODE_OPTIONS: `--require ${own}/preload.cjs --max-http-header-size=${2 * HEAD_BYTES_MAX}`,
       PYTHONPATH: own,
@@ -91,36 +114,75 @@ export class WebServer {
   async waitUntilListening(ms: number): Promise<boolean> {
     const endMs = runningNow() + ms
     for (let poll = 0; this.address === null; poll++) {
-      if (this.#exit !== null)
-        throw new StartFailure(`the server ${this.#exit} before it listened: see the contract's log`)
+      this.#checkExit()
       if (runningNow() >= endMs) return false
-      if (this.#probe === null) this.#search(poll % POLLS_PER_SEARCH === 1)
+      if (poll % POLLS_PER_SEARCH === 1 || (this.#probe === null && existsSync(this.#socketPath))) this.#search()
       // A start has its own time limit, and is not charged to the request that happens to come first.
       await marks.uncounted(delay(POLL_MS))
     }
     return true
   }
 
-  #search(isDue: boolean): void {
-    const isOnSocket = existsSync(this.#socketPath)
-    const listeners = isOnSocket || isDue ? findTcpListeners(this.pids()) : []
+  /**
+   * Waits until a server that listens has gone quiet. Only then is its port chosen for good, because chance decides
+   * how many of its ports were open at the first search.
+   *
+   * @throws StartFailure
+   */
+  async finishStart(limitMs: number): Promise<void> {
+    await this.settle(limitMs)
+    if (this.hasEnded && !this.pids().some(isAlive)) {
+      // Another node may not have seen it listen, and must give the same reason.
+      while (this.#exit === null) await delay(1)
+      this.#checkExit()
+    }
+    const found = this.#findAddresses()
+    const [best] = found
+    if (best === undefined || this.address === null) return
+    if (placeOf(best) !== placeOf(this.address)) this.address = best
+    const ports = [...new Set(found.map(placeOf))]
+    if (ports.length > 1 && 'port' in best && !this.#likelyPorts.includes(best.port))
+      warnOperator(
+        `the server listens on the ports ${ports.join(', ')}, and gets its requests at ${best.port}. If that is wrong, set "port" in "adapteroptions" of contract.json`
+      )
+  }
+
+  #checkExit(): void {
+    if (this.#exit !== null)
+      throw new StartFailure(`the server ${this.#exit} before it was ready: \`hp-p2p logs\` has its last lines`)
+  }
+
+  /** Lists where the server listens, the likeliest place for requests first. @throws StartFailure */
+  #findAddresses(): Address[] {
+    const listeners = findTcpListeners(this.pids())
     if (listeners.length > 0 && !hasOwnNetwork()) throw new StartFailure(SHARED_NETWORK)
-    const listener = listeners.find(({ port }) => port === Number(PORT)) ?? listeners[0]
-    const address = isOnSocket ? { path: this.#socketPath } : listener
-    if (address !== undefined) this.#try(address)
+    const at = (wanted: number | undefined) => listeners.filter(({ port }) => port === wanted)
+    const socket = existsSync(this.#socketPath) ? [{ path: this.#socketPath }] : []
+    if (this.#namedPort !== undefined) return [...at(this.#namedPort), ...socket]
+    return [...socket, ...new Set([...this.#likelyPorts.flatMap(at), ...listeners])]
+  }
+
+  #search(): void {
+    const found = this.#findAddresses()
+    const [place] = found.map(placeOf)
+    if (place === undefined || place === this.#probe?.place) return
+    // A port for another protocol may never close the probe, and must not keep the right one from being tried.
+    this.#probe?.socket.removeAllListeners('close').destroy()
+    const hosts = found.filter((address) => placeOf(address) === place)
+    this.#try(hosts[this.#failedProbes % hosts.length] as Address)
   }
 
   /**
    * Servers such as gunicorn listen before they have loaded the application, whose time and writes belong to the start.
    * A server is ready when it closes a connection that has ended without a request, which no application sees.
    */
-  #try(address: NetConnectOpts): void {
-    const probe = connect(address, () => probe.end())
-    this.#probe = probe.resume().unref()
-    probe.on('error', () => {})
-    probe.on('close', (hadError) => {
+  #try(address: Address): void {
+    const socket = connect(address, () => socket.end())
+    this.#probe = { socket: socket.resume().unref(), place: placeOf(address) }
+    socket.on('error', () => {})
+    socket.on('close', (hadError) => {
       this.#probe = null
-      if (hadError) return
+      if (hadError) return void this.#failedProbes++
       this.pids()
       this.address = address
     })

@@ -23,11 +23,12 @@ import { type LedgerBudget, NO_ROOM } from '../budget.js'
 import { FileChanges, fileClock, nextFileTime } from '../changes.js'
 import { describeStray, Mirror } from '../mirror.js'
 import type { AdapterOptions } from '../options.js'
-import { failLedger, warnOperator } from '../program.js'
+import { failLedger, markFailedStart, warnOperator } from '../program.js'
 import { whileStopped } from '../quiet.js'
 import { saveSurvey } from '../survey.js'
 import { CANNOT_UNDO, retries } from '../undo-request.js'
 import { world } from '../world.js'
+import { withAgreedSource } from './connection.js'
 import { exchange } from './exchange.js'
 import { type LateWrite, LateWrites } from './late-writes.js'
 import { type HttpRequest, parseResponse } from './message.js'
@@ -47,6 +48,11 @@ interface Failure {
   kind: 'again' | 'start' | 'time' | 'other'
   status: number
   text: string
+}
+
+function describeSilence(seconds: number, port: number | undefined): string {
+  const where = port === undefined ? '' : ` on port ${port}`
+  return `the server did not listen${where} within ${seconds} s: if it is only slow, raise "timeout" in "adapteroptions" of contract.json`
 }
 
 export class LedgerServer {
@@ -156,7 +162,7 @@ export class LedgerServer {
     const endMs = runningNow() + timeout * 1000
     world.beginRequest()
     const result = server.address
-      ? toMessage(await exchange(server.address, request, timeout * 1000), request)
+      ? toMessage(await exchange(withAgreedSource(server.address), request, timeout * 1000), request)
       : 'broken'
     if (typeof result === 'string') {
       // The server may have been dying of an earlier request, which a node that has just started it would not see.
@@ -191,17 +197,21 @@ export class LedgerServer {
     this.#logs.checkpoint()
     const seconds = START_FACTOR * this.options.timeout
     this.#beganNs = await nextFileTime()
-    const server = new WebServer(this.words, this.stateDir, this.folder, this.#mirror.bin)
+    const server = new WebServer(this.words, this.stateDir, this.folder, {
+      bin: this.#mirror.bin,
+      port: this.options.port
+    })
     this.#server = server
     try {
       if (!(await server.waitUntilListening(seconds * 1000)))
-        return `the server did not listen within ${seconds} s: if it is only slow, raise "timeout" in "adapteroptions" of contract.json`
+        throw new StartFailure(describeSilence(seconds, this.options.port))
+      await marks.uncounted(world.endStart())
+      await marks.uncounted(server.finishStart(this.options.timeout * 1000))
     } catch (error) {
-      if (error instanceof StartFailure) return error.message
-      throw error
+      if (!(error instanceof StartFailure)) throw error
+      markFailedStart(error.message)
+      return error.message
     }
-    await marks.uncounted(world.endStart())
-    await marks.uncounted(server.settle(this.options.timeout * 1000))
     const stray = this.#collect()
     if (stray !== null) return describeStray(stray)
     this.#isForOneLedger = !retries.areOffered && this.#changes.findSince(this.#beganNs) !== null

@@ -7,6 +7,7 @@ import { adminPost, adminRequest, type ProgramView } from '../../admin/index.js'
 import { shellWord } from '../../base/shell-word.js'
 import { loadConfig, type NodeConfig } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
+import { selectLastWords } from '../../contract/run/hints.js'
 import type { TrialReport } from '../../debug/try-program.js'
 import { findProgram } from '../../governance/deploy/store.js'
 import type { Hash } from '../../model/index.js'
@@ -15,7 +16,6 @@ import { LONG_TASK_TIMEOUT_MS } from '../operator/long-task.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
 import { warnOfProgramFaults } from './faults.js'
 import { describeTextChanges } from './text-diff.js'
-import { selectLastWords } from './undone.js'
 
 export interface DryRunTarget {
   hash: Hash

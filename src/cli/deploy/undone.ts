@@ -2,26 +2,20 @@
  * Detects and explains an undone deploy: one that the network rolled back, because the program's first execution failed
  * or gave different results on the validators (a void ledger).
  */
+
 import { setTimeout as delay } from 'node:timers/promises'
 import { AdminError, adminRequest, type UndoneDeploy } from '../../admin/index.js'
+import { selectLastWords } from '../../contract/run/hints.js'
 import type { Hash } from '../../model/index.js'
 import { CliError } from '../errors.js'
 import { nameProgram } from '../operator/approvals.js'
 import { printable, printNote } from '../terminal/output.js'
 
-const SHOWN_MAX = 12
 /**
  * How long to wait for the node's own execution, which gives the reason. It may learn of the failure from peers first.
  */
 const OWN_RUN_MS = 20_000
 const POLL_MS = 100
-/** Blank lines and the frames of a Node.js stack trace, which would push the error's message out of the shown lines. */
-const IS_NOISE = /^\s*$|^\s+at .*:\d+\)?( \{)?$|^\s+at .*\((<anonymous>|index \d+)\)$|^Node\.js v\d/
-
-/** Selects the lines that best say why a program has failed. */
-export function selectLastWords(printed: readonly string[]): string[] {
-  return printed.filter((line) => !IS_NOISE.test(line)).slice(-SHOWN_MAX)
-}
 
 function describeCause({ hash, seq, result, reason }: UndoneDeploy): string {
   const here = reason === null ? '' : ` (here: ${reason})`

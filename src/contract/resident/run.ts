@@ -81,7 +81,8 @@ export class ResidentInterface {
     } finally {
       clock?.finish()
       supervisor.settleLogs(process.logs, exit)
-      if (!isRead && process.isAdapter) context.tools.adapterWarnings.pass(process.logs[1].tail, execution.seq)
+      if (!isRead && process.isAdapter)
+        context.tools.adapterWarnings.pass(process.logs[1].tail, process.logs[0].tail, execution.seq)
       // A server that restarted on one node alone would get other random bytes there, so it is always kept.
       const isKept = options.keepsResident !== false || needsCoordinatedRestart(execution, options)
       if (!last.isDone || supervisor.failure !== null || !isKept) await this.stop()
@@ -144,7 +145,7 @@ async function bidFarewell(process: ResidentProcess, context: RunContext): Promi
   }
   await supervisor.attend(ending, spec.limits, { onStarted }).finally(cancelTimeout)
   supervisor.settleLogs(process.logs, DONE)
-  tools.adapterWarnings.pass(process.logs[1].tail, execution.seq)
+  tools.adapterWarnings.pass(process.logs[1].tail, process.logs[0].tail, execution.seq)
 }
 
 /**

@@ -11,7 +11,7 @@ const NO_CODE_RANGE = /Failed to reserve virtual memory for CodeRange/
 /** SQLite's drivers give no reason, and some no path. */
 const NO_DATABASE = /unable to open database file|Could not open the database/
 const WRITE_IN_BIN = /(?:Read-only file system|EROFS).{0,300}\bbin\//i
-const NO_SERVER = /\[adapter\] the server ended with 0 before/
+const NO_SERVER = /\[adapter\] (The start fails: )?the server ended with 0 before/
 const FLASK_DEBUGGER = /\* Debugger is active!/
 /** A library says this when it does not understand its standard input. */
 const OLD_LIBRARY = /a node with the fdlist interface must start this contract/
@@ -19,6 +19,15 @@ const NO_LIBRARY = /a node must start this contract/
 
 export const UPDATE_LIBRARY =
   'run `hp-p2p init . --libraries` in the project, or remove "resident" from its contract.json'
+
+const SHOWN_MAX = 12
+/** Blank lines and the frames of a Node.js stack trace, which would push the error's message out of the shown lines. */
+const IS_NOISE = /^\s*$|^\s+at .*:\d+\)?( \{)?$|^\s+at .*\((<anonymous>|index \d+)\)$|^Node\.js v\d/
+
+/** Selects the lines that best say why a program has failed. */
+export function selectLastWords(printed: readonly string[]): string[] {
+  return printed.filter((line) => !IS_NOISE.test(line)).slice(-SHOWN_MAX)
+}
 
 /** Returns a sentence for the program's author, or null. */
 export function explainProgram(stderr: string): string | null {

@@ -26,7 +26,7 @@ import { findStaleRead } from './stale-reads.js'
 import { checkServerStatus, describeLostWrite, describeUnchecked, isRead } from './web-notes.js'
 import { FIRST_WORLD, SECOND_WORLD } from './world.js'
 
-const ADAPTER_COMPLAINT = /^\[adapter\] (?!Warning: )(.*)$/m
+const ADAPTER_COMPLAINT = /^\[adapter\] (?!Warning: |The start fails: )(.*)$/m
 /** A warning's advice to run a check is left out. */
 const ADAPTER_WARNING = /^\[adapter\] Warning: (.*?)(?:: run `hp-p2p check`.*)?$/m
 

@@ -7,9 +7,10 @@
  */
 
 import { answerOfRead } from '../../client/frames.js'
+import type { Signer } from '../../crypto/index.js'
 import type { Programs } from '../../governance/deploy/programs.js'
 import type { Hash } from '../../model/index.js'
-import { wireOf } from '../../model/wire.js'
+import { WIRE, wireOf } from '../../model/wire.js'
 import type { Chain } from '../../replication/driver/chain.js'
 import type { UserInputs } from '../../replication/inputs/user-inputs.js'
 import { createEventsRoute } from '../../users/events/by-http.js'
@@ -22,11 +23,13 @@ import type { HttpFallback, HttpRoute, HttpService } from '../../users/http/type
 import type { Requests } from '../../users/requests/types.js'
 import { PageFiles } from './page-files.js'
 import { ProgramInForce, type ProgramParts } from './program-in-force.js'
+import { vouchFor } from './stand-ins.js'
 import { UndatedKeys } from './undated-keys.js'
 import { createAdapterFallback } from './web-adapter.js'
 
 export interface HttpParts extends ProgramParts {
   networkId: Hash
+  signer: Signer
   chain: ProgramParts['chain'] & Pick<Chain, 'dates'>
   programs: Pick<Programs, 'use' | 'settingsOr'>
   users: Pick<UserInputs, 'inputBytes' | 'batches' | 'requestTerms'>
@@ -69,6 +72,10 @@ export function createHttpService(parts: HttpParts): HttpService {
       async (_, installed) => (installed.program ?? config.contract).settings?.includes('adapter=http') === true
     )
   const { files, deepLinks } = createPageFallbacks((names) => program.use((bin) => page.find(bin, names)))
-  const fallbacks: HttpFallback[] = [files, createAdapterFallback(node, calls, hasAdapter), deepLinks]
+  const nameCaller = (address: string) => {
+    const mayVouch = wireOf(chain.agreed) >= WIRE.standIns && chain.agreed.unl.includes(parts.signer.publicKey)
+    return mayVouch ? [vouchFor(parts.signer, address)] : []
+  }
+  const fallbacks: HttpFallback[] = [files, createAdapterFallback(node, calls, hasAdapter, nameCaller), deepLinks]
   return { routes, fallbacks }
 }

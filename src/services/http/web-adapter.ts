@@ -2,7 +2,7 @@
  * The node's side of the http adapter, which runs an unmodified web server as the contract. This file turns an HTTP
  * request for a path outside the API into a message for the contract, and the contract's answer into the response.
  * - A request with a safe method, such as GET, runs as a read on this node alone. If the adapter reports that it
- *   writes, an unsigned one is repeated as a write.
+ *   writes, an unsigned one is repeated as a write. A large response takes one read for each part.
  * - Any other unsigned request is signed by the node for a one-time user, and goes through consensus.
  * - A request with credentials has a signed batch as its body, which is submitted unchanged.
  *
@@ -15,11 +15,15 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { isFromCallers, OVER_TLS } from '../../adapters/http/headers.js'
 import {
   encodeRequest,
+  FIRST_PART,
+  findPart,
   type Header,
   HttpMessageError,
   type HttpRequest,
   type HttpResponse,
   isSafe,
+  PART,
+  type PartFacts,
   pairUp,
   parseRequest,
   parseResponse,
@@ -29,6 +33,7 @@ import {
 import { CodecError } from '../../codec/error.js'
 import { decodeRequestBatch } from '../../codec/request-batch.js'
 import type { RequestAnswer } from '../../model/index.js'
+import { WIRE } from '../../model/wire.js'
 import { readAnswerOf, sendAnswer } from '../../users/http/api/answers.js'
 import type { HttpCalls } from '../../users/http/api/calls.js'
 import {
@@ -71,14 +76,23 @@ type Calls = Pick<HttpCalls, 'request' | 'requestSigned' | 'read'>
 
 const asBuffer = ({ buffer, byteOffset, length }: Uint8Array): Buffer => Buffer.from(buffer, byteOffset, length)
 
-/** @param isInForce tells whether the program has the http adapter */
-export function createAdapterFallback(node: ApiNode, calls: Calls, isInForce: () => Promise<boolean>): HttpFallback {
+/**
+ * @param isInForce tells whether the program has the http adapter
+ * @param nameCaller returns the header with the stand-in for an address, if this node can give one
+ */
+export function createAdapterFallback(
+  node: ApiNode,
+  calls: Calls,
+  isInForce: () => Promise<boolean>,
+  nameCaller: (address: string) => Header[]
+): HttpFallback {
   return async (exchange) => {
     if (!(await isInForce())) return false
     const credentials = parseCredentials((name) => exchange.header(name))
-    if (isSafe(exchange.method)) await read(node, calls, exchange, credentials)
+    const route = [...(exchange.isOverTls ? [OVER_TLS] : []), ...nameCaller(exchange.address)]
+    if (isSafe(exchange.method)) await read(node, calls, exchange, credentials, route)
     else if (credentials === null)
-      await send(exchange, await request(calls, exchange, exchange.method, await exchange.body()))
+      await send(exchange, await request(calls, exchange, exchange.method, await exchange.body(), route))
     else await send(exchange, await requestSigned(calls, exchange, credentials))
     return true
   }
@@ -105,13 +119,21 @@ function toRequest(exchange: Exchange, method: string, body: Buffer, without = '
   return { method, target: targetOf(exchange), headers, body }
 }
 
-function toMessage(request: HttpRequest, isOverTls: boolean): Buffer {
-  const message = encodeRequest(isOverTls ? { ...request, headers: [...request.headers, OVER_TLS] } : request)
+/** @param own the headers that the node adds */
+function toMessage(request: HttpRequest, own: Header[]): Buffer {
+  const message = encodeRequest({ ...request, headers: [...request.headers, ...own] })
   readMessage(message)
   return message
 }
 
-async function read(node: ApiNode, calls: Calls, exchange: Exchange, credentials: Credentials | null): Promise<void> {
+/** @param route the headers that say how the request has reached this node */
+async function read(
+  node: ApiNode,
+  calls: Calls,
+  exchange: Exchange,
+  credentials: Credentials | null,
+  route: Header[]
+): Promise<void> {
   const method = exchange.method === 'HEAD' ? 'GET' : exchange.method
   const body = WITHOUT_BODY.includes(method) ? NOTHING : await exchange.body()
   if (credentials !== null) {
@@ -122,15 +144,53 @@ async function read(node: ApiNode, calls: Calls, exchange: Exchange, credentials
     checkSignature(credentials, encodeSignedRead(node.networkId, expiryMs, signed), what)
     exchange.shares.countUser(exchange.address, credentials.user)
   }
-  // The library takes one line end off a read.
-  const input = Buffer.concat([toMessage(toRequest(exchange, method, body), exchange.isOverTls), Buffer.from('\n')])
-  for (let count = 1; ; count++) {
-    const answer = readAnswerOf(Buffer.concat(await calls.read(exchange, input, credentials?.user)), node)
-    // Nobody has signed a request for a signed read, and a one-time user must not take the signer's place.
-    if (credentials === null && hasHeader(answer, WRITES))
-      return await send(exchange, await request(calls, exchange, method, body))
-    if (count === READS_FOR_A_START || !hasHeader(answer, STARTING)) return await send(exchange, answer)
-    await delay(START_PAUSE_MS)
+  const given = toRequest(exchange, method, body)
+  const takesParts = node.facts().wireVersion >= WIRE.responseParts
+  const readPart = async (cursor: string): Promise<RequestAnswer | null> => {
+    const message = toMessage(given, takesParts ? [...route, [PART, cursor]] : route)
+    // The library takes one line end off a read.
+    const input = Buffer.concat([message, Buffer.from('\n')])
+    for (let count = 1; ; count++) {
+      const answer = readAnswerOf(Buffer.concat(await calls.read(exchange, input, credentials?.user)), node)
+      if (count === READS_FOR_A_START || !hasHeader(answer, STARTING)) return answer
+      await delay(START_PAUSE_MS)
+    }
+  }
+  const answer = await readPart(FIRST_PART)
+  // Nobody has signed a request for a signed read, and a one-time user must not take the signer's place.
+  if (credentials === null && hasHeader(answer, WRITES))
+    return await send(exchange, await request(calls, exchange, method, body, route))
+  const first = answer?.kind === 'error' ? null : toResponse(answer)
+  const part = first && findPart(first.headers)
+  if (first === null || part === null) return await send(exchange, answer)
+  await sendParts(exchange, first, part, readPart)
+}
+
+/**
+ * Reads each further part once the caller has taken the one before. The response has begun by then, so an error breaks
+ * the connection, which tells the caller that the body is incomplete.
+ */
+async function sendParts(
+  exchange: Exchange,
+  first: HttpResponse,
+  { length, next }: PartFacts,
+  readPart: (cursor: string) => Promise<RequestAnswer | null>
+): Promise<void> {
+  const broken = () => new HttpError(502, 'bad_response', 'the parts of the response do not fit together: ask again')
+  if (first.status === 204 || first.status === 304) throw broken()
+  exchange.begin(first.status, { ...headersForCaller(first), ...(length !== null && { 'Content-Length': length }) })
+  let { body } = first
+  let cursor = next
+  for (let bytes = body.length; ; bytes += body.length) {
+    // Bytes beyond the announced length would begin a second response.
+    const fits = length === null || (cursor === null ? bytes === length : bytes < length)
+    if (!fits || (cursor !== null && body.length === 0)) throw broken()
+    if (!(await exchange.write(body)) || cursor === null) return
+    const response = toResponse(await readPart(cursor))
+    const part = findPart(response.headers)
+    if (part === null) throw broken()
+    body = response.body
+    cursor = part.next
   }
 }
 
@@ -152,17 +212,23 @@ function findRetryKey(exchange: Exchange): RetryKey | undefined {
   }
 }
 
-async function request(calls: Calls, exchange: Exchange, method: string, body: Buffer): Promise<RequestAnswer | null> {
+async function request(
+  calls: Calls,
+  exchange: Exchange,
+  method: string,
+  body: Buffer,
+  route: Header[]
+): Promise<RequestAnswer | null> {
   const key = findRetryKey(exchange)
   const given = toRequest(exchange, method, body, key && 'idempotency-key')
-  const message = toMessage(given, exchange.isOverTls)
+  const message = toMessage(given, route)
   // The node's key would take the place of the application's, and so make another request.
   if (key === undefined && exchange.header('idempotency-key') !== undefined)
     return (await calls.request(exchange, message, { remedy: OWN_KEY_REMEDY })).answers[0] ?? null
   const { answers } = await calls.request(exchange, message, {
     ...(key && { key }),
     fingerprint: fingerprintOfRequest(readMessage(message)),
-    olderMessage: () => toMessage(given, false)
+    olderMessage: () => toMessage(given, [])
   })
   return answers[0] ?? null
 }
@@ -220,13 +286,16 @@ async function send(exchange: Exchange, answer: RequestAnswer | null): Promise<v
     checkAdapter(exchange, asBuffer(answer.payload).toString())
     return await sendAnswer(exchange, answer)
   }
-  const { status, headers, body } = toResponse(answer)
+  const response = toResponse(answer)
+  await exchange.send(response.status, headersForCaller(response), response.body)
+}
+
+function headersForCaller({ headers, body }: HttpResponse): OutgoingHttpHeaders {
   const values = new Map<string, string[]>()
   for (const [name, value] of headers) {
     if (!NOT_FROM_PROGRAMS.test(name)) values.set(name, [...(values.get(name) ?? []), value])
   }
   // Only a type that the program names makes a page.
   const type = body.length > 0 && { 'content-type': 'application/octet-stream' }
-  const all: OutgoingHttpHeaders = { ...type, ...Object.fromEntries(values), 'x-content-type-options': 'nosniff' }
-  await exchange.send(status, all, body)
+  return { ...type, ...Object.fromEntries(values), 'x-content-type-options': 'nosniff' }
 }

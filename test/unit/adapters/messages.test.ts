@@ -84,7 +84,12 @@ describe('a response as a message', () => {
 
   it("keeps a digest beside a file's time, but only in a read", () => {
     const tagOf = (etag: string, headers: Header[]) => {
-      const response = { status: 200, headers: Object.entries({ 'last-modified': 'then', etag }), body: bytes('') }
+      const response = {
+        status: 200,
+        headers: Object.entries({ 'last-modified': 'then', etag }),
+        body: bytes(''),
+        isCut: false
+      }
       return parseResponse(toMessage(response, { ...parseRequest(bytes('GET /')), headers }) as Buffer).headers
     }
     const [digest, read] = [`"${'ab'.repeat(32)}"`, [['hp-readonly', '1']] as Header[]]

@@ -89,7 +89,7 @@ describe('a program with an adapter', () => {
     [{ adapter: 'ftp' }, 'one of none, stdio, http'],
     [{ adapteroptions: { timeout: 0 } }, 'a whole number from 1'],
     [{ linger: 1500 }, 'move it into "adapteroptions"'],
-    [{ adapteroptions: { port: 1 } }, 'takes only timeout']
+    [{ adapteroptions: { host: 1 } }, 'takes only timeout']
   ])('is refused with %j', (json, words) => {
     expect(() => parseContractJson(JSON.stringify({ binary: 'cat', ...json }), 'contract.json')).toThrow(words)
   })

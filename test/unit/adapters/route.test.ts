@@ -1,17 +1,19 @@
 import { describe, expect, it } from 'vitest'
-import { encodeRequestBatch } from '../../../src/codec/request-batch.js'
+import { decodeRequestBatch, encodeRequestBatch } from '../../../src/codec/request-batch.js'
 import { createKeyPair, Signer, toHex } from '../../../src/crypto/index.js'
+import { vouchFor } from '../../../src/services/http/stand-ins.js'
 import { createAdapterFallback } from '../../../src/services/http/web-adapter.js'
 import { HttpCalls } from '../../../src/users/http/api/calls.js'
 import { encodeSignedRead } from '../../../src/users/http/api/credentials.js'
 import type { ApiNode } from '../../../src/users/http/api/types.js'
 import type { Exchange } from '../../../src/users/http/exchange.js'
 import type { HttpFallback } from '../../../src/users/http/types.js'
-import { startHttp } from '../users/http/helpers.js'
+import { NOW_MS, startHttp } from '../users/http/helpers.js'
 
 const networkId = 'a'.repeat(64)
 const signer = new Signer(createKeyPair())
-const NODE = { networkId, now: () => 0, answerOfRead: (payload) => ({ kind: 'text', payload }) } as ApiNode
+const facts = () => ({ wireVersion: 7 })
+const NODE = { networkId, facts, now: () => 0, answerOfRead: (payload) => ({ kind: 'text', payload }) } as ApiNode
 
 interface Call {
   headers?: Record<string, string>
@@ -41,14 +43,26 @@ async function call(line: string, { headers = {}, body = Buffer.of(), answers = 
     body: async () => body,
     send: async (...response: unknown[]) => sent.push(...response)
   }
-  await createAdapterFallback(NODE, calls as unknown as HttpCalls, async () => true)(exchange as unknown as Exchange)
+  await createAdapterFallback(
+    NODE,
+    calls as unknown as HttpCalls,
+    async () => true,
+    () => []
+  )(exchange as unknown as Exchange)
   return { given, sent }
 }
 
 async function startAdapted(options: Parameters<typeof startHttp>[0] = {}) {
   const fallbacks: HttpFallback[] = []
   const started = await startHttp(options, fallbacks)
-  fallbacks.push(createAdapterFallback(started.node, new HttpCalls(started.node), async () => true))
+  fallbacks.push(
+    createAdapterFallback(
+      started.node,
+      new HttpCalls(started.node),
+      async () => true,
+      (address) => [vouchFor(signer, address)]
+    )
+  )
   return started
 }
 
@@ -106,6 +120,23 @@ describe('the route to the http adapter', () => {
     expect(await isTold(['127.0.0.1'], 0)).toBe(true)
     expect(await isTold(['192.0.2.1'], 0)).toBe(false)
     expect(await isTold(['127.0.0.1'], Number.POSITIVE_INFINITY)).toBe(false)
+  })
+
+  it('names each caller by a stand-in, which does not make a repetition another request', async () => {
+    const { node, ask } = await startAdapted({ proxies: ['127.0.0.1'] })
+    node.idempotentAfterMs = () => 0
+    const key = `${NOW_MS / 1000}-${'k'.repeat(16)}`
+    for (const address of ['203.0.113.5', '203.0.113.9'])
+      await ask('/a', {
+        body: 'x',
+        headers: { 'X-Forwarded-For': address, 'Hp-Caller': 'own', 'Idempotency-Key': key }
+      })
+    const batches = node.submitted.map(({ content }) => decodeRequestBatch(content))
+    const [first, second] = batches.map(({ messages }) => Buffer.concat(messages).toString())
+    expect(first?.match(/^hp-caller: .*/gm)).toEqual([vouchFor(signer, '203.0.113.5').join(': ')])
+    expect(`${first}${second}`).not.toContain('203.0.113')
+    expect(first).not.toBe(second)
+    expect(batches[0]?.nonce).toEqual(batches[1]?.nonce)
   })
 
   it('makes the same request of two attempts that a proxy has marked', async () => {

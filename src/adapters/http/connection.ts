@@ -1,0 +1,76 @@
+/**
+ * One connection from the adapter to the server.
+ *
+ * A TCP connection that ends in the usual way stays in the kernel for a minute (TIME_WAIT). A restarted server could
+ * not bind its port meanwhile unless it sets SO_REUSEADDR, and the adapter could not use the same source port again.
+ * So the adapter lets the server close first, and then resets the connection. Node's HTTP client would close a socket
+ * by itself, and therefore gets this stream in its place.
+ */
+import { connect, type Socket } from 'node:net'
+import { Duplex } from 'node:stream'
+
+export interface TcpAddress {
+  host: string
+  port: number
+  /** Without it, the kernel chooses the source port. */
+  localPort?: number
+}
+
+export type Address = TcpAddress | { path: string }
+
+/** How long the server gets to close the connection after its response. */
+const CLOSE_WAIT_MS = 100
+
+/** It lies above the ports that Linux gives out by itself. */
+const AGREED_PORT = 61_000
+
+/** A server may store or show its caller's port, so the requests of ledgers come from the same one on all nodes. */
+export function withAgreedSource(address: Address): Address {
+  if ('path' in address) return address
+  return { ...address, localPort: address.port === AGREED_PORT ? AGREED_PORT + 1 : AGREED_PORT }
+}
+
+export class Connection extends Duplex {
+  readonly #socket: Socket
+  readonly #address: Address
+
+  constructor(address: Address) {
+    super()
+    this.#address = address
+    this.#socket = connect({ ...address, allowHalfOpen: true, noDelay: true })
+      .on('data', (chunk) => this.destroyed || this.push(chunk))
+      .on('end', () => this.push(null))
+      // The HTTP client must first get the bytes that came before the error.
+      .on('error', (error) => setImmediate(() => this.destroy(error)))
+  }
+
+  /** The HTTP client takes each chunk at once, so nothing needs to be held back. */
+  override _read(): void {}
+
+  /** The request leaves in one write. A second one would fail if the server has answered and closed by then. */
+  override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
+    const bytes = Buffer.concat(chunks.map(({ chunk }) => chunk))
+    if (bytes.length === 0) done()
+    else this.#socket.write(bytes, () => done())
+  }
+
+  /**
+   * Ends the connection. It waits for that only if the next connection needs the same source port.
+   *
+   * @param isComplete the server has sent its whole response
+   */
+  async release(isComplete: boolean): Promise<void> {
+    const socket = this.#socket
+    this.destroy()
+    if ('path' in this.#address || socket.connecting || socket.destroyed) return void socket.destroy()
+    const reset = (): unknown => socket.destroyed || socket.resetAndDestroy()
+    const timer = setTimeout(reset, CLOSE_WAIT_MS)
+    const closed = new Promise((resolve) => socket.once('close', resolve)).then(() => clearTimeout(timer))
+    if (isComplete && !socket.readableEnded) socket.once('end', reset)
+    else reset()
+    if (this.#address.localPort !== undefined) return await closed
+    // An execution lasts until nothing keeps the event loop alive.
+    socket.unref()
+    timer.unref()
+  }
+}
