@@ -38,6 +38,7 @@ export const WIRE = {
   declaredFrames: 7,
   standIns: 8,
   responseParts: 8,
+  dailyRestarts: 8,
   privateEvents: 8,
   patientGroups: 8,
   startByTime: 8,

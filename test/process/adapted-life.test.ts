@@ -159,7 +159,7 @@ describe('an acknowledged write', () => {
     await send([post(`${poll}; process.on("SIGTERM", () => ${SAVE_AND_EXIT}); 0`)])
     writeFileSync(signal, '')
     while (!existsSync(join(dir, 'state/late'))) await send([])
-    await send([], { minutes: 5 })
+    await send([], { minutes: 24 * 60 })
     expect(fileOf('saved')).toBe('at the end')
     const log = readFileSync(join(dir, 'log/contract.stderr.log'), 'utf8')
     expect(log).toContain('Warning: the server wrote late after the ledger of its last request had ended')

@@ -17,15 +17,10 @@ import { adapterOf, needsCoordinatedRestart } from '../run/agreed-world.js'
 import type { RunContext, RunResult } from '../run/types.js'
 import type { RunningContract, StartSpec } from '../start/types.js'
 import { AnswerReader, encodeExecution, FrameFault, headOf, usersOfEach } from './frames.js'
+import { lifetimeOf, periodOf } from './lifetime.js'
 import { MARKS_FD, ResidentProcess } from './process.js'
 import { applyWrites } from './writes.js'
 
-/**
- * All nodes restart the program when the ledger time passes a multiple of this. Nodes whose programs have diverged in
- * memory thus converge again, without a message and without anything that a Byzantine node could trigger.
- */
-const LIFETIME_MS = 5 * 60_000
-export const periodOf = (timeMs: number): number => Math.floor(timeMs / LIFETIME_MS)
 const DONE: Exit = { exitCode: 0, signal: null }
 const UNDO = 'a request has failed, and its writes are undone'
 /** An adapter gets this long to shut its server down gracefully. */
@@ -101,7 +96,10 @@ export class ResidentInterface {
 
   async #obtain(context: RunContext): Promise<ResidentProcess> {
     const { execution, spec, tools, clock } = context
-    const period = periodOf(execution.timeMs)
+    const period = periodOf(
+      execution.timeMs,
+      lifetimeOf(execution.config, adapterOf(execution.program ?? context.options))
+    )
     const kept = this.#kept
     const isSame = kept?.period === period && !execution.renews && isDeepStrictEqual(spec, kept.spec)
     // A program that began before requests had budgets lacks the descriptor for marks.

@@ -14,7 +14,7 @@ import type { Lab } from './lab.js'
 import type { Step } from './scenario.js'
 import { FIRST_WORLD, SEEDS, type World } from './world.js'
 
-/** A day, an hour, five minutes and a second. The steps then still lie between two of the restarts that all nodes make. */
+/** A day, an hour, five minutes and a second. The steps then still lie within one minute, so no restart by the clock splits them. */
 const LATER_MS = 90_301_001
 const SEPARATORS = /[^\w.+/=-]+/
 

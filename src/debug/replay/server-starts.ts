@@ -5,7 +5,7 @@
  */
 import type { NodeConfig } from '../../config/index.js'
 import type { Execution } from '../../contract/index.js'
-import { periodOf } from '../../contract/resident/run.js'
+import { lifetimeOf, periodOf } from '../../contract/resident/lifetime.js'
 import { adapterOf } from '../../contract/run/agreed-world.js'
 import { findProgram } from '../../governance/deploy/store.js'
 import type { Hash, LedgerHeader } from '../../model/index.js'
@@ -24,6 +24,8 @@ export class ServerStarts {
   /** The nodes have killed the server, because its last execution was discarded. */
   #isDiscarded = false
   #renews = false
+  /** The period of the server's lifetime in which the last ledger lay. */
+  #period: number | null = null
   #node: ScratchNode | null = null
 
   constructor(private readonly config: NodeConfig) {}
@@ -38,7 +40,10 @@ export class ServerStarts {
     }
     const isServer = await this.#findIsServer(config.program)
     this.#renews = isServer && !isSkipped && (await this.#requests.isDue(ledger))
-    this.#isFresh ||= this.#renews || !previous.isSalted || periodOf(previous.timeMs) !== periodOf(timeMs)
+    const lifetimeMs = lifetimeOf(config, 'http')
+    const before = this.#period ?? periodOf(previous.timeMs, lifetimeMs)
+    this.#period = periodOf(timeMs, lifetimeMs)
+    this.#isFresh ||= this.#renews || !previous.isSalted || before !== this.#period
     return isServer && ledger.header.isSalted === true
   }
 

@@ -14,9 +14,9 @@ import { makeDirs } from '../../base/files.js'
 import { formatBytes } from '../../base/format.js'
 import type { NodeConfig } from '../../config/index.js'
 import type { ContractRunner } from '../../contract/index.js'
-import { periodOf } from '../../contract/resident/run.js'
+import { lifetimeOf, periodOf } from '../../contract/resident/lifetime.js'
 import { KEPT_FOR_OTHERS, type LedgerStore } from '../../ledger/index.js'
-import type { Hash, LedgerHeader } from '../../model/index.js'
+import type { ConsensusConfig, Hash, LedgerHeader } from '../../model/index.js'
 import { QUIET_ROUNDTIME_MS } from '../../model/pace.js'
 import { EXECUTABLE_MODE, FILE_MODE, syncPaths } from '../../state/disk/files.js'
 import { type DirNode, EMPTY_ROOT, type FileNode, type StateStore } from '../../state/index.js'
@@ -45,6 +45,7 @@ export interface CheckpointsOptions {
   ledgers: Pick<LedgerStore, 'first'>
   state: Pick<StateStore, 'reader'>
   runner?: Pick<ContractRunner, 'needsCoordinatedRestart'>
+  chain?: { readonly agreed: ConsensusConfig }
   log: Logger
   signal: AbortSignal
 }
@@ -76,10 +77,10 @@ export class Checkpoints {
 
   /** The executor calls this when the committed state is the one that this ledger builds on. */
   executing({ seq, timeMs, result }: LedgerHeader): void {
-    const { log, signal, runner } = this.#options
-    const isStart =
-      runner?.needsCoordinatedRestart === true && this.#period !== null && this.#period !== periodOf(timeMs)
-    this.#period = periodOf(timeMs)
+    const { log, signal, runner, chain } = this.#options
+    const period = periodOf(timeMs, lifetimeOf(chain?.agreed, 'http'))
+    const isStart = runner?.needsCoordinatedRestart === true && this.#period !== null && this.#period !== period
+    this.#period = period
     const isDue = seq >= this.#nextSeq || (isStart && this.#lacksStart)
     if (!isDue || this.#budget === 0 || this.#writing !== null || performance.now() < this.#nextMs) return
     this.#lacksStart = !isStart

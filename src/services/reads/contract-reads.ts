@@ -8,6 +8,7 @@
  * - A newly deployed program serves reads only after it has run a ledger, in which it may migrate the state.
  */
 
+import { setMaxListeners } from 'node:events'
 import fs from 'node:fs'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
@@ -22,6 +23,7 @@ import {
   type ExecutionOutcome,
   type ExecutionUser
 } from '../../contract/index.js'
+import { adapterOf } from '../../contract/run/agreed-world.js'
 import type { Programs } from '../../governance/deploy/programs.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
 import type { ConsensusConfig, Genesis, Hash, PublicKey } from '../../model/index.js'
@@ -96,6 +98,7 @@ export class ContractReads implements Reads, OrderedReads {
     const sandbox = { ...config.contract.sandbox, mode: active ? ('on' as const) : ('off' as const) }
     const forReads = { ...config, contractId: genesis.contractId, contract: { ...config.contract, sandbox } }
     this.#options = options
+    setMaxListeners(0, this.#stopping.signal)
     this.#whyOff = checkReadsAllowed(options)
     this.#firstLedgers = new FirstLedgers({
       headerOf: (seq) => orNull(options.ledgers.header(seq)),
@@ -255,7 +258,7 @@ export class ContractReads implements Reads, OrderedReads {
     if (outcome.status === 'failed')
       throw new ReadError('failed', `the contract failed in a read-only run: ${outcome.reason}`)
     const { outputs, following, durationMs } = outcome
-    if (following === undefined) this.#groupSize.reset()
+    if (following === undefined || this.#isServer(execution)) this.#groupSize.reset()
     else if (!isApart) this.#groupSize.succeeded(users.length, durationMs)
     return [outputs, ...(following ?? [])].map((own) => ({
       outputs: own.flatMap(({ content }) => splitOutput(content, config)),
@@ -278,13 +281,22 @@ export class ContractReads implements Reads, OrderedReads {
     const budget = budgetOf(execution.config, (execution.program ?? config.contract).settings)
     const groupMs = Math.min(GROUP_LIMITS.timeoutMs, budget?.ms ?? Number.POSITIVE_INFINITY)
     const timer = execution.following?.length ? setTimeout(() => runner.kill('slow'), groupMs) : undefined
-    signal.addEventListener('abort', kill)
+    const ending = this.#isServer(execution) ? this.#stopping.signal : signal
+    ending.addEventListener('abort', kill)
     try {
       return await runner.execute(execution)
     } finally {
       clearTimeout(timer)
-      signal.removeEventListener('abort', kill)
+      ending.removeEventListener('abort', kill)
     }
+  }
+
+  /**
+   * An adapted web server takes seconds to start, so it must not be killed for ordinary traffic. Its reads therefore
+   * form no groups, which one slow page would end, and run on when their caller leaves, as browsers often do.
+   */
+  #isServer({ program }: Execution): boolean {
+    return adapterOf(program ?? this.#options.config.contract) === 'http'
   }
 
   async #configOf(hash: Hash): Promise<ConsensusConfig> {
