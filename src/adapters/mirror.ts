@@ -72,6 +72,7 @@ export class Mirror {
   readonly #isSurvey: boolean
   readonly #ownPlace: string
   #bin: string | undefined
+  #building: Generator<void> | undefined
   #stateDir = ''
   /** The names of the code in each folder that the program can write to. */
   readonly #code = new Map<string, Set<string>>()
@@ -92,13 +93,22 @@ export class Mirror {
     return this.#bin
   }
 
+  /** Copies the code, unless that is done. Returns false if time ran out, and it must be called again. */
+  build(limitMs = Number.POSITIVE_INFINITY): boolean {
+    if (this.#data.length === 0 && !this.#isSurvey) return true
+    const endMs = performance.now() + limitMs
+    this.#building ??= this.#buildInSteps()
+    while (!this.#building.next().done) if (performance.now() >= endMs) return false
+    return true
+  }
+
   /**
    * Links the data paths into this state, and initialises them there unless it is read-only. The program must not be
    * running.
    */
   attach(stateDir: string, isReadOnly = false): void {
-    if (this.#data.length === 0 && !this.#isSurvey) return
-    this.#bin ??= this.#build()
+    this.build()
+    if (this.#bin === undefined) return
     this.#stateDir = resolve(stateDir)
     fs.rmSync(`${this.#bin}/../state`, { force: true })
     fs.symlinkSync(this.#stateDir, join(this.#bin, '../state'))
@@ -281,7 +291,7 @@ export class Mirror {
     }
   }
 
-  #build(): string {
+  *#buildInSteps(): Generator<void> {
     const entries = this.#listCode()
     let bytes = entries.reduce((sum, { size }) => sum + size + BLOCK_BYTES, 0)
     // A reader keeps a copy of the state in /tmp too.
@@ -296,7 +306,7 @@ export class Mirror {
     fs.rmSync(place, { recursive: true, force: true })
     this.#bin = `${place}/bin`
     fs.mkdirSync(this.#bin, { recursive: true })
-    for (const { path, kind } of entries) this.#copy(path, kind)
+    for (const { path, kind } of entries) yield this.#copy(path, kind)
     const folders = ['', ...entries.flatMap(({ path, kind }) => (kind === 'folder' ? path : []))]
     for (const folder of folders) {
       fs.utimesSync(this.#placeOf(folder), LONG_AGO, LONG_AGO)
@@ -305,7 +315,6 @@ export class Mirror {
       else this.#code.set(folder, new Set(fs.readdirSync(this.#placeOf(folder))))
     }
     if (this.#isSurvey) this.#surveyed = listEntries(this.#bin)
-    return this.#bin
   }
 
   #copy(path: string, kind: Kind): void {

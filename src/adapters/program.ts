@@ -6,6 +6,7 @@
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { basename, isAbsolute, join, resolve } from 'node:path'
+import { marks } from '../sdk/node/marks.js'
 import { ADAPTER_FILE } from './options.js'
 import { wasiVariables } from './wasi.js'
 import { world } from './world.js'
@@ -83,6 +84,11 @@ export function startProgram(
     env: { ...process.env, HOME: '/nonexistent', ...agreed.env, ...env, ...paths, ...ofModule }
   })
 }
+
+/** Does work that belongs to the program's start, and so not to the budget of the request that happens to come first. */
+export const asStart = <Result>(work: () => Result | Promise<Result>): Promise<Result> =>
+  // The work must not begin before the mark is written.
+  marks.uncounted(Promise.resolve().then(work))
 
 export function signalQuietly(pid: number, signal: NodeJS.Signals): void {
   try {

@@ -13,7 +13,7 @@ import { IS_SANDBOXED, isAlive, listGroup, listSandboxed } from './http/machine.
 import { findMissing } from './installed.js'
 import { describeStray, Mirror } from './mirror.js'
 import type { AdapterOptions } from './options.js'
-import { failLedger, NOT_FOUND, signalQuietly, startProgram, warnOperator } from './program.js'
+import { asStart, failLedger, NOT_FOUND, signalQuietly, startProgram, warnOperator } from './program.js'
 import { awaitEnd, endProcesses, Quiet } from './quiet.js'
 import { removeSpentJournal } from './rollback-journal.js'
 import { saveSurvey } from './survey.js'
@@ -89,6 +89,8 @@ export class StdioAdapter {
     if (followsRun) findDatabases(this.#stateDir).logged.forEach(checkpoint)
     const number = String(this.#budget?.requests ?? 0)
     this.#mirror ??= new Mirror(this.#options, this.#stateDir, readOnly ? 'adapter-read-program' : 'adapter-program')
+    const mirror = this.#mirror
+    if (mirror.bin === undefined && this.#options.data !== undefined) await asStart(() => mirror.build())
     this.#mirror.attach(this.#stateDir, readOnly)
     const noted = readOnly ? undefined : retries.noted<Failure>()
     if (noted !== undefined) {

@@ -6,11 +6,10 @@
  * the server is paused, because SQLite notices such a change. After any other change the server restarts, because it
  * may have cached the file.
  */
-import { marks } from '../../sdk/node/marks.js'
 import { nextFileTime } from '../changes.js'
 import { Mirror } from '../mirror.js'
 import type { AdapterOptions } from '../options.js'
-import { markFailedStart } from '../program.js'
+import { asStart, markFailedStart } from '../program.js'
 import { whileStopped } from '../quiet.js'
 import { exchange } from './exchange.js'
 import { listOpenFiles } from './machine.js'
@@ -25,7 +24,7 @@ import { StateCopy } from './state-copy.js'
  * must be spread over several reads.
  */
 const START_WAIT_MS = 3000
-/** The copy of a large state is made over several reads, for the same reason. */
+/** The copy of a large state or program is made over several reads, for the same reason. */
 const COPY_WAIT_MS = 1500
 const SETTLE_MS = 500
 const KEEP = 'To keep such writes, add the path of its URL to "writes" in "adapteroptions" of contract.json.'
@@ -63,12 +62,12 @@ export class ReadServer {
     const { timeout } = this.options
     await this.#follow(version)
     const wasListening = Boolean(this.#server?.address)
-    const server = this.#server ?? (await marks.uncounted(this.#start()))
+    const server = this.#server ?? (await asStart(() => this.#start()))
     try {
       if (server === null || !(await server.waitUntilListening(endMs - performance.now())))
         return ownResponse(503, 'the server is starting: ask again', STARTING, ['retry-after', '1'])
       // What the start has written stays in the copy, as it does in the state of the ledgers' server.
-      if (!wasListening) await marks.uncounted(this.#acceptStart(server))
+      if (!wasListening) await asStart(() => this.#acceptStart(server))
     } catch (error) {
       if (!(error instanceof StartFailure)) throw error
       await this.stop()
@@ -117,10 +116,10 @@ export class ReadServer {
     })
   }
 
-  /** Returns null if the copy is not complete yet. */
+  /** Returns null if the copies are not complete yet. */
   async #start(): Promise<WebServer | null> {
     const { dir } = this.#copy
-    if (!this.#copy.rebuild(COPY_WAIT_MS)) return null
+    if (!this.#copy.rebuild(COPY_WAIT_MS) || !this.#mirror.build(COPY_WAIT_MS)) return null
     this.#mirror.attach(dir)
     await nextFileTime()
     this.#server = new WebServer(this.words, dir, this.folder, { bin: this.#mirror.bin, port: this.options.port })

@@ -23,7 +23,7 @@ import { type LedgerBudget, NO_ROOM } from '../budget.js'
 import { FileChanges, fileClock, nextFileTime } from '../changes.js'
 import { describeStray, Mirror } from '../mirror.js'
 import type { AdapterOptions } from '../options.js'
-import { failLedger, markFailedStart, warnOperator } from '../program.js'
+import { asStart, failLedger, markFailedStart, warnOperator } from '../program.js'
 import { whileStopped } from '../quiet.js'
 import { saveSurvey } from '../survey.js'
 import { CANNOT_UNDO, retries } from '../undo-request.js'
@@ -156,7 +156,7 @@ export class LedgerServer {
     const { timeout } = this.options
     if (this.#server?.hasEnded) await this.#shutDown()
     const isKept = this.#server !== null
-    const server = this.#server ?? (await this.#start())
+    const server = this.#server ?? (await asStart(() => this.#start()))
     if (typeof server === 'string') return await this.#fail({ kind: 'start', status: 503, text: server }, this.#beganNs)
     const beganNs = retries.areOffered ? fileClock() : await nextFileTime()
     const endMs = runningNow() + timeout * 1000
@@ -205,8 +205,8 @@ export class LedgerServer {
     try {
       if (!(await server.waitUntilListening(seconds * 1000)))
         throw new StartFailure(describeSilence(seconds, this.options.port))
-      await marks.uncounted(world.endStart())
-      await marks.uncounted(server.finishStart(this.options.timeout * 1000))
+      await world.endStart()
+      await server.finishStart(this.options.timeout * 1000)
     } catch (error) {
       if (!(error instanceof StartFailure)) throw error
       markFailedStart(error.message)

@@ -1,0 +1,41 @@
+import { existsSync, mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { LedgerBudget } from '../../../src/adapters/budget.js'
+import { parseRequest } from '../../../src/adapters/http/message.js'
+import { LedgerServer } from '../../../src/adapters/http/writer.js'
+import { Mirror } from '../../../src/adapters/mirror.js'
+import { DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
+import { marks } from '../../../src/sdk/node/marks.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+import { writeTree } from '../../helpers/trees.js'
+
+const OPTIONS = { ...DEFAULT_OPTIONS, data: ['bin/db'] }
+
+async function makeProgram(): Promise<string> {
+  const dir = writeTree(await makeTempDir(), { 'bin/a': '', 'bin/b': '', 'bin/c': '' })
+  mkdirSync(join(dir, 'state'))
+  return dir
+}
+
+it("copying bin/ begins only once the request's budget is paused", async () => {
+  const dir = await makeProgram()
+  onTestFinished(() => void vi.restoreAllMocks())
+  vi.spyOn(console, 'error').mockImplementation(() => {})
+  const wasCopied: boolean[] = []
+  vi.spyOn(marks, 'uncounted').mockImplementation((waiting) => {
+    wasCopied.push(existsSync(join(dir, 'adapter-program')))
+    return waiting
+  })
+  const server = new LedgerServer(['sh', '-c', 'exit 1'], OPTIONS, join(dir, 'state'), await makeTempDir())
+  await server.serve(parseRequest(Buffer.from('POST /')), 'ann', new LedgerBudget(1))
+  expect([wasCopied[0], wasCopied.at(-1)]).toEqual([false, true])
+})
+
+it('copying bin/ can be spread over several reads', async () => {
+  const dir = await makeProgram()
+  const mirror = new Mirror(OPTIONS, join(dir, 'state'), 'mirror')
+  const isThere = () => existsSync(join(dir, 'mirror/bin/a')) && existsSync(join(dir, 'mirror/bin/c'))
+  expect([mirror.build(0), isThere()]).toEqual([false, false])
+  expect([mirror.build(), isThere()]).toEqual([true, true])
+})
