@@ -19,7 +19,7 @@ export interface AdapterOptions {
   requests: number
   /** stdio: standard error is part of answers and refusals. */
   stderr: boolean
-  /** http: the read server restarts whenever the state changes, even if only SQLite databases have changed. */
+  /** http: the read server restarts whenever the state changes, even if only SQLite databases have changed, and after each read that writes. */
   restart: boolean
   /** The milliseconds to wait for a program that saves by a timer. Without it, the adapter guesses. */
   linger?: number

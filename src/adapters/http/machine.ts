@@ -151,11 +151,36 @@ export function listOpenFiles(pids: number[]): OpenFile[] | null {
 export function listHeldPaths(pids: number[]): string[] | null {
   const open = listOpenFiles(pids)
   if (open === null) return null
-  const mapped = pids.flatMap((pid) => {
+  return [...open.map(({ path }) => path), ...listMappedPaths(pids)]
+}
+
+function listMappedPaths(pids: number[]): string[] {
+  return pids.flatMap((pid) => {
     const maps = orElse(() => fs.readFileSync(`/proc/${pid}/maps`, 'utf8'), '')
     return Array.from(maps.matchAll(/^\S+ ...s \S+ \S+ \S+ +(\/.*)$/gm), ([, path = '']) => path)
   })
-  return [...open.map(({ path }) => path), ...mapped]
+}
+
+/** For each path below the folder that these processes hold, whether they all only append. Null without /proc. */
+export function listHolds(pids: number[], folder: string): Map<string, 'appending' | 'other'> | null {
+  if (!HAS_PROC) return null
+  const prefix = `${fs.realpathSync(folder)}/`
+  const holds = new Map<string, 'appending' | 'other'>()
+  const add = (path: string, isAppending: () => boolean): void => {
+    const inner = path.slice(prefix.length)
+    if (path.startsWith(prefix) && holds.get(inner) !== 'other') holds.set(inner, isAppending() ? 'appending' : 'other')
+  }
+  for (const pid of pids) {
+    for (const fd of listNames(`/proc/${pid}/fd`)) {
+      const flags = () => Number.parseInt(/^flags:\s(\d+)/m.exec(readText(`/proc/${pid}/fdinfo/${fd}`))?.[1] ?? '0', 8)
+      add(
+        orElse(() => fs.readlinkSync(`/proc/${pid}/fd/${fd}`), ''),
+        () => (flags() & fs.constants.O_APPEND) !== 0
+      )
+    }
+  }
+  for (const path of listMappedPaths(pids)) add(path, () => false)
+  return holds
 }
 
 export interface TcpListener {

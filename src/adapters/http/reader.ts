@@ -4,7 +4,7 @@
  *
  * Before each read, the copy is brought up to date. If only SQLite databases have changed, they are refreshed while
  * the server is paused, because SQLite notices such a change. After any other change the server restarts, because it
- * may have cached the file.
+ * may have cached the file. The exception is a read's own write to a log, a session or a cache (passing-writes.ts).
  */
 import { nextFileTime } from '../changes.js'
 import { Mirror } from '../mirror.js'
@@ -12,7 +12,7 @@ import type { AdapterOptions } from '../options.js'
 import { asStart, markFailedStart } from '../program.js'
 import { whileStopped } from '../quiet.js'
 import { exchange } from './exchange.js'
-import { listOpenFiles } from './machine.js'
+import { listHolds, listOpenFiles } from './machine.js'
 import { type HttpRequest, STARTING } from './message.js'
 import { fetchPart, type Send } from './parts.js'
 import { describeMiss, ownResponse, toMessage } from './responses.js'
@@ -35,6 +35,7 @@ export class ReadServer {
   #server: WebServer | null = null
   /** The version of the state that the copy knows of. */
   #version: string | null = null
+  #reported = ''
 
   /** @param copyDir is replaced by the copy. @param copyBytesMax bounds the copy, beside the room on its disk */
   constructor(
@@ -100,17 +101,35 @@ export class ReadServer {
     // A server that is still starting is not restarted for a changed database, or a slow one might never finish.
     if (server.address === null) return this.#copy.findDatabases([]) === null ? await this.stop() : undefined
     await server.settle(SETTLE_MS)
-    const writes = [...this.#copy.findWrites(), ...(this.#mirror.isChanged() ? ['its data'] : [])]
-    if (writes.length > 0) console.error(`[adapter] A read has written to ${writes[0]}, which is thrown away. ${KEEP}`)
-    if (writes.length === 0 && !this.#copy.isBehind) return
-    const databases = this.options.restart ? null : this.#copy.findDatabases(writes)
-    if (databases === null || !(await this.#refresh(server.pids(), databases))) await this.stop()
+    const writes = this.#copy.findWrites()
+    const isMirrorChanged = this.#mirror.isChanged()
+    if (writes.length > 0 || isMirrorChanged) this.#report(writes[0] ?? 'its data')
+    else if (!this.#copy.isBehind) return
+    const isDatabase = (path: string) => this.#copy.isDatabase(path)
+    const databases = this.options.restart ? null : this.#copy.findDatabases(writes.filter(isDatabase))
+    const others = writes.filter((path) => !isDatabase(path))
+    if (databases === null || isMirrorChanged || !(await this.#refresh(server.pids(), databases, others)))
+      await this.stop()
     // Wait for a tick of the file clock, so that the next write gets a time that the copy has not seen.
     await nextFileTime()
   }
 
-  #refresh(pids: number[], databases: string[]): Promise<boolean> {
+  /** A server may write in every read, so a series of writes to one folder is reported once. */
+  #report(path: string): void {
+    const place = path.replace(/\/[^/]*$/, '/')
+    if (place !== this.#reported)
+      console.error(`[adapter] A read has written to ${path}, which is thrown away. ${KEEP}`)
+    this.#reported = place
+  }
+
+  /** @param others what the last read has written, beside databases */
+  #refresh(pids: number[], databases: string[], others: string[]): Promise<boolean> {
     return whileStopped(pids, () => {
+      if (others.length > 0) {
+        const holds = listHolds(pids, this.#copy.dir)
+        if (holds === null || !this.#copy.takeBack(others, holds)) return false
+      }
+      if (databases.length === 0) return true
       const open = listOpenFiles(pids)
       return open !== null && this.#copy.refresh(databases, open)
     })
@@ -129,6 +148,6 @@ export class ReadServer {
   async #acceptStart(server: WebServer): Promise<void> {
     await server.finishStart(SETTLE_MS)
     this.#mirror.collect(() => server.pids())
-    if (this.#copy.findWrites().length > 0) await nextFileTime()
+    await this.#copy.noteStart()
   }
 }

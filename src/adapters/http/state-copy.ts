@@ -5,9 +5,10 @@
  * The copy has limited room. `plan` fills it with databases first, and then with the smallest files. Everything else
  * becomes a symbolic link to the state, and cannot be written.
  *
- * The copy goes out of date when a ledger changes the state, or when the server writes to the copy. There are two ways
+ * The copy goes out of date when a ledger changes the state, or when the server writes to the copy. There are three ways
  * to repair it. `rebuild` copies the affected files again, and needs the server to be stopped. `refresh` overwrites
- * SQLite databases in place under a paused server, which saves a restart after each ledger.
+ * SQLite databases in place under a paused server, which saves a restart after each ledger. `takeBack` undoes a
+ * read's writes to logs, sessions and caches, also under a paused server (see passing-writes.ts).
  *
  * Invariant: a refresh must look to SQLite like a commit by another process. So no connection may be in a transaction,
  * each file keeps its inode, and the change counter or WAL-index and the schema cookie get values that no connection
@@ -15,11 +16,12 @@
  */
 import * as fs from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import { isMadeByReading } from '../changes.js'
+import { isMadeByReading, nextFileTime } from '../changes.js'
 import { type Entries, findWritten, listEntries, roomIn } from '../files.js'
 import { hasHotJournal } from '../rollback-journal.js'
 import { CHANGE_COUNTER_AT, canCheckpoint, checkpointInPlace, isLocked, journalModeOf, resetLog } from '../wal.js'
 import type { OpenFile } from './machine.js'
+import { chooseRemedy, keepsAccessTimes, type Write, wasRead } from './passing-writes.js'
 
 /** A file takes at least this much room. */
 const BLOCK_BYTES = 4096
@@ -112,6 +114,10 @@ export class StateCopy {
   readonly #changed = new Set<string>()
   /** The copy's files when they were last listed. */
   #copied: Entries = new Map()
+  /** The listing before that. */
+  #previous: Entries = new Map()
+  readonly #atStart = new Map<string, Write['atStart']>()
+  #seesReads: boolean | undefined
   /** What the server has written to the copy. */
   readonly #written = new Set<string>()
   readonly #linkedInodes = new Map<string, bigint | undefined>()
@@ -152,10 +158,62 @@ export class StateCopy {
   findWrites(): string[] {
     const before = this.#copied
     const now = listEntries(this.dir)
+    this.#previous = before
     this.#copied = now
     const all = findWritten(before, now)
     for (const path of all) this.#written.add(path)
     return all.filter((path) => !isMadeByReading(path, now.get(path)?.size))
+  }
+
+  /** Records what the server's start has read and written. Those writes stay in the copy until it is rebuilt. */
+  async noteStart(): Promise<void> {
+    const written = this.findWrites()
+    this.#atStart.clear()
+    for (const path of written) this.#atStart.set(path, 'written')
+    for (const [path, stats] of this.#copied) {
+      const before = this.#previous.get(path)
+      const isRead = wasRead(stats) || (before?.ino === stats.ino && before.atimeNs !== stats.atimeNs)
+      if (stats.isFile() && isRead) this.#atStart.set(path, 'read')
+    }
+    this.#seesReads ??= await keepsAccessTimes(this.folder)
+    if (written.length > 0) await nextFileTime()
+  }
+
+  /** True for a database of the state, and for its journal or log. */
+  isDatabase(path: string): boolean {
+    return journalModeOf(`${this.#stateDir}/${path.replace(/-(wal|shm|journal)$/, '')}`) !== null
+  }
+
+  /**
+   * Undoes these writes of the last `findWrites` under a paused server. Returns false if it must restart instead.
+   *
+   * @param holds how the server holds the copy's files
+   */
+  takeBack(writes: string[], holds: Map<string, Write['hold']>): boolean {
+    const remedies = writes.map((path) =>
+      chooseRemedy({
+        path,
+        before: this.#previous.get(path),
+        after: this.#copied.get(path),
+        atStart: this.#atStart.get(path),
+        hold: holds.get(path)
+      })
+    )
+    if (!this.#seesReads || remedies.includes('restart')) return false
+    for (const [index, path] of writes.entries()) {
+      const place = `${this.dir}/${path}`
+      if (remedies[index] === 'truncate') fs.truncateSync(place, Number(this.#previous.get(path)?.size ?? 0))
+      else if (remedies[index] === 'restore') {
+        fs.rmSync(place, { force: true })
+        if (this.#ways.get(path) === 'copy') this.#make(path, 'copy')
+      }
+      const stats = fs.lstatSync(place, { bigint: true, throwIfNoEntry: false })
+      if (stats === undefined) this.#copied.delete(path)
+      else this.#copied.set(path, stats)
+      // The names of sessions are endless, so only those are remembered that a rebuild must still see to.
+      if (remedies[index] === 'restore') this.#written.delete(path)
+    }
+    return true
   }
 
   /**

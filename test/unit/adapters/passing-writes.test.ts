@@ -1,0 +1,66 @@
+// Slow: starts web servers.
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { listHolds } from '../../../src/adapters/http/machine.js'
+import { parseRequest, parseResponse } from '../../../src/adapters/http/message.js'
+import { keepsAccessTimes } from '../../../src/adapters/http/passing-writes.js'
+import { ReadServer } from '../../../src/adapters/http/reader.js'
+import { DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+import { needs } from '../../helpers/needs.js'
+import { type Tree, writeTree } from '../../helpers/trees.js'
+
+const probed = mkdtempSync(join(tmpdir(), 'access-'))
+const CAN_TAKE_BACK = needs(
+  '/proc and access times',
+  listHolds([], probed) !== null && (await keepsAccessTimes(probed))
+)
+rmSync(probed, { recursive: true })
+
+/** The server runs `start`, and then each path as a script. It answers with its count of requests and the value. */
+async function open(start: string, files: Tree) {
+  const script = `const fs = require('fs'); const text = (path) => fs.readFileSync(path, 'utf8'); let count = 0; ${start}
+require('http').createServer(({ url }, response) => response.end(++count + ' ' + eval(decodeURIComponent(url.slice(1))))).listen(1)`
+  const dir = await makeTempDir()
+  const state = writeTree(join(dir, 'state'), files)
+  mkdirSync(join(dir, 'own'))
+  const options = { ...DEFAULT_OPTIONS, timeout: 600 }
+  const reader = new ReadServer(['node', '-e', script], options, state, join(dir, 'own'), join(dir, 'copy'))
+  onTestFinished(() => reader.stop())
+  const read = async (code: string): Promise<string> => {
+    const request = parseRequest(Buffer.from(`GET /${encodeURIComponent(code)}\nhost: a`))
+    const { status, body } = parseResponse(await reader.serve(request, 'version'))
+    return status === 503 ? await read(code) : String(body)
+  }
+  return { read, state }
+}
+
+beforeEach(() => void vi.spyOn(console, 'error').mockImplementation(() => {}))
+afterEach(() => void vi.restoreAllMocks())
+
+describe("a read's write", CAN_TAKE_BACK, () => {
+  it('to a log, a session or a file that is never read is taken back without a restart', async () => {
+    const start = `const log = fs.openSync('app.log', 'a'); fs.writeSync(log, 'start,')`
+    const { read, state } = await open(start, { 'app.log': 'old,', 'sessions/a': 'agreed', visit: 'agreed' })
+    const write = `fs.writeSync(log, 'line,'); fs.writeFileSync('visit', 'now')
+      fs.writeFileSync('sessions/new', text('sessions/a') + ' longer'); fs.renameSync('sessions/new', 'sessions/a')
+      fs.mkdirSync('cache', { recursive: true }); fs.writeFileSync('cache/page', ''); fs.writeFileSync('sessions/b', '')`
+    for (let count = 0; count < 3; count++) await read(write)
+    const show = `[text('app.log'), text('visit'), text('sessions/a'), fs.readdirSync('sessions'), fs.readdirSync('cache')].join('|')`
+    expect(await read(show)).toBe('4 old,start,|agreed|agreed|a|')
+    expect(readFileSync(join(state, 'app.log'), 'utf8')).toBe('old,')
+  })
+
+  it.each([
+    ['a file that the start has loaded', `text('sessions.json')`, `fs.writeFileSync('sessions.json', 'new')`],
+    ['data that the request has loaded', '', `fs.writeFileSync('catalog', text('catalog') + 'new')`],
+    ['a log that is open as a store', `const fd = fs.openSync('3.log', 'w')`, `fs.writeSync(fd, 'new')`],
+    ['a file that the start has made', `fs.writeFileSync('cache', '')`, `fs.writeFileSync('cache', 'new')`]
+  ])('to %s restarts the server', async (_, start, write) => {
+    const { read } = await open(start, { 'sessions.json': 'agreed', catalog: 'agreed' })
+    await read(write)
+    expect(await read(`text('sessions.json') + text('catalog')`)).toBe('1 agreedagreed')
+  })
+})
