@@ -38,7 +38,11 @@ export class FileChanges {
   /** The path that was found last. A program mostly writes the same file again, so checking it first saves the walk. */
   #last = ''
 
-  constructor(private readonly root: string) {}
+  /** @param isIgnored tells the paths whose changes do not count */
+  constructor(
+    private readonly root: string,
+    private readonly isIgnored = (_: string) => false
+  ) {}
 
   /** Returns a path that was written at this time or later, or null. A folder stands for its added and removed entries. */
   findSince(timeNs: bigint): string | null {
@@ -48,6 +52,7 @@ export class FileChanges {
     for (const folder of folders) {
       for (const entry of listOrNothing(`${this.root}/${folder}`)) {
         const path = (folder === './' ? '' : folder) + entry.name
+        if (this.isIgnored(path)) continue
         if (entry.isDirectory()) folders.push(`${path}/`)
         else if (this.#isNew(path, timeNs)) return this.#remember(path)
       }

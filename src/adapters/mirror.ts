@@ -10,16 +10,18 @@
  * `collect` copies the file into the state, and restores the link.
  *
  * - A companion is a file whose name contains that of a data file, such as db.json.bak. It is kept like data.
- * - A foreign entry is one in a writable folder of the mirror that is not code.
+ * - A local path (local.ts) is an ordinary file or folder of the mirror, and is reset for each start.
+ * - A foreign entry is one in a writable folder of the mirror that is neither code nor local.
  * - A stray is a foreign entry that is neither data nor a companion. It would be lost, so it fails the request.
  *
  * Invariant: a file that the program has open or mapped is never replaced by a link.
  */
 import * as fs from 'node:fs'
 import { basename, dirname, extname, join, resolve } from 'node:path'
-import { FIRST_DATA, findFirstContent, innerPathOf, isThere, provideData } from './data.js'
+import { FIRST_DATA, FOLDER_MARK, findFirstContent, innerPathOf, isThere, provideData } from './data.js'
 import { findWritten, isWritable, listEntries, listLinks, roomIn } from './files.js'
 import { IS_SANDBOXED, listHeldPaths } from './http/machine.js'
+import { isAmong, placeLocalPaths } from './local.js'
 import type { AdapterOptions } from './options.js'
 
 /** The modification time of everything in the mirror. It is the same on all nodes, and any change of a folder shows. */
@@ -69,6 +71,8 @@ function findPipPackages(folder: string, names: string[]): string[] {
 export class Mirror {
   readonly #source: string
   readonly #data: readonly string[]
+  /** Relative to bin/. Folders end with a slash. */
+  readonly #local: readonly string[]
   readonly #isSurvey: boolean
   readonly #ownPlace: string
   #bin: string | undefined
@@ -81,10 +85,11 @@ export class Mirror {
   #surveyed = new Map<string, fs.BigIntStats>()
 
   /** @param name of a folder beside the state, which is replaced if the mirror has no place in /tmp */
-  constructor({ data = [], survey }: AdapterOptions, stateDir: string, name: string) {
+  constructor({ data = [], local = [], survey }: AdapterOptions, stateDir: string, name: string) {
     this.#source = resolve(stateDir, '../bin')
     this.#ownPlace = resolve(stateDir, '..', name)
     this.#data = data
+    this.#local = placeLocalPaths({ data, local }).inBin
     this.#isSurvey = survey === true
   }
 
@@ -95,7 +100,7 @@ export class Mirror {
 
   /** Copies the code, unless that is done. Returns false if time ran out, and it must be called again. */
   build(limitMs = Number.POSITIVE_INFINITY): boolean {
-    if (this.#data.length === 0 && !this.#isSurvey) return true
+    if (this.#data.length + this.#local.length === 0 && !this.#isSurvey) return true
     const endMs = performance.now() + limitMs
     this.#building ??= this.#buildInSteps()
     while (!this.#building.next().done) if (performance.now() >= endMs) return false
@@ -113,6 +118,7 @@ export class Mirror {
     fs.rmSync(`${this.#bin}/../state`, { force: true })
     fs.symlinkSync(this.#stateDir, join(this.#bin, '../state'))
     for (const path of isReadOnly ? [] : this.#data) provideData(path, this.#source, this.#stateDir)
+    this.#resetLocal()
     for (const folder of this.#code.keys()) {
       for (const name of this.#listForeign(folder)) fs.rmSync(join(this.#bin, folder, name), { recursive: true })
       const names = new Set([...this.#listNamed(folder).map(({ name }) => name), ...this.#listCompanions(folder)])
@@ -187,8 +193,22 @@ export class Mirror {
     const widen = (path: string, folder = `${parentOf(path)}/`) =>
       folder === '/' || this.#surveyed.has(path) || code.some((each) => each.startsWith(folder)) ? path : folder
     return findWritten(this.#surveyed, now)
-      .filter((path) => !CACHE.test(path) && !isData(path))
+      .filter((path) => !CACHE.test(path) && !isData(path) && !isAmong(this.#local, path))
       .map((path) => (now.get(path)?.isDirectory() ? `bin/${path}/` : `bin/${widen(path)}`))
+  }
+
+  /** Removes the local files, and gives each local folder the content that it has in the program. */
+  #resetLocal(): void {
+    for (const folder of this.#local.length === 0 ? [] : this.#code.keys()) {
+      const paths = fs.readdirSync(this.#placeOf(folder)).map((name) => join(folder, name))
+      for (const path of paths) if (isAmong(this.#local, path)) fs.rmSync(this.#placeOf(path), { recursive: true })
+    }
+    const filter = (from: string) => basename(from) !== FOLDER_MARK
+    for (const path of this.#local.filter((each) => each.endsWith('/'))) {
+      const from = join(this.#source, path)
+      fs.mkdirSync(this.#placeOf(path), { recursive: true })
+      if (isThere(from)) fs.cpSync(from, this.#placeOf(path), { recursive: true, verbatimSymlinks: true, filter })
+    }
   }
 
   #placeOf(path: string): string {
@@ -224,7 +244,9 @@ export class Mirror {
     const place = this.#placeOf(folder)
     if (this.#listNamed(folder).length === 0 && fs.statSync(place).mtimeMs === LONG_AGO.getTime()) return []
     const code = this.#code.get(folder)
-    return fs.readdirSync(place).filter((name) => !code?.has(name) && name !== PYTHON_CACHE)
+    return fs
+      .readdirSync(place)
+      .filter((name) => !code?.has(name) && name !== PYTHON_CACHE && !isAmong(this.#local, join(folder, name)))
   }
 
   #isFolder(path: string): boolean {
@@ -310,8 +332,10 @@ export class Mirror {
     const folders = ['', ...entries.flatMap(({ path, kind }) => (kind === 'folder' ? path : []))]
     for (const folder of folders) {
       fs.utimesSync(this.#placeOf(folder), LONG_AGO, LONG_AGO)
+      const isWritten =
+        this.#listNamed(folder).length > 0 || this.#local.some((path) => join(dirname(path)) === join(folder))
       // Outside /tmp, the owner of the node must be able to remove the folders. They are watched instead.
-      if (isInTmp && !this.#isSurvey && this.#listNamed(folder).length === 0) fs.chmodSync(this.#placeOf(folder), 0o555)
+      if (isInTmp && !this.#isSurvey && !isWritten) fs.chmodSync(this.#placeOf(folder), 0o555)
       else this.#code.set(folder, new Set(fs.readdirSync(this.#placeOf(folder))))
     }
     if (this.#isSurvey) this.#surveyed = listEntries(this.#bin)
@@ -335,7 +359,7 @@ export class Mirror {
    * that hold no data are `shared`: linked to bin/ instead of copied.
    */
   #listCode(): { path: string; kind: Kind; size: number }[] {
-    const inner = this.#data.map(innerPathOf)
+    const inner = [...this.#data.map(innerPathOf), ...this.#local.map((path) => path.replace(/\/$/, ''))]
     const entries: { path: string; kind: Kind; size: number }[] = []
     const folders = ['']
     for (const folder of folders) {

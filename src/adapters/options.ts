@@ -5,6 +5,7 @@
  */
 import { DATA_PATHS_MAX, isDataPath } from './data.js'
 import { checkPatternIntent, isPathPattern, WRITING_PATHS_MAX } from './http/writing-paths.js'
+import { isLocalPath, LOCAL_PATHS_MAX } from './local.js'
 
 export const ADAPTER_NAMES = ['stdio', 'http'] as const
 export type AdapterName = (typeof ADAPTER_NAMES)[number]
@@ -31,6 +32,8 @@ export interface AdapterOptions {
   port?: number
   /** http: the paths at which the safe methods go through a ledger too. */
   writes?: string[]
+  /** http: the files and folders that are not replicated. */
+  local?: string[]
   /** The key `data` of contract.json. */
   data?: string[]
   /** `check` sets this for the run in which it finds out what the program needs. */
@@ -56,13 +59,14 @@ const RANGES = new Map([
 ])
 const SWITCHES = ['stderr', 'restart', 'shutdown', 'world']
 /** The keys of `adapteroptions` in contract.json. */
-export const OPTION_NAMES = [...RANGES.keys(), ...SWITCHES, 'writes']
+export const OPTION_NAMES = [...RANGES.keys(), ...SWITCHES, 'writes', 'local']
 /** The options that only one adapter reads. */
 const READ_ONLY_BY: Partial<Record<string, AdapterName>> = {
   stderr: 'stdio',
   restart: 'http',
   shutdown: 'http',
   port: 'http',
+  local: 'http',
   writes: 'http'
 }
 
@@ -81,6 +85,12 @@ export function checkOption(key: string, value: unknown): string | null {
     return isList
       ? null
       : `writes must list up to ${WRITING_PATHS_MAX} paths as a URL spells them, such as ["/logout", "/confirm/*"]`
+  }
+  if (key === 'local') {
+    const isList = Array.isArray(value) && value.length <= LOCAL_PATHS_MAX && value.every(isLocalPath)
+    return isList
+      ? null
+      : `local must list up to ${LOCAL_PATHS_MAX} files or folders without patterns, such as ["state/server.pid", "bin/log/"]`
   }
   const [lowest, highest = 0] = RANGES.get(key) ?? []
   if (lowest === undefined) return `it takes only ${OPTION_NAMES.join(', ')}`
@@ -110,11 +120,11 @@ export function describeIdleOptions(name: AdapterName | null, options: Partial<A
 
 export function toArguments({
   name,
-  options: { data = [], writes = [], ...options },
+  options: { data = [], writes = [], local = [], ...options },
   words
 }: AdaptedCommand): string[] {
   const pairs = Object.entries(options).map(([key, value]) => `${key}=${value}`)
-  const lists = [...data.map((path) => `data=${path}`), ...writes.map((path) => `writes=${path}`)]
+  const lists = Object.entries({ data, writes, local }).flatMap(([key, paths]) => paths.map((path) => `${key}=${path}`))
   return [name, ...lists, ...pairs.sort(), '--', ...words]
 }
 
@@ -127,11 +137,13 @@ export function parseArguments([given, ...rest]: readonly string[]): AdaptedComm
   const pairs = rest.slice(0, end)
   const listOf = (start: string) => pairs.flatMap((pair) => (pair.startsWith(start) ? pair.slice(start.length) : []))
   const [data, writes] = [listOf('data='), listOf('writes=')]
-  if (checkOption('writes', writes) !== null) return null
+  const local = listOf('local=')
+  if (checkOption('writes', writes) !== null || checkOption('local', local) !== null) return null
+  if (local.length > 0) options.local = local
   if (writes.length > 0) options.writes = writes
   if (data.length > DATA_PATHS_MAX || !data.every(isDataPath)) return null
   if (data.length > 0) options.data = data
-  for (const pair of pairs.filter((each) => !/^(data|writes)=/.test(each))) {
+  for (const pair of pairs.filter((each) => !/^(data|writes|local)=/.test(each))) {
     const [, key = '', text = ''] = /^(\w+)=(\w+)$/.exec(pair) ?? []
     const value = text === 'true' || text === 'false' ? text === 'true' : Number(text)
     if (pair !== 'survey=true' && checkOption(key, value) !== null) return null

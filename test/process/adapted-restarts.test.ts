@@ -1,8 +1,13 @@
 /** What restarts an adapted server, and what does not. */
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { loadConfig } from '../../src/config/index.js'
 import { brief, openAdapted } from '../helpers/adapted.js'
+import { skipFor } from '../helpers/needs.js'
+import { findSandboxLack } from '../helpers/sandbox-lack.js'
 
+const NEEDS_SANDBOX = skipFor(await findSandboxLack())
 const SERVER = { adapter: 'http', binary: 'node', binargs: ['bin/app.js'], adapteroptions: { linger: 0 } }
 const COUNTER = `let count = 0; require('http').createServer((_, response) => response.end(String(++count))).listen(3000)`
 
@@ -14,3 +19,40 @@ it('the clock restarts a server once a day, and every five minutes before wire v
   expect([await countAt(0, older), await countAt(5, older)]).toEqual(['200 1', '200 1'])
   expect([await countAt(6), await countAt(600), await countAt(1440)]).toEqual(['200 1', '200 2', '200 1'])
 })
+
+/** It refuses to start beside a pid file, and writes something else on every node. */
+const LITTERING = `
+const fs = require('fs')
+for (const path of ['server.pid', __dirname + '/server.pid', __dirname + '/tmp/pids/server.pid']) fs.writeFileSync(path, '', { flag: 'wx' })
+fs.mkdirSync('logs/requests', { recursive: true })
+const log = fs.openSync('logs/app', 'a')
+require('http').createServer(({ method }, response) => {
+  const unique = String(process.hrtime.bigint())
+  fs.writeSync(log, unique)
+  fs.mkdirSync('logs/requests/' + unique)
+  for (const path of ['out', 'out.1', __dirname + '/uploads/cache/' + unique]) fs.writeFileSync(path, unique)
+  fs.appendFileSync(__dirname + '/tmp/count', 'x')
+  if (method === 'POST') fs.appendFileSync('out.db', 'x')
+  response.end(fs.readFileSync(__dirname + '/tmp/count'))
+}).listen(3000)`
+
+for (const sandbox of ['off', 'on'])
+  it(
+    `local files stay out of the state with the sandbox ${sandbox}`,
+    sandbox === 'on' ? NEEDS_SANDBOX : {},
+    async () => {
+      const inBin = ['bin/server.pid', 'bin/tmp', 'bin/tmp/pids/', 'bin/uploads/cache/']
+      const local = ['state/server.pid', 'state/logs/', 'state/out', ...inBin]
+      const json = { ...SERVER, data: ['bin/uploads/'], adapteroptions: { linger: 0, local } }
+      const { send, read, dir, fileOf } = await openAdapted(
+        json,
+        { 'bin/app.js': LITTERING, 'bin/tmp/count': '-' },
+        { sandbox }
+      )
+      const post = async (more = {}) => (await send(['POST /'], more)).answers.map(brief)[0]
+      expect([await post(), await post(), await post({ renews: true })]).toEqual(['200 -x', '200 -xx', '200 -x'])
+      const kept = ['.hp-first-data', 'logs', 'logs/requests', 'out.db', 'uploads', 'uploads/cache']
+      expect([readdirSync(join(dir, 'state'), { recursive: true }).sort(), fileOf('out.db')]).toEqual([kept, 'xxx'])
+      expect([await read('GET /'), await read('GET /')].map(brief)).toEqual(['200 -x', '200 -xx'])
+    }
+  )

@@ -96,7 +96,7 @@ export class HttpAdapter {
 
   async endLedger({ hash }: Pick<Ledger, 'hash'>): Promise<void> {
     if (this.#isOnTrial) await this.#writer.prove()
-    else if (this.#budget === null) return
+    else if (this.#budget === null) return this.#writer.endIdleLedger()
     this.#isOnTrial = false
     this.#budget = null
     await this.#writer.endLedger(hash)

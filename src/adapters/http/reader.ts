@@ -7,6 +7,7 @@
  * may have cached the file. The exception is a read's own write to a log, a session or a cache (passing-writes.ts).
  */
 import { nextFileTime } from '../changes.js'
+import { LocalFiles } from '../local.js'
 import { Mirror } from '../mirror.js'
 import type { AdapterOptions } from '../options.js'
 import { asStart, markFailedStart } from '../program.js'
@@ -32,6 +33,7 @@ const KEEP = 'To keep such writes, add the path of its URL to "writes" in "adapt
 export class ReadServer {
   readonly #copy: StateCopy
   readonly #mirror: Mirror
+  readonly #local: LocalFiles
   #server: WebServer | null = null
   /** The version of the state that the copy knows of. */
   #version: string | null = null
@@ -47,6 +49,7 @@ export class ReadServer {
     copyBytesMax?: number
   ) {
     this.#copy = new StateCopy(stateDir, copyDir, copyBytesMax)
+    this.#local = new LocalFiles(options, this.#copy.dir)
     this.#mirror = new Mirror(options, stateDir, 'adapter-read-program')
   }
 
@@ -101,7 +104,7 @@ export class ReadServer {
     // A server that is still starting is not restarted for a changed database, or a slow one might never finish.
     if (server.address === null) return this.#copy.findDatabases([]) === null ? await this.stop() : undefined
     await server.settle(SETTLE_MS)
-    const writes = this.#copy.findWrites()
+    const writes = this.#copy.findWrites().filter((path) => !this.#local.has(path))
     const isMirrorChanged = this.#mirror.isChanged()
     if (writes.length > 0 || isMirrorChanged) this.#report(writes[0] ?? 'its data')
     else if (!this.#copy.isBehind) return
@@ -140,6 +143,7 @@ export class ReadServer {
     const { dir } = this.#copy
     if (!this.#copy.rebuild(COPY_WAIT_MS) || !this.#mirror.build(COPY_WAIT_MS)) return null
     this.#mirror.attach(dir)
+    this.#local.prepare()
     await nextFileTime()
     this.#server = new WebServer(this.words, dir, this.folder, { bin: this.#mirror.bin, port: this.options.port })
     return this.#server

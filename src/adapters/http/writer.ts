@@ -21,6 +21,7 @@ import { marks } from '../../sdk/node/marks.js'
 import { runningNow } from '../../sdk/node/running-clock.js'
 import { type LedgerBudget, NO_ROOM } from '../budget.js'
 import { FileChanges, fileClock, nextFileTime } from '../changes.js'
+import { LocalFiles } from '../local.js'
 import { describeStray, Mirror } from '../mirror.js'
 import type { AdapterOptions } from '../options.js'
 import { asStart, failLedger, markFailedStart, warnOperator } from '../program.js'
@@ -58,6 +59,7 @@ function describeSilence(seconds: number, port: number | undefined): string {
 export class LedgerServer {
   readonly #mirror: Mirror
   readonly #changes: FileChanges
+  readonly #local: LocalFiles
   readonly #late: LateWrites
   readonly #logs: StateLogs
   #server: WebServer | null = null
@@ -80,7 +82,8 @@ export class LedgerServer {
     private readonly folder: string
   ) {
     this.#mirror = new Mirror(options, stateDir, 'adapter-program')
-    this.#changes = new FileChanges(stateDir)
+    this.#local = new LocalFiles(options, stateDir)
+    this.#changes = new FileChanges(stateDir, (path) => this.#local.has(path))
     this.#logs = new StateLogs(stateDir)
     this.#late = new LateWrites(options, {
       findSince: (timeNs) => this.#changes.findSince(timeNs),
@@ -133,8 +136,14 @@ export class LedgerServer {
     if (stray !== null) this.#late.noteOverdue(stray, 'beside its code')
     this.#logs.advance(ledgerHash)
     await this.#checkpointLogs()
+    this.#local.remove()
     this.#late.endLedger()
     this.#restsSinceNs = fileClock() + 1n
+  }
+
+  /** The server runs on in a ledger without requests, and its timers may write local files. */
+  endIdleLedger(): void {
+    if (this.#server !== null) this.#local.remove()
   }
 
   /**
@@ -149,6 +158,7 @@ export class LedgerServer {
     const path = this.#changes.findSince(beganNs)
     if (path?.endsWith('/') === false) this.#late.noteOverdue(path, 'when it was stopped')
     await this.#checkpointLogs()
+    this.#local.remove()
   }
 
   async #try(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer | Failure> {
@@ -194,6 +204,7 @@ export class LedgerServer {
   /** Returns the reason if the server does not start. */
   async #start(): Promise<WebServer | string> {
     this.#mirror.attach(this.stateDir)
+    this.#local.prepare()
     this.#logs.checkpoint()
     const seconds = START_FACTOR * this.options.timeout
     this.#beganNs = await nextFileTime()
@@ -214,6 +225,7 @@ export class LedgerServer {
     }
     const stray = this.#collect()
     if (stray !== null) return describeStray(stray)
+    this.#local.noteStart()
     this.#isForOneLedger = !retries.areOffered && this.#changes.findSince(this.#beganNs) !== null
     return server
   }

@@ -7,8 +7,10 @@
  *
  * Every peer can fetch a program, so links out of the project and likely secrets are refused or left out.
  */
+
 import { readdir, realpath, stat } from 'node:fs/promises'
 import { basename, join, relative, resolve } from 'node:path'
+import { findCoveredData } from '../../adapters/local.js'
 import { describeIdleOptions } from '../../adapters/options.js'
 import { exists, ifThere, isFile, makeDirs, statOrNull } from '../../base/files.js'
 import { messageOf } from '../../base/thrown.js'
@@ -163,7 +165,17 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
   const data = await markFolders(json.data ?? [], root)
   if (data.length > 0 && !isAdapter(choice))
     throw new CliError('data in contract.json needs an adapter: a contract of your own keeps its data in state/')
-  const adapterOptions = { ...json.adapteroptions, ...(data.length > 0 && { data }) }
+  const local = await markFolders(json.adapteroptions?.local ?? [], root, 'local')
+  const covered = findCoveredData({ data, local })
+  if (covered !== undefined)
+    throw new CliError(
+      `data in contract.json has ${covered}, which "local" keeps from being replicated: name less in "local"`
+    )
+  const adapterOptions = {
+    ...json.adapteroptions,
+    ...(data.length > 0 && { data }),
+    ...(local.length > 0 && { local })
+  }
   const adapter = isAdapter(choice) ? { name: choice, options: adapterOptions } : null
   notes.push(...describeIdleOptions(adapter?.name ?? null, json.adapteroptions ?? {}))
   const listing = await list(join(root, 'bin'), [root, folder], options.signal)
@@ -206,7 +218,16 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
   if (oldPage !== null) notes.push(oldPage)
   const whole = await withPage(listing, root, (page) => list(page, [root, folder], options.signal))
   const program = assemble(
-    ...(await adapt(adapter, command, await withEmptyFolders(whole, data, root, options.workDir))),
+    ...(await adapt(
+      adapter,
+      command,
+      await withEmptyFolders(
+        whole,
+        [...data, ...local.filter((path) => path.startsWith('bin/'))],
+        root,
+        options.workDir
+      )
+    )),
     firstState,
     notes
   )

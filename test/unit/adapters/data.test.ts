@@ -17,6 +17,22 @@ async function projectOf(json: object, files: Tree): Promise<string> {
 const prepare = async (path: string, options = {}) =>
   (await prepareProgram(path, { workDir: await makeTempDir(), ...options })).manifest
 
+describe('the option local', () => {
+  const prepareWith = async (local: unknown, data: string[] = []) =>
+    prepare(await projectOf({ data, adapteroptions: { local } }, {}))
+
+  it.each([['state/'], ['log'], ['bin/../cfg/'], ['state/*.log'], ['state/.hp-first-data']])(
+    'is refused as %j',
+    async (path) => {
+      await expect(prepareWith([path])).rejects.toThrow('local must list')
+    }
+  )
+
+  it.each([['bin/var/'], ['state/var/db']])('may not keep data from being replicated, as %j would', async (path) => {
+    await expect(prepareWith([path], ['bin/var/db'])).rejects.toThrow('keeps from being replicated')
+  })
+})
+
 describe('the key data', () => {
   it.each([
     ['bin/db', 'must be an array'],

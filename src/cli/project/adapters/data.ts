@@ -37,11 +37,11 @@ export function readDataPaths(value: unknown): string[] {
 }
 
 /** Ends each path that is a folder of the project with a slash. */
-export async function markFolders(paths: string[], root: string): Promise<string[]> {
+export async function markFolders(paths: string[], root: string, key = 'data'): Promise<string[]> {
   const mark = async (path: string): Promise<string> => {
     const found = await statOrNull(join(root, withoutSlash(path)))
     if (found?.isFile() && path.endsWith('/'))
-      throw new CliError(`data in contract.json has ${path}, which is a file: remove the slash`)
+      throw new CliError(`${key} in contract.json has ${path}, which is a file: remove the slash`)
     return found?.isDirectory() ? `${withoutSlash(path)}/` : path
   }
   return (await Promise.all(paths.map(mark))).sort()
@@ -94,7 +94,7 @@ export async function withEmptyFolders(
     if ((await ifThere(lstat(join(root, withoutSlash(top)))))?.isDirectory() !== true) continue
     for (const name of (await listBelow(join(root, top))).folders) {
       const path = `${top}${name}/${FOLDER_MARK}`
-      if (hasBelow(paths, top + name) || isLeftOut(path)) continue
+      if (hasBelow(paths, top + name) || isLeftOut(path) || sources.has(path)) continue
       const source = join(workDir, FOLDER_MARK)
       await makeDirs(workDir)
       await writeFile(source, '')
