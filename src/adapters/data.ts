@@ -8,6 +8,8 @@ import { basename, dirname } from 'node:path'
 
 /** The folder of bin/ that holds the initial content of the data paths, as the build left it. */
 export const FIRST_DATA = 'hp-first-data'
+/** The folder of bin/ that holds the bytecode of its Python modules. */
+export const BYTECODE = 'hp-bytecode'
 /** A file in the state that lists the paths already initialised, so that deleted data does not come back. */
 const RECORD = '.hp-first-data'
 /** A program's manifest lists only files, so an empty folder is represented by a file of this name. */

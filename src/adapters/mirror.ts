@@ -18,7 +18,7 @@
  */
 import * as fs from 'node:fs'
 import { basename, dirname, extname, join, resolve } from 'node:path'
-import { FIRST_DATA, FOLDER_MARK, findFirstContent, innerPathOf, isThere, provideData } from './data.js'
+import { BYTECODE, FIRST_DATA, FOLDER_MARK, findFirstContent, innerPathOf, isThere, provideData } from './data.js'
 import { findWritten, isWritable, listEntries, listLinks, roomIn } from './files.js'
 import { IS_SANDBOXED, listHeldPaths } from './http/machine.js'
 import { isAmong, placeLocalPaths } from './local.js'
@@ -372,7 +372,8 @@ export class Mirror {
         const path = prefix + name
         if (inner.includes(path) || path === FIRST_DATA) continue
         const stats = toData.includes(name) ? null : fs.lstatSync(join(this.#source, path))
-        const isShared = stats !== null && !this.#isSurvey && (name === 'node_modules' || packages.includes(name))
+        const isPackage = stats !== null && !this.#isSurvey && (name === 'node_modules' || packages.includes(name))
+        const isShared = isPackage || path === BYTECODE
         const kind = isShared ? 'shared' : kindOf(stats)
         entries.push({ path, kind, size: kind === 'file' ? Number(stats?.size) : 0 })
         if (kind === 'folder') folders.push(path)

@@ -32,6 +32,8 @@ export interface AdapterOptions {
   port?: number
   /** http: the paths at which the safe methods go through a ledger too. */
   writes?: string[]
+  /** http: with false, the commands do not compile a Python server's modules. The adapter does not read it. */
+  bytecode?: boolean
   /** http: the files and folders that are not replicated. */
   local?: string[]
   /** The key `data` of contract.json. */
@@ -57,7 +59,7 @@ const RANGES = new Map([
   ['linger', [0, 20_000]],
   ['port', [1, 65_535]]
 ])
-const SWITCHES = ['stderr', 'restart', 'shutdown', 'world']
+const SWITCHES = ['stderr', 'restart', 'shutdown', 'world', 'bytecode']
 /** The keys of `adapteroptions` in contract.json. */
 export const OPTION_NAMES = [...RANGES.keys(), ...SWITCHES, 'writes', 'local']
 /** The options that only one adapter reads. */
@@ -66,6 +68,7 @@ const READ_ONLY_BY: Partial<Record<string, AdapterName>> = {
   restart: 'http',
   shutdown: 'http',
   port: 'http',
+  bytecode: 'http',
   local: 'http',
   writes: 'http'
 }

@@ -1,10 +1,10 @@
 /** What restarts an adapted server, and what does not. */
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { loadConfig } from '../../src/config/index.js'
-import { brief, openAdapted } from '../helpers/adapted.js'
-import { skipFor } from '../helpers/needs.js'
+import { brief, openAdapted, prepareAdapted } from '../helpers/adapted.js'
+import { NEEDS_PYTHON, skipFor } from '../helpers/needs.js'
 import { findSandboxLack } from '../helpers/sandbox-lack.js'
 
 const NEEDS_SANDBOX = skipFor(await findSandboxLack())
@@ -56,3 +56,36 @@ for (const sandbox of ['off', 'on'])
       expect([await read('GET /'), await read('GET /')].map(brief)).toEqual(['200 -x', '200 -xx'])
     }
   )
+
+const PYTHON = { adapter: 'http', binary: '/usr/bin/python3', binargs: ['bin/app.py'] }
+const MODULES = {
+  'bin/package/library.py': 'VALUE = 7',
+  'bin/unused.py': 'this is no Python',
+  'bin/app.py': `
+import http.server, sys
+compiled = []
+sys.addaudithook(lambda event, args: event == "compile" and "library" in str(args[1]) and compiled.append(1))
+from package import library
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200); self.end_headers()
+        self.wfile.write(b"%d %d" % (library.VALUE, len(compiled)))
+http.server.HTTPServer(("", 5000), Handler).serve_forever()`
+}
+
+it.each([[[]], [['bin/db']]])('a Python server with the data %j compiles no module', NEEDS_PYTHON, async (data) => {
+  const { send, read } = await openAdapted({ ...PYTHON, data }, MODULES)
+  expect([...(await send(['GET /'])).answers, await read('GET /')].map(brief)).toEqual(['200 7 0', '200 7 0'])
+})
+
+it('the bytecode is the same in each build, and can be left out', NEEDS_PYTHON, async () => {
+  const build = async (bytecode: boolean) => {
+    const { contract, project } = await prepareAdapted({ ...PYTHON, adapteroptions: { bytecode } }, MODULES)
+    const dir = join(project, 'node')
+    await contract.install(dir)
+    const paths = readdirSync(dir, { recursive: true, encoding: 'utf8' }).filter((path) => path.endsWith('.pyc'))
+    return paths.map((path) => readFileSync(join(dir, path), 'hex'))
+  }
+  const first = await build(true)
+  expect([first.length, await build(true), await build(false)]).toEqual([1, first, []])
+})

@@ -6,6 +6,7 @@
  *
  * Requests go to HP_SOCKET. It takes the place of the port HP_PORT if that is set, and otherwise of the first one.
  */
+import { BYTECODE } from '../data.js'
 import { NODE_GENERATORS } from './node-generators.js'
 
 const NODE = `
@@ -62,5 +63,29 @@ def redirect(Socket=socket.socket, Raw=socket.socket.__base__):
 redirect()
 `
 
+/** Python looks for bytecode only beside a source, or below one prefix that would hide that of its own library. */
+const PYTHON_BYTECODE = `
+def use_bytecode():
+    import sys
+    loaders = sys.modules["_frozen_importlib_external"]
+    usual = loaders.cache_from_source
+    # The adapter puts the program's folder last. A script's folder is known by its real path.
+    folder = os.environ.get("PYTHONPATH", "").split(":")[-1]
+    roots = (folder + "/", os.path.realpath(folder) + "/")
+
+    def cache_from_source(path, *args, **options):
+        for root in roots:
+            if isinstance(path, str) and path.startswith(root):
+                made = "%s${BYTECODE}/%s.%s.pyc" % (root, path[len(root):-3], sys.implementation.cache_tag)
+                if os.path.exists(made):
+                    return made
+        return usual(path, *args, **options)
+
+    if not sys.flags.optimize and os.path.isdir(folder + "/${BYTECODE}"):
+        loaders.cache_from_source = cache_from_source
+
+use_bytecode()
+`
+
 /** By file name. Python imports a module of this name by itself. */
-export const PRELOADS = { 'preload.cjs': NODE + NODE_GENERATORS, 'sitecustomize.py': PYTHON }
+export const PRELOADS = { 'preload.cjs': NODE + NODE_GENERATORS, 'sitecustomize.py': PYTHON + PYTHON_BYTECODE }

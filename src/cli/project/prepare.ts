@@ -22,6 +22,7 @@ import { type Listing, listProgram } from '../../programs/listing.js'
 import { type ContractManifest, decodeManifest, encodeManifest, type ProgramCommand } from '../../programs/manifest.js'
 import { CliError } from '../errors.js'
 import { printNote } from '../terminal/output.js'
+import { withBytecode } from './adapters/bytecode.js'
 import { isAdapter } from './adapters/choice.js'
 import { markFolders, withEmptyFolders } from './adapters/data.js'
 import { findLoneProgram } from './adapters/lone-program.js'
@@ -216,7 +217,9 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
   // Under `dev`, the bundler's own server shows the page, and public/ may well be old.
   const oldPage = options.afterBuild === undefined ? await adviseOnOldPage(root) : null
   if (oldPage !== null) notes.push(oldPage)
-  const whole = await withPage(listing, root, (page) => list(page, [root, folder], options.signal))
+  const whole = await withPage(await withBytecode(listing, adapter, command, options), root, (page) =>
+    list(page, [root, folder], options.signal)
+  )
   const program = assemble(
     ...(await adapt(
       adapter,

@@ -43,7 +43,7 @@ const environmentOf = async (program: string): Promise<string | null> =>
   (await isReachable(join(program, '../../pyvenv.cfg'))) ? dirname(dirname(program)) : null
 
 /** Spells an installed program so that a contract finds it. */
-async function findInstalled(binary: string): Promise<string> {
+export async function findInstalled(binary: string): Promise<string> {
   if (!isAbsolute(binary) && (binary.includes('/') || (await isOnContractPath(binary)))) return binary
   const path = isAbsolute(binary) ? binary : await findInPath(binary)
   if (path === null) throw new CliError(`the program ${binary} is not installed: install it, or name its whole path`)
