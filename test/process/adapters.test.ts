@@ -1,6 +1,6 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync } from 'node:fs'
+import { cpSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -13,6 +13,7 @@ import { needs } from '../helpers/needs.js'
 import { MAIN } from '../helpers/node-process.js'
 import { readSample } from '../helpers/samples.js'
 import { writeTree } from '../helpers/trees.js'
+import { waitUntil } from '../helpers/wait.js'
 
 const installed = (name: string) => needs(name, spawnSync('sh', ['-c', `command -v ${name}`]).status === 0)
 const onlyLong = (name: string) => (ONLY_LONG.skip ? ONLY_LONG : installed(name))
@@ -127,7 +128,7 @@ describe('the http adapter', () => {
       printed += line
       if (/^\S*}$/.test(line)) break
     }
-    const nodes: { userUrl: string }[] = JSON.parse(printed).nodes
+    const nodes: { userUrl: string; dir: string }[] = JSON.parse(printed).nodes
     const [one, other] = nodes.map(({ userUrl }) => userUrl.replace('ws', 'http'))
     const seenBy = async (response: Response) =>
       (await response.json()) as { notes: string; headers: Record<string, string> }
@@ -141,6 +142,19 @@ describe('the http adapter', () => {
     const { headers } = await seenBy(posted)
     expect(headers).toMatchObject({ 'hp-user': expect.stringMatching(/^\w{64}$/), 'hp-request': '1' })
     expect([headers['hp-time']?.length, headers.hp_user]).toEqual([10, undefined])
+    const standIn = headers['x-forwarded-for']
+    expect(standIn).toMatch(/^24[0-7]\.(?!0\.0\.0$)/)
+    expect((await seenBy(await fetch(`${one}/`))).headers['x-forwarded-for']).toBe(standIn)
+
+    // A caller who leaves does not cost a restart of the server for reads.
+    const leaving = new AbortController()
+    const left = fetch(`${one}/slow`, { signal: leaving.signal }).catch(() => {})
+    const logs = join(nodes[0]?.dir ?? '', 'log/reads/1/contract.stderr.log')
+    await waitUntil('the slow read', () => readFileSync(logs, 'utf8').includes('slow begins'))
+    leaving.abort()
+    await left
+    await waitUntil('its end', () => readFileSync(logs, 'utf8').includes('slow ends'))
+
     expect((await fetch(`${one}/crash`, { method: 'POST', body: 'lost' })).status).toBe(502)
     expect((await seenBy(await fetch(`${one}/`))).notes).toBe('one')
     const cookie = `a=${'b'.repeat(16_384)}`
