@@ -55,6 +55,8 @@ def redirect(Socket=socket.socket, Raw=socket.socket.__base__):
         connection, peer = accept(self)
         return connection, address if is_moved(self) else peer
 
+    # http.server asks for the name of its own address, which can take half a minute on a Mac.
+    socket.getfqdn = lambda name="", usual=socket.getfqdn: "localhost" if name == address[0] else usual(name)
     Socket.bind, Socket.accept = bind, accept
     Socket.getsockname = lambda self: address if is_moved(self) else Raw.getsockname(self)
     Socket.getpeername = lambda self: address if is_moved(self) else Raw.getpeername(self)

@@ -7,14 +7,19 @@ import type { NodeProcess } from './node-process.js'
 /** A node queries its peers before it can explain a difference. A network that is stopping waits this long for that. */
 const REPORT_WAIT_MS = 15_000
 const POLL_MS = 25
+const ONE_VALIDATOR =
+  'note: until then, each use of the clock or of random bytes makes the nodes differ. To develop on this machine, start a new network with one validator: add `-n 1`'
 
 /**
  * Prints the nodes' logged explanations of why their execution results differ, so that the author of a nondeterministic
- * contract sees them in `dev` and `devnet`. For each ledger, only the first node to report is shown.
+ * contract sees them in `dev` and `devnet`. For each ledger, only the first node to report is shown. If this machine
+ * gives an adapted program no agreed clock, that is said first, because the program is then hardly at fault.
  */
 export class DifferenceReports {
   #shown: { seq: number; node: NodeProcess } | null = null
   #isReportDue = false
+  /** What a node has logged about the missing agreed world. It is empty once it has been shown. */
+  #lack: string | null = null
 
   constructor(
     nodes: readonly NodeProcess[],
@@ -31,6 +36,13 @@ export class DifferenceReports {
 
   #take(node: NodeProcess, line: string): void {
     this.#isReportDue ||= / is void|outputs of ledger \d+ are dropped| is not the agreed one/.test(line)
+    if (/^\{"level":40,.*"lacksWorld":true.*[^\\]"\}$/.test(line))
+      this.#lack ??= (parseJson(line) as { msg: string }).msg
+    if (this.#isReportDue && this.#lack) {
+      this.show(`note: on this machine, ${printable(this.#lack)}`)
+      this.show(ONE_VALIDATOR)
+      this.#lack = ''
+    }
     // A node that is killed may leave half a line.
     if (!/^\{"level":40,.*"(part":"differences"|isStaleRead":true).*[^\\]"\}$/.test(line)) return
     const { seq, msg } = parseJson(line) as { seq: number; msg: string }

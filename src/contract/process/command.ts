@@ -29,9 +29,13 @@ export const CONTRACT_PATH = [
   dirname(process.execPath)
 ].join(':')
 
+/** macOS 14 has no C.UTF-8. These two variables give the same there: the order of bytes, and text in UTF-8. */
+const LOCALE: Record<string, string> =
+  process.platform === 'darwin' ? { LANG: 'C', LC_CTYPE: 'UTF-8' } : { LANG: 'C.UTF-8' }
+
 /** Builds the contract's whole environment. Nothing is inherited from the node. */
 export function buildEnvironment(dir: string, extra: Record<string, string> = {}): Record<string, string> {
-  return { PATH: CONTRACT_PATH, HOME: dir, PWD: dir, LANG: 'C.UTF-8', TZ: 'UTC', ...extra }
+  return { PATH: CONTRACT_PATH, HOME: dir, PWD: dir, ...LOCALE, TZ: 'UTC', ...extra }
 }
 
 /** Returns the rlimits for each process, capped by the node's own hard limits. */

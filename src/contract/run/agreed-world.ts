@@ -84,11 +84,11 @@ export class AgreedWorld {
     this.needsCoordinatedRestart = needsCoordinatedRestart(execution, this.#options)
     const lack = cause && {
       found: `the adapted program gets no agreed clock and random bytes, because ${LACKS[cause][0]}`,
-      remedy: LACKS[cause][1]
+      remedy: (cause === 'sandbox' && this.#tools.sandbox.fact.reason) || LACKS[cause][1]
     }
     // Every new network passes through the older wire versions in its first ledgers.
     if (lack !== null && lack.found !== this.lack?.found)
-      this.#options.log[cause === 'secret' ? 'info' : 'warn'](`${lack.found}: ${lack.remedy}`)
+      this.#options.log[cause === 'secret' ? 'info' : 'warn']({ lacksWorld: true }, `${lack.found}: ${lack.remedy}`)
     this.lack = lack
     return traced
   }

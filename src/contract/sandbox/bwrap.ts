@@ -32,8 +32,11 @@ export interface BwrapFacts {
 const INSTALL_ADVICE =
   'install it with the system\u2019s package manager (Debian, Ubuntu: apt-get install bubblewrap; Fedora: dnf install bubblewrap; Alpine: apk add bubblewrap)'
 
-const NAMESPACE_ADVICE =
-  'allow user namespaces (sysctl kernel.unprivileged_userns_clone=1; on Ubuntu 24.04 an AppArmor profile for bwrap; in a container a seccomp profile that lets it make them)'
+/** Ubuntu 24.04 lets a program make user namespaces only if an AppArmor profile allows it. */
+const APPARMOR_COMMAND =
+  "echo 'abi <abi/4.0>, profile bwrap /usr/bin/bwrap flags=(unconfined) { userns, }' | sudo tee /etc/apparmor.d/bwrap && sudo apparmor_parser -r /etc/apparmor.d/bwrap"
+
+const NAMESPACE_ADVICE = `allow user namespaces (on Ubuntu 24.04, run \`${APPARMOR_COMMAND}\`; on Debian, \`sudo sysctl kernel.unprivileged_userns_clone=1\`; in a container, use a seccomp profile that lets it make them)`
 
 /**
  * A standing launcher needs these within the sandbox's user namespace. They let it make namespaces and mounts, bring up the
