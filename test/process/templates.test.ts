@@ -88,7 +88,8 @@ async function save(path: string, text: string): Promise<void> {
 }
 
 describe('a project from the packed package', { timeout: 600_000 }, () => {
-  for (const language of Object.keys(TEMPLATES) as TemplateName[]) {
+  // The template `web` has the library and the build of `typescript`, and web-application.test.ts runs it.
+  for (const language of Object.keys(TEMPLATES).filter((name) => name !== 'web') as TemplateName[]) {
     const needed = { ...needsLanguage(language), ...(language === 'typescript' ? NEEDS_REGISTRY : {}) }
     it(`in ${language} passes its own commands, and frames alike`, needed, async () => {
       const project = join(root, `My ${language}`)
@@ -130,6 +131,10 @@ describe('a project from the packed package', { timeout: 600_000 }, () => {
   it('becomes the program of a new node', async () => {
     await shell('hp-p2p init hello; hp-p2p new node1 --binary hello; diff -r hello/bin node1/bin')
     expect(await shell('cat node1/cfg/hp.cfg')).toContain('bin/contract.mjs')
+  })
+
+  it('refuses a second page, which the build of the first would delete', async () => {
+    await expect(shell('hp-p2p init paged --template web --with-client')).rejects.toThrow('has a page already')
   })
 
   it('overwrites no file', async () => {

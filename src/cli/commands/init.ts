@@ -16,7 +16,7 @@ import { EXAMPLES, GALLERY, listExamples } from '../project/build.js'
 import { EDITIONS, type Edition, NEWEST_EDITION } from '../project/editions.js'
 import { updateLibraries } from '../project/libraries.js'
 import { listSome } from '../project/prepare.js'
-import { renderProject, TEMPLATES, type TemplateName } from '../project/templates.js'
+import { renderProject, TEMPLATES, type Template, type TemplateName } from '../project/templates.js'
 import { printable, printLine, printNote, printValue } from '../terminal/output.js'
 
 interface InitOptions {
@@ -94,13 +94,13 @@ async function runInit(dir: string, options: InitOptions): Promise<void> {
       await writeFile(join(dir, path), text, { flag: 'wx' })
     }
   })
-  const { source, test, tools, needs } = TEMPLATES[template]
+  const { source, test, tools, needs }: Template = TEMPLATES[template]
   if (json) {
     printValue({ dir: resolve(dir), template, files: [...files.keys()].sort() })
   } else {
     printLine(`Made a ${template} project. Its contract is ${printable(join(dir, source))}. Next:\n`)
     if (resolve(dir) !== process.cwd()) printLine(`  cd ${printable(shellWord(dir))}`)
-    if (template === 'typescript') printLine(`  ${'npm install'.padEnd(22)}# optional: the first build does it too`)
+    if (tools.includes('npm')) printLine(`  ${'npm install'.padEnd(22)}# optional: the first build does it too`)
     printLine(`  ${'hp-p2p dev'.padEnd(22)}# four nodes that follow your edits\n  ${test.padEnd(22)}# the test`)
   }
   for (const tool of tools) {
@@ -113,7 +113,11 @@ export function addInitCommand(program: Command): void {
   program
     .command('init <project>')
     .description('Make a project for a new contract, with a test and a README.')
-    .addOption(new Option('-t, --template <language>', 'the language').choices(Object.keys(TEMPLATES)).default('node'))
+    .addOption(
+      new Option('-t, --template <language>', 'the language, or web for TypeScript with a page in React')
+        .choices(Object.keys(TEMPLATES))
+        .default('node')
+    )
     .option('--with-client', 'add a browser page that talks to the contract')
     .addOption(
       new Option('--example <name>', 'copy an example instead, such as market').conflicts(['template', 'withClient'])

@@ -1,10 +1,11 @@
-/** The project templates of `hp-p2p init`, one for each language. Their files are in templates/ of the package. */
+/** The project templates of `hp-p2p init`: one for each language, and a web application. Their files are in templates/. */
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { PACKAGE_DIR } from '../../base/package.js'
+import { CliError } from '../errors.js'
 import { type LibraryName, type ProjectFiles, renderLibraries, VENDORED } from './libraries.js'
 
-interface Template {
+export interface Template {
   /** The programs that build and run the contract. `needs` describes them to the user. */
   tools: string[]
   needs: string
@@ -15,6 +16,23 @@ interface Template {
   libraries: LibraryName[]
   /** A paragraph of the README. */
   packages?: string
+  /** The README's paragraph about the template's own page, if it has one. */
+  page?: string
+  /** The template whose files come first. This one adds to them, and replaces some. */
+  base?: string
+}
+
+const TYPESCRIPT: Template = {
+  tools: ['node', 'npm'],
+  needs: 'Node.js 20.19 or later with npm',
+  source: 'src/contract.ts',
+  library: `${VENDORED}/`,
+  test: 'npm test',
+  ignored: ['node_modules/', '/bin/'],
+  libraries: ['package'],
+  packages:
+    'The first build runs `npm install`. To use a package, run `npm install <name>` and import it: `build.mjs` bundles it into `bin/`.\n' +
+    'The build does not check types, but the test does.'
 }
 
 export const TEMPLATES = {
@@ -28,17 +46,14 @@ export const TEMPLATES = {
     libraries: ['node'],
     packages: 'To use a package, run `npm install --prefix bin <name>`.'
   },
-  typescript: {
-    tools: ['node', 'npm'],
-    needs: 'Node.js 20.19 or later with npm',
-    source: 'src/contract.ts',
-    library: `${VENDORED}/`,
-    test: 'npm test',
-    ignored: ['node_modules/', '/bin/'],
-    libraries: ['package'],
-    packages:
-      'The first build runs `npm install`. To use a package, run `npm install <name>` and import it: `build.mjs` bundles it into `bin/`.\n' +
-      'The build does not check types, but the test does.'
+  typescript: TYPESCRIPT,
+  web: {
+    ...TYPESCRIPT,
+    base: 'typescript',
+    ignored: [...TYPESCRIPT.ignored, '/public/'],
+    page:
+      'The page is in `web/`, and uses React. The build puts it into `public/`, which every node serves, and `dev` prints its address.\n' +
+      'To see each edit without a reload, also run `npx vite`. `docs/web-application.md` in the hp-p2p package builds an application from here.'
   },
   python: {
     tools: ['python3'],
@@ -83,11 +98,14 @@ export const TEMPLATES = {
 export type TemplateName = keyof typeof TEMPLATES
 
 const CLIENT_WORDS =
-  '\nEvery node serves `public/` as a web page, and `dev` prints its address. `public/app.js` talks to the contract.\n'
+  'Every node serves `public/` as a web page, and `dev` prints its address. `public/app.js` talks to the contract.'
 
 /** Returns the text of each file of a new project, by its path. */
 export async function renderProject(name: string, language: TemplateName, withClient: boolean): Promise<ProjectFiles> {
-  const { needs, source, library, test, ignored, libraries, packages }: Template = TEMPLATES[language]
+  const { needs, source, library, test, ignored, libraries, packages, page, base }: Template = TEMPLATES[language]
+  if (withClient && page !== undefined)
+    throw new CliError(`the template ${language} has a page already: leave out --with-client`)
+  const paragraph = (text?: string) => (text === undefined ? '' : `\n${text}\n`)
   const words: Record<string, string> = {
     name,
     needs,
@@ -95,8 +113,8 @@ export async function renderProject(name: string, language: TemplateName, withCl
     library,
     test,
     ignored: `${ignored.join('\n')}\n`,
-    packages: packages === undefined ? '' : `\n${packages}\n`,
-    client: withClient ? CLIENT_WORDS : ''
+    packages: paragraph(packages),
+    client: paragraph(withClient ? CLIENT_WORDS : page)
   }
   const files = await renderLibraries(withClient ? [...libraries, 'page'] : libraries)
   const addFolder = async (folder: string, place: string) => {
@@ -109,6 +127,7 @@ export async function renderProject(name: string, language: TemplateName, withCl
     }
   }
   await addFolder('common', '.')
+  if (base !== undefined) await addFolder(base, '.')
   await addFolder(language, '.')
   if (withClient) await addFolder('client', 'public')
   return files
