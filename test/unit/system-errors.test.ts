@@ -13,8 +13,9 @@ const { errno } = constants
 const sourceOf = (path: string): string => new URL(`../../src/${path}`, import.meta.url).pathname
 
 describe('the sources', () => {
+  // Libraries and adapters become part of a program, and import nothing of the node.
   const files = readdirSync(sourceOf(''), { recursive: true, encoding: 'utf8' })
-    .filter((name) => /\.c?ts$/.test(name) && !/^(sdk\/|base\/thrown)/.test(name))
+    .filter((name) => /\.c?ts$/.test(name) && !/^(sdk\/|adapters\/|base\/thrown)/.test(name))
     .map((name) => ({ name, text: readFileSync(sourceOf(name), 'utf8') }))
   const find = (pattern: RegExp) =>
     files.flatMap(({ name, text }) => [...text.matchAll(pattern)].map(([match]) => ({ name, match })))

@@ -1,3 +1,4 @@
+// Slow: it pauses real processes.
 import { once } from 'node:events'
 import { existsSync, writeFileSync } from 'node:fs'
 import { createServer, type ServerResponse } from 'node:http'

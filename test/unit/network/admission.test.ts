@@ -1,3 +1,4 @@
+// Slow: it waits for real handshakes and their timeouts.
 import { createConnection } from 'node:net'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { KeyPair } from '../../../src/crypto/index.js'

@@ -1,3 +1,4 @@
+// Slow: it waits for peers to be redialled.
 import { describe, expect, it } from 'vitest'
 import type { KeyPair } from '../../../src/crypto/index.js'
 import { DUPLICATE_KEY, DuplicateKeys } from '../../../src/network/peers/duplicate-keys.js'

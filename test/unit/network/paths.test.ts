@@ -1,3 +1,4 @@
+// Slow: it makes real connections through relays.
 import { describe, expect, it, vi } from 'vitest'
 import type { KeyPair } from '../../../src/crypto/index.js'
 import { chooseForwards } from '../../../src/network/gossip/forwarding.js'

@@ -1,3 +1,4 @@
+// Slow: it waits until silent connections are closed.
 import '../../helpers/stock-globals.js'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { createConnection, createServer, type Socket } from 'node:net'

@@ -1,3 +1,4 @@
+// Slow: it runs ledgers on real stores, and waits for repairs.
 import { existsSync } from 'node:fs'
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

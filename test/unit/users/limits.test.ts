@@ -1,3 +1,4 @@
+// Slow: it opens many connections, and waits for their timeouts.
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'

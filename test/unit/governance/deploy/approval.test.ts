@@ -36,7 +36,7 @@ async function createValidator() {
   }
   const node = {
     config: { dir, contract: { binary: '/bin/sh' } },
-    chain: { agreed: { wireVersion: 4 } },
+    chain: { agreed: { wireVersion: 4, execTimeoutMs: 30_000 } },
     programs
   } as unknown as NodeView
   return { dir, store, node }
