@@ -82,7 +82,7 @@ export class ContractDriver {
 
   /** Returns all that the contract writes for this input. */
   output(input: Buffer, readonly: boolean): Promise<Buffer> {
-    const privateEvents = (this.takesEvents && this.takesPrivateEvents && !readonly) || undefined
+    const privateEvents = this.takesEvents && this.takesPrivateEvents && !readonly ? 1 : undefined
     const facts = { lcl: KEY, time: `${this.time}`, unl: [KEY], pubkey: KEY, readonly, privateEvents, ...this.facts }
     return this.#isResident ? this.#runResident(facts, input) : this.#runOnce(facts, input)
   }

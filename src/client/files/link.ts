@@ -48,7 +48,7 @@ export async function makeLink(
   const base = calls.url
     .replace(/^ws/, 'http')
     .replace(/\/*([?#].*)?$/, '')
-    .replace(/(?<!\/)\/v1$/, '')
+    .replace(/([^/])\/v1$/, '$1')
   return `${base}/v1/read?message=${Array.from(bytes, escapeByte).join('')}&after=${line.seen.seq}&${proof}`
 }
 

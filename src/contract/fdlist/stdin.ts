@@ -33,7 +33,8 @@ export function encodeFdList(
     mver: 1,
     npl,
     order: execution.order,
-    privateEvents: takesPrivateEvents(execution, isReadOnly) || undefined,
+    // A number, because Python contracts may read this text with `eval`, which does not know `true`.
+    privateEvents: takesPrivateEvents(execution, isReadOnly) ? 1 : undefined,
     pubkey: publicKey,
     ...(isReadOnly && { readonly: true }),
     stopped: budgeted?.stopped && STOPPED,

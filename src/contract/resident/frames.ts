@@ -32,7 +32,7 @@ export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead:
     undone: budgeted && !isRead ? (execution.undone ?? []) : undefined,
     lcl,
     order: execution.order,
-    privateEvents: takesPrivateEvents(execution, isRead) || undefined,
+    privateEvents: takesPrivateEvents(execution, isRead) ? 1 : undefined,
     pubkey,
     time: String(Math.floor(timeMs / 1000)),
     unl

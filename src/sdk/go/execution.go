@@ -78,7 +78,7 @@ type facts struct {
 	Order       []int // The agreed order of the users with input, as their places among the sorted keys.
 	Events      any   // Present if the node takes events: their descriptor, or true for a resident program.
 	// True if the node also takes events for named users.
-	PrivateEvents bool
+	PrivateEvents int
 	marks
 }
 
@@ -149,7 +149,7 @@ func newLedger(given facts, users []string, store *tree, party *line, raw bool) 
 	l.jobs = jobs{now: given.Time, readOnly: given.ReadOnly}
 	l.Party = &PartyLine{isRead: given.ReadOnly, line: party, marks: &given.marks, own: given.Pubkey, unl: map[string]bool{}, inbox: map[string][]*PartyMessage{}}
 	l.raw, l.mayEmit, l.outputs = raw, given.Events != nil, map[string][]byte{}
-	l.mayEmitTo = given.PrivateEvents
+	l.mayEmitTo = given.PrivateEvents == 1
 	for _, node := range given.UNL {
 		l.Party.unl[node] = true
 	}

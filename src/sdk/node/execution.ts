@@ -48,7 +48,7 @@ export interface Facts extends BudgetFacts {
   /** Present if the node takes events: their descriptor, or true for a resident program. */
   events?: number | true
   /** True if the node also takes events for named users. */
-  privateEvents?: boolean
+  privateEvents?: 1
 }
 
 export interface Job {
@@ -163,7 +163,7 @@ export class Execution {
       emitTo: (users, topic, value) => {
         checkInTime('ledger.emitTo')
         if (this.#readOnly) throw new Refusal('a read cannot emit events')
-        if (facts.privateEvents !== true) throw new Refusal('private events need wire version 8: update all validators')
+        if (facts.privateEvents !== 1) throw new Refusal('private events need wire version 8: update all validators')
         const readers = encodeReaders(users)
         if (readers !== null) addEvent(encodeEvent(topic, value, readers))
       },

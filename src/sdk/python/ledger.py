@@ -68,7 +68,7 @@ class Ledger:
         self._outputs = {user: bytearray() for user in self.users}
         self._writes: list[tuple[str, int]] = []
         self._may_emit = "events" in facts
-        self._may_emit_to = facts.get("privateEvents") is True
+        self._may_emit_to = facts.get("privateEvents") == 1
         self._events, self._event_count = bytearray(), 0
 
     @property

@@ -210,7 +210,7 @@ class Network:
                 os.chdir(folders[index])
 
             def run(seat: _Seat) -> tuple[dict, dict]:
-                facts = {**self._facts_of(seat.index), "events": True, "privateEvents": True}
+                facts = {**self._facts_of(seat.index), "events": True, "privateEvents": 1}
                 outputs = self._program.execute(facts, sorted(self._users), inputs, seat, instead)
                 return outputs, _read_files(folders[seat.index] / "state")
 

@@ -238,7 +238,7 @@ export class SimulatedNetwork implements TestNetwork {
           process.chdir(folder)
         },
         run: async (line: Line): Promise<Outcome> => {
-          const facts: Facts = { ...this.#factsOf(index), events: true, privateEvents: true }
+          const facts: Facts = { ...this.#factsOf(index), events: true, privateEvents: 1 }
           const outputs = await this.#program.execute(
             { facts, users, inputOf, line, onLedgerError, onJobError },
             instead
