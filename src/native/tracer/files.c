@@ -18,6 +18,7 @@
 #include <sys/stat.h>
 
 #include "system/system.h"
+#include "tracer/machine.h"
 #include "tracer/time.h"
 
 #define FILES (1 << 17)
@@ -101,6 +102,8 @@ static int is_within(const char *path, const char *folder) {
 }
 
 static int is_own(const char *path) {
+  /* Every process opens a stand-in as it starts. If those took numbers, the two ends of a pipeline would race for them. */
+  if (starts_with(path, STAND_IN_PREFIX)) return 0;
   return is_within(path, home) || is_within(path, "/tmp/") || is_within(path, "/var/tmp/") || is_within(path, "/dev/shm/");
 }
 

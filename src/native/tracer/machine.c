@@ -69,7 +69,7 @@ static const char *text_of(struct task *task, const char *path) {
 
 static const char *stand_in_path(struct task *task) {
   static char path[32];
-  append(path, "/tmp/.hp-stand-in-", task->id);
+  append(path, STAND_IN_PREFIX, task->id);
   return path;
 }
 

@@ -3,6 +3,8 @@
 
 #include "tracer/world.h"
 
+#define STAND_IN_PREFIX "/tmp/.hp-stand-in-"
+
 /* Handles an open(2) for reading. `index` is the argument with the path. */
 enum verdict open_stand_in(struct task *task, int index);
 
