@@ -73,7 +73,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
         to: 'void this.#options.chain.append('
       }
     ],
-    firstSeed: 25,
+    firstSeed: 43,
     expected: ['not-durable', 'fatal'],
     override: { ...QUIET, slowDisks: 1, delayMs: 0.5 }
   },
