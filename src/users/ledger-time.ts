@@ -14,13 +14,13 @@ import type { ConsensusConfig, PublicKey } from '../model/index.js'
 import { COST_LIMITS, type CostBook, type Spent } from './cost-book.js'
 
 /** The time that the requests of a ledger should take under load, if consensus is quick, and at most. */
-const LEDGER_MS = { usual: 2000, most: 8000 }
+const LEDGER_MS = { usual: 2000, most: 4000 }
 /** Requests should take this many times as long as all else in a ledger, so that nine tenths of the time are theirs. */
 const WORK_FACTOR = 9
 /** The lowest of so many measurements counts, so that a single stall changes nothing. */
 const OVERHEAD_SAMPLES = 3
 /** The longest wait in the queue that a node accepts. Answers are quick again this soon after an overload. */
-const WAIT_MS = 7000
+const WAIT_MS = 5000
 
 /** No key is empty, so the cost book has no record of this one. */
 const NEW_USER = ''
@@ -67,7 +67,7 @@ export class LedgerTime {
 
   /** How much work of one pool may wait at this node. */
   get queueMs(): number {
-    return Math.max(WAIT_MS, 2 * this.#ledgerMs) * this.#share
+    return Math.max(WAIT_MS, 1.5 * this.#ledgerMs) * this.#share
   }
 
   /** Takes the times of each execution. They are empty unless it has succeeded. */

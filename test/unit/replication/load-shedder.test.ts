@@ -35,7 +35,7 @@ function start(share = 1) {
 it.each([
   [1, 70],
   [1 / 4, 18]
-])('admits seven seconds of waiting to a node with the share %f, and as much again afterwards', (share, count) => {
+])("admits a queue's length of waiting to a node with the share %f, and as much again afterwards", (share, count) => {
   const { executed, countAdmitted, drain } = start(share)
   executed([100, 100, 100])
   expect(countAdmitted()).toBe(count)
