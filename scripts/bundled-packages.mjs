@@ -4,9 +4,42 @@ import { join } from 'node:path'
 
 const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'))
 const keptText = (name) => readFileSync(new URL(`licenses/${name}.txt`, import.meta.url), 'utf8').trim()
+const shippedText = (path) => readFileSync(join('node_modules', path), 'utf8').trim()
 
 /** What is compiled into a package's machine code, by the package's name and version. Its own files do not tell. */
 const COMPILED_IN = {
+  '@sqlite.org/sqlite-wasm': {
+    version: '3.50.4-build1',
+    parts: [
+      {
+        name: 'SQLite',
+        version: '3.50.4',
+        license: 'blessing',
+        purl: 'pkg:github/sqlite/sqlite@version-3.50.4',
+        texts: ['SQLite is in the public domain.']
+      }
+    ]
+  },
+  'classic-level': {
+    version: '3.0.0',
+    parts: [
+      {
+        name: 'LevelDB',
+        version: '1.20',
+        license: 'BSD-3-Clause',
+        purl: 'pkg:github/google/leveldb@v1.20',
+        texts: [shippedText('classic-level/deps/leveldb/leveldb-1.20/LICENSE')]
+      },
+      {
+        name: 'Snappy',
+        // The sources are those of 1.1.7, although the package's generated headers still say 1.1.4.
+        version: '1.1.7',
+        license: 'BSD-3-Clause',
+        purl: 'pkg:github/google/snappy@1.1.7',
+        texts: [shippedText('classic-level/deps/snappy/snappy/COPYING')]
+      }
+    ]
+  },
   'sodium-native': {
     version: '5.2.0',
     parts: [
