@@ -10,6 +10,12 @@ it('locks every package by its checksum, and names no registry', () => {
   expect(locked.filter(([, { integrity, resolved }]) => integrity === undefined || resolved !== undefined)).toEqual([])
 })
 
+it('decides about every install script, so that npm warns of none in a clone', () => {
+  const scripted = locked.filter(([, entry]) => 'hasInstallScript' in entry)
+  const names = scripted.map(([path]) => path.replace(/.*node_modules\//, ''))
+  expect(Object.keys(JSON.parse(read('package.json')).allowScripts)).toEqual(expect.arrayContaining(names))
+})
+
 describe('what is bundled', () => {
   const { components } = JSON.parse(read('dist/program/sbom.cdx.json'))
   const listed = components.map(({ name, version }: Record<string, string>) => `${name} ${version}`)
@@ -31,5 +37,7 @@ describe('what is bundled', () => {
       entries.filter((entry) => !/copyright|Apache|public domain|Blue Oak/i.test(entry.replace(/.*\n/, '')))
     ).toEqual([])
     expect(entries.find((entry) => entry.startsWith('libsodium '))).toContain('Frank Denis')
+    expect(entries.find((entry) => entry.startsWith('LevelDB '))).toContain('The LevelDB Authors')
+    expect(entries.find((entry) => entry.startsWith('Snappy '))).toContain('Google Inc.')
   })
 })
