@@ -32,6 +32,12 @@ export function pageBytesOf(log: Buffer): number | null {
   return bytes >= 512 && bytes <= 65_536 && (bytes & (bytes - 1)) === 0 ? bytes : null
 }
 
+/** Returns the offset at which the index has a frame's page number. */
+export function slotOf(frame: number): number {
+  const place = frame + BLOCK.headerSlots
+  return Math.floor(place / BLOCK.frames) * BLOCK.bytes + 4 * (place % BLOCK.frames)
+}
+
 /** Returns how many of the log's frames are committed, or null if the index does not describe this log. */
 export function countIndexedFrames(log: Buffer, index: Buffer): number | null {
   const head = index.subarray(0, INDEX_HEAD_BYTES)
@@ -47,8 +53,7 @@ export function countIndexedFrames(log: Buffer, index: Buffer): number | null {
   if (end > log.length || head.readUInt32LE(20) === 0 || log.readUInt32BE(end - step + 4) !== head.readUInt32LE(20))
     return null
   for (let frame = 0; frame < frames; frame++) {
-    const place = frame + BLOCK.headerSlots
-    const at = Math.floor(place / BLOCK.frames) * BLOCK.bytes + 4 * (place % BLOCK.frames)
+    const at = slotOf(frame)
     const number = log.readUInt32BE(LOG_HEAD_BYTES + frame * step)
     if (number === 0 || at + 4 > index.length || index.readUInt32LE(at) !== number) return null
   }

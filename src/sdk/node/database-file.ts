@@ -9,7 +9,18 @@
 import { fs } from './builtins.js'
 import { type Connection, connect, FILE, NAME } from './sqlite-driver.js'
 import { isThere } from './state-files.js'
-import { beginLog, discardLog, encodeWrites, type Part, readHeader, readLog, removeLog } from './write-ahead-log.js'
+import { clearUnusedInFile } from './unused-bytes.js'
+import {
+  beginLog,
+  discardLog,
+  encodeWrites,
+  isInWalMode,
+  listLoggedPages,
+  type Part,
+  readHeader,
+  readLog,
+  removeLog
+} from './write-ahead-log.js'
 
 /** The header counts the file's changes in both places. */
 const COUNTER_OFFSETS = [24, 92] as const
@@ -94,11 +105,11 @@ export class DatabaseFile {
   end(connection: Connection, isReusable: boolean, leaveToNode?: (writes: Buffer) => void): string | null {
     const hasLog = this.#hasLog
     const header = this.#header
-    const pages = hasLog && leaveToNode !== undefined ? readLog(FILE, measure(connection)) : null
+    const pages = hasLog && leaveToNode !== undefined ? readLog(FILE, measure(connection), header) : null
     let hasChanged: boolean
     if (pages !== null) hasChanged = pages.parts.length > 0
     else if (hasLog) hasChanged = emptyLog(connection)
-    else hasChanged = !readHeader(FILE).equals(header)
+    else hasChanged = clearIfChanged(header)
     if (pages !== null) discardLog(FILE)
     const stays = isReusable && (!hasLog || leaveLog(connection))
     if (!stays) connection.close()
@@ -132,7 +143,19 @@ function measure(connection: Connection): number {
 function emptyLog(connection: Connection): boolean {
   const { busy, log } = connection.prepare('PRAGMA wal_checkpoint(FULL)').get() ?? {}
   if (Number(busy) !== 0) throw new Error(STILL_OPEN)
-  return Number(log) > 0
+  if (Number(log) <= 0) return false
+  // The same pages as in `readLog`, because both ways must give the same file.
+  clearUnusedInFile(FILE, readHeader(FILE), listLoggedPages(FILE, Number(log)))
+  return true
+}
+
+/** Returns false if the file has not changed. Without a log, any page may have, but the file is small or new. */
+function clearIfChanged(oldHeader: Buffer): boolean {
+  const header = readHeader(FILE)
+  if (header.equals(oldHeader)) return false
+  // In WAL mode, the contract's own connection has a log that may hold newer pages.
+  if (!isInWalMode(header) && header.some(Boolean)) clearUnusedInFile(FILE, header)
+  return true
 }
 
 /** A connection that outlives the log keeps its index. Later ledgers would trust that index, and lose their changes. */

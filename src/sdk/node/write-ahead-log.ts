@@ -5,7 +5,8 @@
  * protocols/key-value.md has the steps.
  */
 import { fs } from './builtins.js'
-import { collectPages, countIndexedFrames, INDEX_HEAD_BYTES, LOG_HEAD_BYTES } from './committed-pages.js'
+import { collectPages, countIndexedFrames, INDEX_HEAD_BYTES, LOG_HEAD_BYTES, slotOf } from './committed-pages.js'
+import { clearUnusedInPages } from './unused-bytes.js'
 
 /** A smaller file is read whole in less time than a log takes. */
 const FILE_BYTES_MIN = 1024 * 1024
@@ -50,8 +51,9 @@ export function beginLog(file: string): Buffer | null {
  * Returns the last committed version of each page, or null if there are too many.
  *
  * @param bytes the size of the database, as SQLite reports it after the commit
+ * @param header the file's header before the execution
  */
-export function readLog(file: string, bytes: number): Pages | null {
+export function readLog(file: string, bytes: number, header: Buffer): Pages | null {
   if (fs.statSync(`${file}-wal`).size > LOG_BYTES_MAX) return null
   const log = fs.readFileSync(`${file}-wal`)
   const frames = countIndexedFrames(log, fs.readFileSync(`${file}-shm`))
@@ -61,7 +63,14 @@ export function readLog(file: string, bytes: number): Pages | null {
   const { pageBytes, pageCount, pages } = committed
   if (pageCount * pageBytes !== bytes) throw new Error(UNPROVEN)
   if (pages.size > PAGES_MAX) return null
+  clearUnusedInPages(pages, header)
   return { size: bytes, parts: Array.from(pages, ([number, page]) => [(number - 1) * pageBytes, page]) }
+}
+
+/** Returns the numbers of the pages in the log's first frames. It reads only the index, because the log may be huge. */
+export function listLoggedPages(file: string, frames: number): Set<number> {
+  const index = fs.readFileSync(`${file}-shm`)
+  return new Set(Array.from({ length: frames }, (_, frame) => index.readUInt32LE(slotOf(frame))))
 }
 
 /** Without the headers of the log and its index, SQLite finds no frames, and so writes none into the file. */

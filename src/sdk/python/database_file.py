@@ -13,6 +13,7 @@ import os
 import sys
 
 from .state_files import _is_there
+from .unused_bytes import _UnusedBytes
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -64,16 +65,16 @@ class _WriteAheadLog:
         has_journal = os.path.exists(f"{database}-wal") or os.path.exists(f"{database}-journal")
         return None if is_in_wal_mode or has_journal else cls(database)
 
-    def read(self, size: int) -> tuple[int, list[tuple[int, bytes | memoryview]]] | None:
+    def read(self, size: int, old_header: bytes) -> tuple[int, list[tuple[int, bytes | memoryview]]] | None:
         """The last committed version of each page, or None if there are too many. `size` is what SQLite reports for the database."""
         if os.path.getsize(f"{self._database}-wal") > self.BYTES_MAX:
             return None
         with open(f"{self._database}-wal", "rb", buffering=0) as file, open(f"{self._database}-shm", "rb", buffering=0) as index:
-            log = memoryview(file.read())
+            log = bytearray(file.read())
             numbers = self._numbers_of_frames(index.read(), bytes(log[16:24]))
         page_bytes = int.from_bytes(log[8:12], "big")
         step = self.FRAME_HEAD_BYTES + page_bytes
-        end, pages = self.HEAD_BYTES + len(numbers) * step, {}
+        end, offsets = self.HEAD_BYTES + len(numbers) * step, {}
         # The last frame is a commit, which names the size of the database.
         if numbers and (end > len(log) or int.from_bytes(log[end - step + 4 : end - step + 8], "big") * page_bytes != size):
             sys.exit(self.UNPROVEN)
@@ -81,8 +82,17 @@ class _WriteAheadLog:
             if number == 0 or int.from_bytes(log[at : at + 4], "big") != number:
                 sys.exit(self.UNPROVEN)
             if number * page_bytes <= size:
-                pages[(number - 1) * page_bytes] = log[at + self.FRAME_HEAD_BYTES : at + step]
-        return None if len(pages) > self.PAGES_MAX else (size, list(pages.items()))
+                offsets[number] = at + self.FRAME_HEAD_BYTES
+        if len(offsets) > self.PAGES_MAX:
+            return None
+        _UnusedBytes.clear_in_log(log, offsets, old_header)
+        view = memoryview(log)
+        return size, [((number - 1) * page_bytes, view[at : at + page_bytes]) for number, at in offsets.items()]
+
+    def list_pages(self) -> set[int]:
+        """The numbers of the committed pages. It reads no frame, because the log may be huge."""
+        with open(f"{self._database}-wal", "rb", buffering=0) as file, open(f"{self._database}-shm", "rb", buffering=0) as index:
+            return set(self._numbers_of_frames(index.read(), file.read(24)[16:]))
 
     @classmethod
     def _numbers_of_frames(cls, index: bytes, salt: bytes) -> list[int]:
@@ -178,10 +188,13 @@ class _DatabaseFile:
         Returns the pieces of a frame `write`, if the node accepts one and there is something to leave to it.
         """
         log, db.text_factory = self._log, str
-        pages = log.read(self._measure(db)) if log and node_writes else None
+        pages = log.read(self._measure(db), self._header) if log and node_writes else None
         has_changed = bool(pages[1] if pages else self._empty_log(db)) if log else _read_header() != self._header
         if log and pages:
             log.discard()
+        elif has_changed:
+            # A checkpoint must give the same file as a frame `write`. Without a log, the file is small or new.
+            _UnusedBytes.clear_in_file(_DATABASE_FILE, log.list_pages() if log else None)
         if is_reusable and (log is None or self._leave_log(db)):
             self.left = self._identify(self._stamps()[0][1] if has_changed else self._header[24:28])
         else:
