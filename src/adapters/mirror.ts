@@ -192,7 +192,16 @@ export class Mirror {
     // A new file in a folder without code, such as an upload, will not be the last. So report the whole folder.
     const widen = (path: string, folder = `${parentOf(path)}/`) =>
       folder === '/' || this.#surveyed.has(path) || code.some((each) => each.startsWith(folder)) ? path : folder
-    return findWritten(this.#surveyed, now)
+    const written = findWritten(this.#surveyed, now)
+    // A temporary file that is gone again shows only in the time of its folder, which is read-only on a node.
+    const used = [...now].flatMap(([path, stats]) => {
+      const isUsed = stats.isDirectory() && stats.mtimeNs !== this.#surveyed.get(path)?.mtimeNs
+      const isBelow = (other: string) => other.startsWith(`${path}/`)
+      const isPlain = () =>
+        ![code, written, this.#local, this.#data.map(innerPathOf)].some((list) => list.some(isBelow))
+      return isUsed && isPlain() ? path : []
+    })
+    return [...new Set([...written, ...used])]
       .filter((path) => !CACHE.test(path) && !isData(path) && !isAmong(this.#local, path))
       .map((path) => (now.get(path)?.isDirectory() ? `bin/${path}/` : `bin/${widen(path)}`))
   }

@@ -1,6 +1,6 @@
 /**
  * The result of a survey: a run for `hp-p2p check` in which the adapter lets the program write beside its code, and
- * records where and when it writes. `check` derives its advice on `data`, `linger` and `shutdown` from it.
+ * records where and when it writes. `check` derives its proposals for contract.json from it.
  */
 import { writeFileSync } from 'node:fs'
 
@@ -13,7 +13,17 @@ export interface Survey {
   hasTraceless?: boolean
   /** A path that the server wrote when it was stopped. */
   atShutdown?: string | null
+  /** The server's TCP ports, the likeliest for requests first. */
+  ports?: number[]
+  /** The port that got the requests, unless a unix socket did. */
+  usedPort?: number | null
+  /** The real time of the server's slowest start, and of its slowest request. */
+  startMs?: number
+  requestMs?: number
 }
+
+/** A survey waits this long for late writes and late ports, to find the timers that the adapter's guess would miss. */
+export const SURVEY_MS = 5000
 
 /** The adapter leaves its findings in this file of the state, where no flood of the program's log can hide them. */
 export const SURVEY_FILE = '.hp-survey.json'

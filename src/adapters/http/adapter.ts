@@ -10,7 +10,6 @@ import { LedgerBudget, toAnswer } from '../budget.js'
 import { isWritable } from '../files.js'
 import type { AdapterOptions } from '../options.js'
 import { callerHeaders } from './callers.js'
-import { CookieJar } from './cookie-jar.js'
 import { headerOf, headersForServer } from './headers.js'
 import { makePrivateFolder } from './machine.js'
 import {
@@ -26,6 +25,7 @@ import {
 } from './message.js'
 import { ReadServer } from './reader.js'
 import { ownResponse } from './responses.js'
+import { Visitor } from './visitor.js'
 import { LedgerServer } from './writer.js'
 import { isWritingPath } from './writing-paths.js'
 
@@ -47,7 +47,7 @@ export class HttpAdapter {
   readonly #requestsMax: number
   readonly #writes: string[] | undefined
   /** The survey of `check` sends all its inputs in one ledger, so it cannot pass the cookies on by itself. */
-  readonly #jar: CookieJar | null
+  readonly #visitor: Visitor | null
   readonly #folder = makePrivateFolder()
   readonly #writer: LedgerServer
   readonly #reader: ReadServer
@@ -58,7 +58,7 @@ export class HttpAdapter {
   constructor(words: readonly string[], options: AdapterOptions) {
     this.#requestsMax = options.requests
     this.#writes = options.writes
-    this.#jar = options.survey ? new CookieJar() : null
+    this.#visitor = options.survey ? new Visitor() : null
     this.#writer = new LedgerServer(words, options, 'state', this.#folder)
     this.#reader = new ReadServer(words, options, 'state', this.#folder, placeCopy(this.#folder))
   }
@@ -89,8 +89,8 @@ export class HttpAdapter {
     const refusal = this.#budget.admit(user)
     if (refusal !== null) return toAnswer(ownResponse(503, refusal, ['retry-after', '1']))
     const request = requestWith(['hp-request', String(this.#budget.requests)])
-    const response = await this.#writer.serve(this.#jar?.addTo(request) ?? request, user, this.#budget)
-    this.#jar?.take(parseResponse(response))
+    const response = await this.#writer.serve(this.#visitor?.addTo(request) ?? request, user, this.#budget)
+    this.#visitor?.take(given.target, parseResponse(response))
     return toAnswer(response)
   }
 

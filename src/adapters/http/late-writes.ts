@@ -11,6 +11,7 @@
 import { fileClock } from '../changes.js'
 import type { AdapterOptions } from '../options.js'
 import { warnOperator } from '../program.js'
+import { SURVEY_MS } from '../survey.js'
 import { world } from '../world.js'
 import { type HttpRequest, isSafe } from './message.js'
 
@@ -18,8 +19,6 @@ import { type HttpRequest, isSafe } from './message.js'
 const GUESS_MS = 1000
 /** Searches by POST write nothing either. These are the limits on fruitless waits, for one route and in total. */
 const IN_VAIN_MAX = { route: 2, all: 16 }
-/** `check` waits this long, to find the timers that the guess would miss. */
-const SURVEY_MS = 5000
 const POLL_MS = 50
 
 const REMEDY = 'run `hp-p2p check`, and set the option `linger` or `shutdown` in "adapteroptions" of contract.json'
@@ -71,7 +70,9 @@ export class LateWrites {
     const { linger, survey } = this.options
     if (!survey && linger !== undefined) return await world.pass(linger).then(() => null)
     const isDue = this.#hasAcknowledged && (survey || this.#savesLate || this.hasTraceless)
-    const late = isDue ? await this.#watch(survey ? SURVEY_MS : GUESS_MS) : null
+    // A survey also looks for ports that open late.
+    if (survey && !isDue) await world.pass(SURVEY_MS)
+    const late = isDue ? await this.#watch(survey ? Math.max(SURVEY_MS, linger ?? 0) : GUESS_MS) : null
     if (late === null) {
       for (const route of this.#traceless) this.#inVain.set(route, (this.#inVain.get(route) ?? 0) + 1)
       if (this.hasTraceless) this.#allInVain++

@@ -19,6 +19,7 @@ import {
   IS_SANDBOXED,
   isAlive,
   listSandboxed,
+  type TcpListener,
   withDescendants
 } from './machine.js'
 import { HEAD_BYTES_MAX } from './message.js'
@@ -156,10 +157,19 @@ export class WebServer {
   #findAddresses(): Address[] {
     const listeners = findTcpListeners(this.pids())
     if (listeners.length > 0 && !hasOwnNetwork()) throw new StartFailure(SHARED_NETWORK)
-    const at = (wanted: number | undefined) => listeners.filter(({ port }) => port === wanted)
     const socket = existsSync(this.#socketPath) ? [{ path: this.#socketPath }] : []
-    if (this.#namedPort !== undefined) return [...at(this.#namedPort), ...socket]
-    return [...socket, ...new Set([...this.#likelyPorts.flatMap(at), ...listeners])]
+    if (this.#namedPort !== undefined) return [...listeners.filter(({ port }) => port === this.#namedPort), ...socket]
+    return [...socket, ...this.#rank(listeners)]
+  }
+
+  #rank(listeners: TcpListener[]): TcpListener[] {
+    const likely = this.#likelyPorts.flatMap((wanted) => listeners.filter(({ port }) => port === wanted))
+    return [...new Set([...likely, ...listeners])]
+  }
+
+  /** Lists the TCP ports that are open now, the likeliest for requests first. */
+  listPorts(): number[] {
+    return [...new Set(this.#rank(findTcpListeners(this.pids())).map(({ port }) => port))]
   }
 
   #search(): void {

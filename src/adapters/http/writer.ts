@@ -26,7 +26,7 @@ import { describeStray, Mirror } from '../mirror.js'
 import type { AdapterOptions } from '../options.js'
 import { asStart, failLedger, markFailedStart, warnOperator } from '../program.js'
 import { whileStopped } from '../quiet.js'
-import { saveSurvey } from '../survey.js'
+import { type Survey, saveSurvey } from '../survey.js'
 import { CANNOT_UNDO, retries } from '../undo-request.js'
 import { world } from '../world.js'
 import { withAgreedSource } from './connection.js'
@@ -74,6 +74,13 @@ export class LedgerServer {
   #restsSinceNs: bigint | null = null
   /** When the last start of the server began. */
   #beganNs = 0n
+  /** What a survey reports about the server itself. */
+  readonly #seen: Required<Pick<Survey, 'ports' | 'usedPort' | 'startMs' | 'requestMs'>> = {
+    ports: [],
+    usedPort: null,
+    startMs: 0,
+    requestMs: 0
+  }
 
   constructor(
     private readonly words: readonly string[],
@@ -169,7 +176,8 @@ export class LedgerServer {
     const server = this.#server ?? (await asStart(() => this.#start()))
     if (typeof server === 'string') return await this.#fail({ kind: 'start', status: 503, text: server }, this.#beganNs)
     const beganNs = retries.areOffered ? fileClock() : await nextFileTime()
-    const endMs = runningNow() + timeout * 1000
+    const beganMs = runningNow()
+    const endMs = beganMs + timeout * 1000
     world.beginRequest()
     const result = server.address
       ? toMessage(await exchange(withAgreedSource(server.address), request, timeout * 1000), request)
@@ -181,6 +189,7 @@ export class LedgerServer {
       return await this.#fail({ kind, status, text }, beganNs)
     }
     world.endRequest()
+    this.#seen.requestMs = Math.max(this.#seen.requestMs, runningNow() - beganMs)
     await server.settle(endMs - runningNow())
     const stray = this.#collect()
     if (stray !== null) return await this.#fail({ kind: 'other', status: 502, text: describeStray(stray) }, beganNs)
@@ -194,6 +203,7 @@ export class LedgerServer {
    * again even if no file has changed.
    */
   async #fail(failure: Failure, beganNs: bigint): Promise<Failure> {
+    if (this.options.survey) this.#notePorts()
     await this.#server?.kill()
     this.#server = null
     if (retries.areOffered && !this.options.survey) await retries.undo(failure)
@@ -208,6 +218,7 @@ export class LedgerServer {
     this.#logs.checkpoint()
     const seconds = START_FACTOR * this.options.timeout
     this.#beganNs = await nextFileTime()
+    const beganMs = runningNow()
     const server = new WebServer(this.words, this.stateDir, this.folder, {
       bin: this.#mirror.bin,
       port: this.options.port
@@ -216,6 +227,7 @@ export class LedgerServer {
     try {
       if (!(await server.waitUntilListening(seconds * 1000)))
         throw new StartFailure(describeSilence(seconds, this.options.port))
+      this.#seen.startMs = Math.max(this.#seen.startMs, runningNow() - beganMs)
       await world.endStart()
       await server.finishStart(this.options.timeout * 1000)
     } catch (error) {
@@ -279,7 +291,15 @@ export class LedgerServer {
     this.#logs.checkpoint()
   }
 
+  #notePorts(): void {
+    const ports = this.#server?.listPorts() ?? []
+    const address = this.#server?.address
+    if (ports.length > 0) this.#seen.ports = ports
+    if (address && 'port' in address) this.#seen.usedPort = address.port
+  }
+
   async #endSurvey(late: LateWrite | null): Promise<void> {
+    this.#notePorts()
     const { hasTraceless } = this.#late
     const beganNs = await nextFileTime()
     const beside = this.#mirror.survey()
@@ -289,7 +309,8 @@ export class LedgerServer {
       beside: [...new Set([...beside, ...this.#mirror.survey()])],
       late,
       hasTraceless,
-      atShutdown
+      atShutdown,
+      ...this.#seen
     })
   }
 }
