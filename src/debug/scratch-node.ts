@@ -102,10 +102,10 @@ export class ScratchNode {
   }
 
   /** Returns the end of what the contract has printed since the last call. */
-  async takePrinted(): Promise<string> {
+  async takePrinted(logDir = contractPaths(this.dir).log): Promise<string> {
     let printed = ''
     for (const name of LOGS) {
-      const path = join(contractPaths(this.dir).log, name)
+      const path = join(logDir, name)
       const bytes = await readFile(path, { flag: OPEN_READ }).catch(() => Buffer.alloc(0))
       printed += bytes.subarray(-PRINTED_BYTES_MAX).toString()
       await removeAll(path)

@@ -2,7 +2,9 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { surveyProgram } from '../../src/debug/check/survey.js'
+import type { AdaptedCommand } from '../../src/adapters/options.js'
+import { adaptedCommandOf } from '../../src/debug/check/lab.js'
+import { judgeSurvey, surveyProgram } from '../../src/debug/check/survey.js'
 import { WIRE } from '../../src/model/wire.js'
 import { brief, openAdapted, prepareAdapted } from '../helpers/adapted.js'
 import { runCli } from '../helpers/cli.js'
@@ -97,7 +99,10 @@ describe('data beside the code', () => {
   it('is found by a survey, as is a late write', async () => {
     const { binary, binargs, keys: extra, install } = (await prepare()).contract
     const [inputs, signal] = [sample.map((text) => Buffer.from(text)), new AbortController().signal]
-    const { needs } = await surveyProgram({ binary, binargs, extra, install }, inputs, await makeTempDir(), signal)
+    const subject = { binary, binargs, extra: { ...extra, exectimeout: 300_000 }, install }
+    const command = adaptedCommandOf(subject) as AdaptedCommand
+    const { survey } = await surveyProgram(subject, command, inputs, { workDir: await makeTempDir(), signal })
+    const { needs } = judgeSurvey(survey ?? { beside: [] }, command.options)
     expect(needs.map(({ remedy }) => remedy)).toEqual([PROPOSAL, expect.stringMatching(/^add "linger": \d+ to/)])
   })
 

@@ -36,10 +36,9 @@ it('takes a GET of a path that writes only through a ledger', async () => {
 })
 
 it('check gets past a login, and so finds sessions in memory and data beside the code', LONG, async () => {
-  const { code, stdout, stderr } = await check(['GET /login', 'POST /upload'])
+  const { code, stdout } = await check(['GET /login', 'POST /upload'])
   expect([code, stdout]).toEqual([1, expect.stringContaining('put "data": ["bin/upload"]')])
-  expect(stdout).toContain('keep nothing only in its variables')
-  expect(stderr).toContain('add "writes": ["/login"]')
+  expect(stdout).toContain('add "writes": ["/*"]')
 })
 
 it('check fails for a server that answers with an error', LONG, async () => {

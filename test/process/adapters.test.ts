@@ -192,7 +192,7 @@ describe('the http adapter', () => {
   })
 
   it('has a remedy for a server that counts in memory', ONLY_LONG, async () => {
-    const args = [SERVER, '--adapter', 'http', '--rounds', '1', '--input', 'GET /served', '--input', 'GET /served']
+    const args = [SERVER, '--adapter', 'http', '--rounds', '1', '--input', 'POST /served']
     expect((await runCli(['check', ...args], 600_000)).stdout).toContain('a node restarts the server at any time')
   })
 

@@ -1,7 +1,7 @@
 /**
  * `hp-p2p check` tests whether a contract is deterministic, without a network. This file prepares the program and its
  * inputs, and prints the report. src/debug/check runs the program in two different environments and compares the
- * results.
+ * results. For an adapted program, it also finds the settings that contract.json lacks.
  */
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
@@ -12,17 +12,21 @@ import { messageOf } from '../../base/thrown.js'
 import { CAUSES, USUAL_CAUSES } from '../../compare/causes.js'
 import { describeComparison } from '../../compare/compare.js'
 import { describeStaleRead } from '../../compare/stale-read.js'
+import { ConfigError } from '../../config/index.js'
 import type { CheckReport } from '../../debug/check/check.js'
-import type { Need } from '../../debug/check/survey.js'
-import { prepareContract } from '../devnet/contract.js'
+import type { SettingsReport } from '../../debug/check/find-settings.js'
+import type { Subject } from '../../debug/check/lab.js'
+import type { Need, Settings } from '../../debug/check/needs.js'
+import { type Contract, prepareContract } from '../devnet/contract.js'
 import { isDevkitFolder, readDevkitFolder, type Seed } from '../devnet/devkit.js'
 import { CliError } from '../errors.js'
 import { untilSignal } from '../operator/long-task.js'
 import { collect, interfaceOption, wholeNumber } from '../options.js'
 import { ADAPTER_HINT, describeHiddenSettings, mayNeedAdapter, remedyUnder } from '../project/adapters/advice.js'
 import { type AdapterFlags, adapterOption, binargsOption } from '../project/adapters/choice.js'
-import { describeEmptyFolders } from '../project/adapters/empty-folders.js'
-import { printableLines, printLine, printNote, printValue } from '../terminal/output.js'
+import { describeEmptyFolders, listEmptyFolders } from '../project/adapters/empty-folders.js'
+import { CONTRACT_JSON, parseContractJson, readContractJson } from '../project/contract-json.js'
+import { printable, printableLines, printLine, printNote, printValue } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
 
 interface CheckOptions extends AdapterFlags {
@@ -32,6 +36,9 @@ interface CheckOptions extends AdapterFlags {
   rounds: number
   json?: boolean
 }
+
+type Prepared = Seed & Pick<Contract, 'root'>
+type Report = CheckReport & Partial<SettingsReport>
 
 /** A Go map of two entries has the same order in three of four comparisons, so one round could miss it. */
 const ROUNDS = 4
@@ -50,17 +57,19 @@ async function readInputFile(path: string): Promise<string[]> {
   return lines
 }
 
+/** The author's own project wins over an example of the same name. */
+const ownFirst = (named: string): string => (existsSync(named) ? resolve(named) : named)
+
 async function prepare(
   named: string,
   isHotPocket: boolean,
   workDir: string,
   signal: AbortSignal,
   flags: AdapterFlags
-): Promise<Seed> {
+): Promise<Prepared> {
   try {
     if (isHotPocket) return await readDevkitFolder(named, workDir)
-    // The author's own project wins over an example of the same name.
-    return await prepareContract(existsSync(named) ? resolve(named) : named, join(workDir, 'build'), signal, flags)
+    return await prepareContract(ownFirst(named), join(workDir, 'build'), signal, flags)
   } catch (error) {
     // The errors name the devnet's option `--contract`, but here the program is a positional argument.
     throw error instanceof CliError ? new CliError(error.message.replace(/^--contract /, '')) : error
@@ -73,9 +82,21 @@ function shorten(line: string): string {
   return text.length > PRINTED_LINE_MAX ? `${text.slice(0, PRINTED_LINE_MAX)}…` : text
 }
 
-function formatReport(report: CheckReport & { needs?: Need[] }, settings: unknown): string[] {
-  const needs = (report.needs ?? []).flatMap(({ problem, remedy }) => [problem, `  remedy: ${remedy}`])
-  return [...formatRuns(report, settings), ...needs]
+function formatReport(report: Report, binsettings: unknown): string[] {
+  const { needs = [], settings = {}, okWithSettings = report.ok, exectimeout } = report
+  const runs = formatRuns({ ...report, ok: okWithSettings }, binsettings)
+  const lines = needs.flatMap(({ problem, remedy }) => [problem, `  remedy: ${remedy}`])
+  const pairs = Object.entries(settings).map(([key, value]) => `  "${key}": ${JSON.stringify(value)}`)
+  lines.push(
+    ...(pairs.length > 0 && runs.length > 0 ? ['with these settings:', ...runs.map((line) => `  ${line}`)] : runs)
+  )
+  if (exectimeout !== undefined)
+    lines.push(
+      `its network needs more time for an execution: give \`dev\` and \`new\` the option --exectimeout ${exectimeout}`
+    )
+  if (pairs.length > 0)
+    lines.push('put these keys into contract.json, in place of those that it has:', '{', pairs.join(',\n'), '}')
+  return lines
 }
 
 function formatRuns({ ok, ledgers, leaks, staleRead }: CheckReport, settings: unknown): string[] {
@@ -98,44 +119,74 @@ function formatRuns({ ok, ledgers, leaks, staleRead }: CheckReport, settings: un
   return lines
 }
 
+const subjectOf = ({ binary, binargs, keys = {}, install }: Seed): Subject => ({
+  binary,
+  binargs,
+  extra: keys,
+  install
+})
+
+/** Checks an adapted program, and finds the settings that it lacks. */
+async function checkAdapted(
+  named: string,
+  seed: Prepared,
+  inputs: Uint8Array[],
+  { workDir, signal, options }: { workDir: string; signal: AbortSignal; options: CheckOptions }
+): Promise<SettingsReport> {
+  const { SettingsSearch } = await import('../../debug/check/find-settings.js')
+  const { adaptedCommandOf, settingsOf } = await import('../../debug/check/lab.js')
+  const { root } = seed
+  const amend = async (changes: Settings): Promise<Subject | string> => {
+    try {
+      // The proposals pass through the reader of contract.json, so that only valid ones are printed.
+      const valid = parseContractJson(JSON.stringify({ binary: 'program', ...changes }), CONTRACT_JSON)
+      const more = { isBuilt: true, changes: Object.fromEntries(Object.keys(changes).map((key) => [key, valid[key]])) }
+      return subjectOf(await prepareContract(root ?? ownFirst(named), join(workDir, 'build'), signal, options, more))
+    } catch (error) {
+      if (error instanceof CliError || error instanceof ConfigError) return error.message
+      throw error
+    }
+  }
+  const project = {
+    subject: subjectOf(seed),
+    given: root === undefined ? {} : await readContractJson(root),
+    amend,
+    listEmptyFolders: async (covered: string[]) => (root === undefined ? [] : await listEmptyFolders(root, covered))
+  }
+  const onTry = ({ key, value }: Need) => printNote(printable(`trying "${key}": ${JSON.stringify(value)}`))
+  const search = new SettingsSearch(project, inputs, { rounds: options.rounds, workDir, signal, onTry })
+  const report = await search.find()
+  const { words: [program = ''] = [], options: { data = [], local = [] } = {} } = adaptedCommandOf(search.subject) ?? {}
+  report.notes.push(...describeHiddenSettings(program, settingsOf(search.subject)))
+  if (root !== undefined) report.notes.push(...(await describeEmptyFolders(root, [...data, ...local])))
+  return report
+}
+
 async function runCheck(named: string, options: CheckOptions): Promise<void> {
   const given = [...(options.input ?? []), ...(options.inputs === undefined ? [] : await readInputFile(options.inputs))]
   const isHotPocket = options.interface === undefined ? isDevkitFolder(named) : options.interface === 'hotpocket'
   const { checkContract } = await import('../../debug/check/check.js')
-  const { surveyProgram } = await import('../../debug/check/survey.js')
-  const { adaptedCommandOf, settingsOf } = await import('../../debug/check/lab.js')
+  const { adaptedCommandOf } = await import('../../debug/check/lab.js')
   let settings: unknown
   const report = await untilSignal((signal) =>
-    inWorkFolder('check', async (workDir) => {
-      const {
-        binary,
-        binargs,
-        keys = {},
-        install,
-        sample,
-        note
-      } = await prepare(named, isHotPocket, workDir, signal, options)
-      settings = keys.binsettings
-      if (note !== null) printNote(note)
-      const inputs = (given.length > 0 ? given : sample).map((text) => Buffer.from(text))
-      const subject = { binary, binargs, extra: keys, install }
-      const { needs, notes } = await surveyProgram(subject, inputs, workDir, signal)
-      // Further rounds would show nothing new of a program that cannot keep its data.
-      const rounds = needs.length > 0 ? 1 : options.rounds
-      const runs = await checkContract(subject, inputs, { rounds, isHotPocket, workDir, signal })
-      const adapted = adaptedCommandOf(subject)
-      notes.push(...describeHiddenSettings(adapted?.words[0] ?? '', settingsOf(subject)))
-      if (adapted !== null && existsSync(join(named, 'contract.json')))
-        notes.push(...(await describeEmptyFolders(named, adapted.options.data ?? [])))
-      return { ...runs, notes: [...runs.notes, ...notes], ...(needs.length > 0 && { ok: false, needs }) }
+    inWorkFolder('check', async (workDir): Promise<Report> => {
+      const seed = await prepare(named, isHotPocket, workDir, signal, options)
+      const subject = subjectOf(seed)
+      settings = seed.keys?.binsettings
+      if (seed.note !== null) printNote(seed.note)
+      const inputs = (given.length > 0 ? given : seed.sample).map((text) => Buffer.from(text))
+      if (!isHotPocket && adaptedCommandOf(subject) !== null)
+        return await checkAdapted(named, seed, inputs, { workDir, signal, options })
+      return await checkContract(subject, inputs, { rounds: options.rounds, isHotPocket, workDir, signal })
     })
   )
   if (options.json) printValue(report)
   else printLine(printableLines(formatReport(report, settings).join('\n')))
   for (const note of report.notes) printNote(`note: ${note}`)
   if (!report.hasEffect && !isHotPocket && mayNeedAdapter(settings)) printNote(ADAPTER_HINT)
-  if (report.needs !== undefined)
-    throw new CliError('the program would lose data: change its contract.json, and check again')
+  if (report.needs !== undefined && report.okWithSettings)
+    throw new CliError('the program passes only with the proposed settings: change its contract.json')
+  if (report.needs !== undefined) throw new CliError('the program fails even with the proposed settings')
   if (report.leaks.length > 0) throw new CliError('the contract is not deterministic')
   if (report.staleRead !== undefined) throw new CliError('the contract answers reads with outdated values')
   if (!report.ok) throw new CliError('the contract failed, so the check is incomplete: --input sends other inputs')
@@ -146,7 +197,7 @@ export function addCheckCommand(program: Command): void {
     .command('check')
     .argument('<program>', 'an executable, a project folder, a folder as for hpdevkit, or an example')
     .description(
-      'Check that a contract is deterministic: run it in two different environments, and name what makes its results differ.'
+      'Check that a contract is deterministic: run it in two different environments, and name what makes its results differ. For an adapted program, also find the settings that it needs.'
     )
     .option('--input <text>', "an input; may be repeated (default: the project's sample, or hello)", collect)
     .option('--inputs <file>', 'a file with one input on each line')

@@ -11,7 +11,7 @@ import { type AdapterFlags, isAdapter } from '../project/adapters/choice.js'
 import { EXAMPLES, listExamples } from '../project/build.js'
 import { CONTRACT_JSON, nameOfFile, readContractJson } from '../project/contract-json.js'
 import { grantAll } from '../project/grants.js'
-import { type Program, prepareProgram, writeBin, writeProgram } from '../project/prepare.js'
+import { type PrepareOptions, type Program, prepareProgram, writeBin, writeProgram } from '../project/prepare.js'
 import { printable } from '../terminal/output.js'
 
 /** A contract ready to be put into contract directories. */
@@ -28,6 +28,8 @@ export interface Contract {
   installProgram(dir: string): Promise<void>
   /** Copies the program and the initial state into a new contract directory. */
   install(dir: string): Promise<void>
+  /** For a project: the folder that holds its contract.json and the result of its build. */
+  root?: string | undefined
   /** Something that the user should know. */
   note: string | null
 }
@@ -41,6 +43,7 @@ export function contractOf(program: Program): Contract {
     name,
     description,
     sample,
+    root: program.root,
     binary: manifest.binary,
     binargs: manifest.args,
     keys: grantAll(manifest.settings),
@@ -84,10 +87,11 @@ export async function prepareContract(
   named: string,
   workDir: string,
   signal?: AbortSignal,
-  flags: AdapterFlags = {}
+  flags: AdapterFlags = {},
+  more: Pick<PrepareOptions, 'isBuilt' | 'changes'> = {}
 ): Promise<Contract> {
   const { path } = await findContract(named, flags)
   const { adapter, binargs } = flags
   const given = { ...(adapter && { adapter }), ...(binargs !== undefined && { binargs }) }
-  return contractOf(await prepareProgram(path, { ...given, workDir, signal, mayFallBack: true }))
+  return contractOf(await prepareProgram(path, { ...given, ...more, workDir, signal, mayFallBack: true }))
 }

@@ -11,7 +11,7 @@
 import { readdir, realpath, stat } from 'node:fs/promises'
 import { basename, join, relative, resolve } from 'node:path'
 import { findCoveredData } from '../../adapters/local.js'
-import { describeIdleOptions } from '../../adapters/options.js'
+import { type AdapterName, describeIdleOptions } from '../../adapters/options.js'
 import { exists, ifThere, isFile, makeDirs, statOrNull } from '../../base/files.js'
 import { messageOf } from '../../base/thrown.js'
 import { toSettings } from '../../config/index.js'
@@ -65,6 +65,8 @@ export interface Program {
   firstState: FirstState | null
   /** True if contract.json turns unsigned inputs off, which only a new network can do. */
   wantsSignedOnly?: boolean
+  /** For a project: the folder that holds its contract.json and the result of its build. */
+  root?: string
   /** What the user should know. */
   notes: string[]
 }
@@ -85,6 +87,8 @@ export interface PrepareOptions extends CommandOptions {
   isBuilt?: boolean
   /** Is called when a build has ended, also a failed one, and before its result is read. */
   afterBuild?: () => void
+  /** For `check`: keys that replace those of contract.json. */
+  changes?: Partial<ContractJson>
 }
 
 /** Builds, lists and checks a program. Whatever would keep a node from taking it is refused here, with an error in words. */
@@ -92,7 +96,7 @@ export async function prepareProgram(named: string, options: PrepareOptions): Pr
   const path = resolve(named)
   const isSingle = await isFile(path)
   if (isAdapter(options.adapter) && options.binary === undefined && (await statOrNull(path))?.isDirectory() !== true)
-    return await prepareLone(named, { name: options.adapter, options: {} }, options)
+    return await prepareLone(named, options.adapter, options)
   const isProject = !isSingle && (await exists(join(path, CONTRACT_JSON)))
   if (isProject || (!isSingle && options.replaces === undefined)) {
     if (!isProject && isAdapter(options.adapter)) throw new CliError(await adviseOnFolder(options.adapter, path))
@@ -117,8 +121,11 @@ async function adapt(adapter: Adapter | null, ...program: [ProgramCommand, Listi
   return adapter === null ? program : await wrap(adapter, ...program)
 }
 
-async function prepareLone(named: string, adapter: Adapter, { binargs, signal }: PrepareOptions): Promise<Program> {
-  const { command, files } = await findLoneProgram(named, binargs)
+async function prepareLone(named: string, name: AdapterName, options: PrepareOptions): Promise<Program> {
+  const { binargs, signal, changes = {} } = options
+  const adapter = { name, options: { ...changes.adapteroptions, ...(changes.data && { data: changes.data }) } }
+  const { command: plain, files } = await findLoneProgram(named, binargs)
+  const command = { ...plain, settings: toSettings(changes) }
   const listings = await Promise.all(files.map(async (file) => list(file, [await realpath(file)], signal)))
   const listing = mergeListings(...listings)
   checkCommand(command, listing, 'name each file by its path here', true)
@@ -148,7 +155,7 @@ async function fitCommand(path: string, isSingle: boolean, listing: Listing, opt
 
 async function prepareProject(folder: string, options: PrepareOptions): Promise<Program> {
   const notes: string[] = []
-  const json = await readContractJson(folder, (words) => notes.push(words))
+  const json = { ...(await readContractJson(folder, (words) => notes.push(words))), ...options.changes }
   const { name, description, sample, build, fallback } = json
   let root = folder
   try {
@@ -234,7 +241,7 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
     firstState,
     notes
   )
-  return { name, description, sample, wantsSignedOnly: json.unsignedinputs === 'off', ...program }
+  return { name, description, sample, root, wantsSignedOnly: json.unsignedinputs === 'off', ...program }
 }
 
 const isInside = (path: string, folder: string): boolean => `${path}/`.startsWith(join(folder, '/'))

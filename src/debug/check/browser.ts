@@ -1,9 +1,8 @@
 /**
- * A minimal browser for `hp-p2p check` of a web server. It carries the cookies from one ledger's responses into the
- * next ledger's requests, so that a check can log in and reach the routes behind the login.
+ * A minimal browser for `hp-p2p check` of a web server. It carries the cookies and hidden form fields from one ledger's
+ * responses into the next ledger's requests, so that a check can log in and reach the routes behind the login.
  */
 
-import { CookieJar } from '../../adapters/http/cookie-jar.js'
 import {
   encodeRequest,
   HttpMessageError,
@@ -12,6 +11,7 @@ import {
   parseRequest,
   parseResponse
 } from '../../adapters/http/message.js'
+import { Visitor } from '../../adapters/http/visitor.js'
 import { encodeFrame, isFrame, splitFrames } from '../../client/frames.js'
 import type { Execution } from '../../contract/index.js'
 import type { UserOutput } from '../../model/index.js'
@@ -27,27 +27,32 @@ function tryParse<T>(parse: (bytes: Buffer) => T, bytes: Uint8Array): T | null {
 
 export const requestOf = (message: Uint8Array): HttpRequest | null => tryParse(parseRequest, message)
 
+export const responseOf = (answer: Uint8Array): HttpResponse | null => tryParse(parseResponse, answer)
+
 export function responsesOf(outputs: readonly Pick<UserOutput, 'content'>[]): HttpResponse[] {
   const frames = outputs.flatMap(({ content }) => splitFrames(content)).filter(isFrame)
-  return frames.flatMap(({ payload }) => tryParse(parseResponse, payload) ?? [])
+  return frames.flatMap(({ payload }) => responseOf(payload) ?? [])
 }
 
 export class Browser {
-  readonly #jar = new CookieJar()
+  readonly #visitor = new Visitor()
+  /** The target of the last request. */
+  #page = '/'
 
   withCookies(users: Execution['users']): Execution['users'] {
     return users.map((user) => ({ ...user, inputs: user.inputs.map((input) => this.#addCookies(input)) }))
   }
 
   take(outputs: readonly UserOutput[]): void {
-    for (const response of responsesOf(outputs)) this.#jar.take(response)
+    for (const response of responsesOf(outputs)) this.#visitor.take(this.#page, response)
   }
 
   #addCookies(input: Uint8Array): Uint8Array {
     const parts = splitFrames(input).map((part) => {
       if (!isFrame(part)) return part
       const given = requestOf(part.payload)
-      const sent = given && this.#jar.addTo(given)
+      this.#page = given?.target ?? this.#page
+      const sent = given && this.#visitor.addTo(given)
       return encodeFrame(sent === null || sent === given ? part : { ...part, payload: encodeRequest(sent) })
     })
     return Buffer.concat(parts)

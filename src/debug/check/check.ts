@@ -4,13 +4,14 @@
  * It executes the same ledgers (scenario.ts) in two simulated environments, called worlds (world.ts), and compares the
  * results. If they differ, something in the environment has leaked into the result, and attribute.ts isolates it. If
  * they agree, it also looks for data that a long-running program keeps only in memory (server-memory.ts and
- * stale-reads.ts).
+ * stale-reads.ts), and for a web server's reads that differ from what a ledger would answer (server-reads.ts).
  */
 
 import { encodeFrame, encodeLine, isFrame, splitFrames } from '../../client/frames.js'
 import { configHashOf } from '../../codec/index.js'
 import type { Comparison, Difference } from '../../compare/compare.js'
 import { compareResults } from '../../compare/compare.js'
+import { ITEMS } from '../../compare/result.js'
 import { describeExit } from '../../contract/process/start.js'
 import { explainProgram } from '../../contract/run/hints.js'
 import { blake3Hex } from '../../crypto/index.js'
@@ -19,10 +20,14 @@ import { describeProgramFault } from '../../model/program-fault.js'
 import { readsCanRemember } from '../../services/reads/checked-reader.js'
 import type { ScratchRun } from '../scratch-node.js'
 import { findLeaks, type Leak } from './attribute.js'
+import { TIMED_OUT } from './guesses.js'
 import { adaptedCommandOf, isWebServer, Lab, type Subject, settingsOf } from './lab.js'
+import { type Need, proposeLocal } from './needs.js'
 import { planScenario, type Step } from './scenario.js'
 import { findServerMemory } from './server-memory.js'
+import { checkServerReads } from './server-reads.js'
 import { findStaleRead } from './stale-reads.js'
+import { Visits } from './visits.js'
 import { checkServerStatus, describeLostWrite, describeUnchecked, isRead } from './web-notes.js'
 import { FIRST_WORLD, SECOND_WORLD } from './world.js'
 
@@ -41,6 +46,8 @@ export interface CheckReport {
   hasEffect: boolean
   /** What this check could not show, and hints at what the contract has printed. */
   notes: string[]
+  /** The settings that an adapted program lacks. Absent if there are none. */
+  needs?: Need[]
 }
 
 export interface CheckedLedger {
@@ -65,21 +72,41 @@ export async function checkContract(
     signal
   }: { rounds: number; isHotPocket: boolean; workDir: string; signal: AbortSignal }
 ): Promise<CheckReport> {
-  const isFramed = !isHotPocket && (await answersFrames(new Lab(subject, workDir, 0, signal), inputs))
+  const isAdapted = adaptedCommandOf(subject) !== null
+  const isFramed = isAdapted || (!isHotPocket && (await answersFrames(new Lab(subject, workDir, 0, signal), inputs)))
   // HotPocket's inputs have their own lengths.
   const encoded = isHotPocket ? inputs : inputs.map(isFramed ? toRequest : encodeLine)
   const steps = planScenario(encoded)
+  let visited: string[] = []
   for (let round = 0; ; round++) {
     const lab = new Lab(subject, workDir, round, signal)
-    const report = await checkOnce(lab, steps, isWebServer(subject) ? inputs : null)
+    let report = await checkOnce(lab, steps, isWebServer(subject) ? inputs : null)
     if (!report.ok) return report
+    // The visits come early, because a setting that they find makes the check begin again.
+    if (round === 0 && isWebServer(subject)) {
+      const found = await checkVisits(lab, inputs, report)
+      if (!found.ok) return { ...found, notes: [...report.notes, ...found.notes] }
+      visited = found.notes
+    }
     if (round + 1 < rounds) continue
-    const memory = isWebServer(subject) ? await findServerMemory(lab, steps) : null
-    if (memory !== null)
-      return { ...report, ok: false, ledgers: report.ledgers.slice(0, memory.index + 1), leaks: [memory.leak] }
+    report = { ...report, notes: [...report.notes, ...visited] }
     const staleRead = readsCanRemember(settingsOf(subject)) ? await findStaleRead(lab, inputs, encoded) : null
     return staleRead === null ? report : { ...report, ok: false, staleRead }
   }
+}
+
+/** Tests what restarts and reads do to a web server that has passed in ledgers. The result has only the new notes. */
+async function checkVisits(lab: Lab, inputs: readonly Uint8Array[], passed: CheckReport): Promise<CheckReport> {
+  const visits = new Visits(lab, inputs)
+  const { loss, notes } = await findServerMemory(visits)
+  if (loss !== null)
+    return { ...passed, ok: false, notes, ledgers: passed.ledgers.slice(0, loss.index + 1), leaks: [loss.leak] }
+  const { needs, failed, notes: more } = await checkServerReads(visits)
+  const ledgers = passed.ledgers.map((ledger, index) =>
+    index === failed?.index ? { ...ledger, failure: failed.failure } : ledger
+  )
+  const ok = needs.length === 0 && failed === null
+  return { ...passed, ok, ledgers, notes: [...notes, ...more], ...(needs.length > 0 && { needs }) }
 }
 
 const idOf = (index: number): string => `check-${index}`
@@ -100,7 +127,8 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
   const hints = new Set<string>()
   const answers: (UserOutput | undefined)[] = []
   const lostWrites: string[] = []
-  const { writes } = adaptedCommandOf(lab.subject)?.options ?? {}
+  const options = adaptedCommandOf(lab.subject)?.options
+  const writes = options?.writes
   const reads = (webRequests ?? []).flatMap((input, index) => (isRead(input, writes) ? idOf(index) : []))
   const ledgers: CheckedLedger[] = []
   let found: Comparison | null = null
@@ -129,6 +157,19 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
     usesPartyLine ||= runs.some(({ outcome }) => outcome.nplMessages > 0)
     hasEffect ||= changed.length > 0
     if (fingerprintOf(first, reads) === fingerprintOf(second, reads)) continue
+    // A request that times out in one world only needs more time. No trial would find a cause.
+    const timedOut = options && runs.map(({ outcome }) => findTimeout(outcome.outputs)).find(Boolean)
+    if (timedOut) {
+      ledgers[index] = { seq: step.seq, about: step.about, failure: { reason: timedOut, printed } }
+      break
+    }
+    if (webRequests !== null) {
+      const [input] = step.users.flatMap((user) => user.inputs)
+      // A node throws away what a read writes, so that may differ too.
+      if (reads.includes(idOf(index)) && input) return await checkOnce(lab, withoutInput(steps, input), webRequests)
+      const needs = proposeLocal(await listDifferingFiles(first, second), options ?? {}, 'differ between nodes')
+      if (needs.length > 0) return { ok: false, ledgers, leaks: [], hasEffect, notes: [], needs }
+    }
     found = await compareResults(first.result, second.result)
     break
   }
@@ -142,6 +183,25 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
   if (ok && webRequests !== null) notes.push(...describeUnchecked(webRequests, answers))
   notes.push(...lostWrites)
   return { ok, ledgers, leaks, hasEffect, notes }
+}
+
+const findTimeout = (outputs: readonly UserOutput[]): string | undefined =>
+  outputs.map(({ content }) => TIMED_OUT.exec(Buffer.from(content).toString('latin1'))?.[0]).find(Boolean)
+
+/** The input's own ledger stays, so that the others keep their numbers. */
+function withoutInput(steps: Step[], input: Uint8Array): Step[] {
+  return steps.map((step) => ({
+    ...step,
+    users: step.users.map((user) => ({ ...user, inputs: user.inputs.filter((each) => each !== input) }))
+  }))
+}
+
+/** Lists the paths of the state that two runs have left differently. */
+async function listDifferingFiles(first: ScratchRun, second: ScratchRun): Promise<string[]> {
+  const one = (await first.result.summary()).changes
+  const other = (await second.result.summary()).changes
+  const names = [...new Set([...one.keys(), ...other.keys()])]
+  return names.filter((name) => name.startsWith(ITEMS.state) && one.get(name) !== other.get(name))
 }
 
 /** @param reads the ids of the requests whose answers may differ */

@@ -42,6 +42,13 @@ export interface StepResults {
   printed: string
 }
 
+export interface Bench {
+  node: ScratchNode
+  executionOf(step: Step): Execution
+  /** With `restarts`, a resident program starts anew for this ledger. Without `isKept`, its writes are rolled back. */
+  execute(step: Step, how: { restarts: boolean; isKept: boolean }): Promise<ScratchRun>
+}
+
 interface Participant {
   world: World
   node: ScratchNode
@@ -76,12 +83,8 @@ export class Lab {
       for (const world of worlds) participants.push(await this.#open(world))
       const nodes = participants.map(({ node }) => node)
       const first = nodes[0] as ScratchNode
-      this.sandbox = first.runner.sandbox
-      this.hasTracer ||= await first.runner.canTrace()
       connect(nodes)
-      let config: ConsensusConfig = first.config.consensus
-      // A network moves to the newest wire version by itself, and its contract can then emit events.
-      if (config.interface !== 'hotpocket') config = { ...config, wireVersion: WIRE.newest }
+      let config = await this.#begin(first)
       for (const step of steps) {
         this.#step = step
         const execution = { ...step, unl: config.unl, config }
@@ -96,6 +99,33 @@ export class Lab {
       for (const { node } of participants) await node.close()
       for (const { folder } of worlds) await removeTree(join(this.dir, folder), this.dir)
     }
+  }
+
+  /** Lends one node to an experiment that chooses each ledger by the results of the earlier ones. */
+  async withNode<Result>(world: World, work: (bench: Bench) => Promise<Result>): Promise<Result> {
+    let node: ScratchNode | undefined
+    try {
+      const participant = { ...(await this.#open(world)), browser: null }
+      node = participant.node
+      const config = await this.#begin(node)
+      const executionOf = (step: Step): Execution => ({ ...step, unl: config.unl, config })
+      const execute: Bench['execute'] = (step, { restarts, isKept }) => {
+        this.#step = step
+        return this.#execute(participant, { ...executionOf(step), ...(restarts && { continues: false }) }, isKept)
+      }
+      return await work({ node, executionOf, execute })
+    } finally {
+      await node?.close()
+      await removeTree(join(this.dir, world.folder), this.dir)
+    }
+  }
+
+  /** Notes what this machine offers, and returns the config of the first ledger. */
+  async #begin({ runner, config: { consensus } }: ScratchNode): Promise<ConsensusConfig> {
+    this.sandbox = runner.sandbox
+    this.hasTracer ||= await runner.canTrace()
+    // A network moves to the newest wire version by itself, and its contract can then emit events.
+    return consensus.interface === 'hotpocket' ? consensus : { ...consensus, wireVersion: WIRE.newest }
   }
 
   async #open(world: World): Promise<Participant> {
@@ -114,12 +144,16 @@ export class Lab {
     return { world, browser, installed: listOwnFiles(dir), node: await ScratchNode.open(config, { dir, intercept }) }
   }
 
-  async #execute({ world, node, installed, browser }: Participant, execution: Execution): Promise<ScratchRun> {
+  async #execute(
+    { world, node, installed, browser }: Participant,
+    execution: Execution,
+    isKept = true
+  ): Promise<ScratchRun> {
     const users = browser?.withCookies(execution.users) ?? execution.users
     const run = await node.execute({ ...execution, users, ...(world.isCold && { continues: false }) }, this.signal)
     browser?.take(run.outcome.outputs)
     await run.result.save(node.state.stateDir)
-    await (run.status === 'ok' ? node.state.commit(run.stateRoot) : node.state.rollback())
+    await (run.status === 'ok' && isKept ? node.state.commit(run.stateRoot) : node.state.rollback())
     const lost = world.losesPrivateFiles ? listOwnFiles(node.dir).filter((name) => !installed.includes(name)) : []
     for (const name of lost) await removeTree(join(node.dir, name), this.dir)
     return run

@@ -26,11 +26,14 @@ export function planScenario(inputs: readonly Uint8Array[]): Step[] {
     ...inputs.map((input, index) => ({ about: `input ${index + 1}`, users: usersOf(1, [input]) })),
     { about: `${CROWD} users at once`, users: usersOf(CROWD, inputs.slice(0, CROWD_INPUTS_MAX)) },
     { about: 'no input', users: usersOf(1, []) }
-  ].map((step, index) => ({
-    ...step,
-    seq: index + 1,
-    lcl: blake3Hex(Buffer.from(`ledger ${index + 1}`)),
-    secret: blake3Hex(Buffer.from(`secret ${index + 1}`)),
-    timeMs: startMs + index * LEDGER_MS
-  }))
+  ].map((step, index) => ({ ...step, ...numberLedger(index + 1), timeMs: startMs + index * LEDGER_MS }))
+}
+
+/** @param variant gives the ledger another secret, and so an adapted program other random bytes */
+export function numberLedger(seq: number, variant = ''): Pick<Step, 'seq' | 'lcl' | 'secret'> {
+  return {
+    seq,
+    lcl: blake3Hex(Buffer.from(`ledger ${seq}${variant}`)),
+    secret: blake3Hex(Buffer.from(`secret ${seq}${variant}`))
+  }
 }

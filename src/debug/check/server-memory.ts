@@ -2,64 +2,52 @@
  * The part of `hp-p2p check` that detects data which an adapted web server keeps only in memory. All nodes restart the
  * server together, so such data does not make them diverge, but it is lost at each restart.
  *
- * The test runs the ledgers with and without a restart before each, and compares the responses word by word. A restart
- * also reseeds the random generators, which is harmless. So a differing word counts only if it stays the same in
- * further runs that change the seed and the time, but do not restart.
+ * The server restarts between the two users of a visit (visits.ts). The second user logs in anew, so sessions and keys in
+ * memory make no difference, but whatever else that user misses is lost data. A number that begins anew, such as a revision,
+ * only gets a note, unless counting it is all that a write does.
  */
-import { compareResults } from '../../compare/compare.js'
-import { blake3Hex } from '../../crypto/index.js'
-import type { ScratchRun } from '../scratch-node.js'
+import { headerOf } from '../../adapters/http/headers.js'
+import { isSafe } from '../../adapters/http/message.js'
+import { compareBytes, type Difference } from '../../compare/compare.js'
 import type { Leak } from './attribute.js'
-import type { Lab } from './lab.js'
-import type { Step } from './scenario.js'
-import { FIRST_WORLD, SEEDS, type World } from './world.js'
+import type { Answer, Gap, Visits } from './visits.js'
 
-/** A day, an hour, five minutes and a second. The steps then still lie within one minute, so no restart by the clock splits them. */
-const LATER_MS = 90_301_001
-const SEPARATORS = /[^\w.+/=-]+/
-
-const wordsOf = ({ outcome }: ScratchRun): string[] =>
-  outcome.outputs.flatMap(({ content }) => Buffer.from(content).toString('latin1').split(SEPARATORS))
-
-/** Lists the word positions at which two answers differ. Where their numbers of words differ, only the first position is certain. */
-function differingPositions(a: string[], b: string[]): { places: number[]; isShifted: boolean } {
-  const places = [...(a.length > b.length ? a : b).keys()].filter((place) => a[place] !== b[place])
-  const isShifted = a.length !== b.length
-  return { places: isShifted ? places.slice(0, 1) : places, isShifted }
+export interface MemoryFindings {
+  /** The first input whose answer shows lost data. */
+  loss: { index: number; leak: Leak } | null
+  notes: string[]
 }
 
-async function runAll(lab: Lab, world: World, steps: Step[]): Promise<ScratchRun[]> {
-  const all: ScratchRun[] = []
-  for await (const { runs } of lab.run([world], steps)) all.push(...runs)
-  return all
-}
-
-/** Gives the steps other random bytes, and the server another time of its start, which its files show. */
-function vary(steps: Step[], round: number): Step[] {
-  return steps.map((step) => ({
-    ...step,
-    secret: blake3Hex(Buffer.from(`${step.secret} ${round}`)),
-    timeMs: step.timeMs + round * LATER_MS
-  }))
-}
-
-/** Returns the first ledger with an answer that a restart changes, in a place that other random bytes leave alone. */
-export async function findServerMemory(lab: Lab, steps: Step[]): Promise<{ index: number; leak: Leak } | null> {
-  const kept = await runAll(lab, FIRST_WORLD, steps)
-  const restarted = await runAll(lab, { ...FIRST_WORLD, isCold: true }, steps)
-  const usual = kept.map(wordsOf)
-  let suspects = restarted.map((run, index) => differingPositions(usual[index] ?? [], wordsOf(run)).places)
-  // A choice among few values may come out the same by chance.
-  for (let round = 1; round <= SEEDS && suspects.flat().length > 0; round++) {
-    const varied = await runAll(lab, FIRST_WORLD, vary(steps, round))
-    suspects = suspects.map((list, index) => {
-      const { places, isShifted } = differingPositions(usual[index] ?? [], wordsOf(varied[index] as ScratchRun))
-      return list.filter((place) => (isShifted ? place < (places[0] ?? 0) : !places.includes(place)))
-    })
+export async function findServerMemory(visits: Visits): Promise<MemoryFindings> {
+  const restarted = await visits.play({ restartsAt: [visits.secondUserAt] })
+  const gaps = (await visits.findGaps(restarted)).filter(({ at }) => at >= visits.secondUserAt)
+  const { stored, unstored } = sortWrites(visits, await visits.reference())
+  const storesNothing = stored.size === 0 && unstored.size > 0
+  const lost = gaps.find(({ isNumeric, call }) => !isNumeric || storesNothing || unstored.has(call.input))
+  if (lost !== undefined) {
+    const leak: Leak = { cause: 'memory', differences: describeGap(lost), more: 0 }
+    return { loss: { index: lost.call.input, leak }, notes: [] }
   }
-  const index = suspects.findIndex((list) => list.length > 0)
-  if (index < 0) return null
-  const found = await compareResults((kept[index] as ScratchRun).result, (restarted[index] as ScratchRun).result)
-  const differences = found.differences.map((difference) => ({ ...difference, looksLike: null }))
-  return { index, leak: { ...found, differences, cause: 'memory' } }
+  const notes = [...new Set(gaps.map(({ call }) => call.input))].map(
+    (input) =>
+      `a number in the answer to input ${input + 1} begins anew when the server restarts, as it does at least once a day`
+  )
+  return { loss: null, notes }
+}
+
+/** Divides the inputs that were acknowledged as writes by whether they have changed the state. A login is neither. */
+function sortWrites({ calls }: Visits, answers: Answer[]): { stored: Set<number>; unstored: Set<number> } {
+  const inputsWith = (test: (answer: Answer) => boolean) =>
+    calls.flatMap(({ input, request }, at) => (!isSafe(request.method) && test(answers[at] as Answer) ? input : []))
+  const stored = new Set(inputsWith(({ hasWritten }) => hasWritten))
+  const logins = inputsWith(({ headers }) => headerOf(headers, 'set-cookie') !== undefined)
+  const acknowledged = inputsWith(({ status }) => status < 400)
+  return { stored, unstored: new Set(acknowledged.filter((input) => !stored.has(input) && !logins.includes(input))) }
+}
+
+function describeGap({ call, expected, found }: Gap): Difference[] {
+  const bytesOf = ({ status, headers, body }: Answer) =>
+    Buffer.concat([Buffer.from(`${[status, headerOf(headers, 'location') ?? []].flat().join(' ')} `), body])
+  const difference = compareBytes(`the answer to input ${call.input + 1}`, bytesOf(expected), bytesOf(found))
+  return difference === null ? [] : [difference]
 }

@@ -1,16 +1,19 @@
 /**
- * The part of `hp-p2p check` that finds what an adapted program needs in its contract.json. The adapter runs the
- * program once in survey mode, and reports the files that it wrote beside its code, or after its last response. Such
- * writes would be lost on a node, so each finding becomes a proposed setting.
+ * The first step of `hp-p2p check` for an adapted program. The adapter runs the program once in survey mode, and reports
+ * its ports, its speed, and the files that it wrote beside its code or after its last response. Such writes would be lost
+ * on a node, so each finding becomes a proposed setting.
  */
-import { mkdir, readFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { ADAPTER_FILE, type AdapterOptions, toArguments } from '../../adapters/options.js'
+import { ADAPTER_FILE, type AdaptedCommand, type AdapterOptions, toArguments } from '../../adapters/options.js'
 import { SURVEY_FILE, type Survey } from '../../adapters/survey.js'
 import { ifThere } from '../../base/files.js'
-import { encodeFrame } from '../../client/frames.js'
-import { adaptedCommandOf, Lab, type Subject } from './lab.js'
+import { encodeFrame, isFrame, splitFrames } from '../../client/frames.js'
+import type { ScratchRun } from '../scratch-node.js'
+import { responseOf } from './browser.js'
+import { Lab, type Subject } from './lab.js'
+import { findDisposable, type Need, needOf, proposeLocal, withoutCovered } from './needs.js'
 import { planScenario } from './scenario.js'
 import { FIRST_WORLD } from './world.js'
 
@@ -18,21 +21,28 @@ const SURVEY = v.object({
   beside: v.array(v.string()),
   late: v.optional(v.nullable(v.object({ path: v.string(), afterMs: v.number() }))),
   hasTraceless: v.optional(v.boolean()),
-  atShutdown: v.optional(v.nullable(v.string()))
+  atShutdown: v.optional(v.nullable(v.string())),
+  ports: v.optional(v.array(v.number())),
+  usedPort: v.optional(v.nullable(v.number())),
+  startMs: v.optional(v.number()),
+  requestMs: v.optional(v.number())
 })
-const SURVEY_TIMEOUT_MS = 300_000
 /** A proposed wait is this many times the one that was seen, for machines that are slower. */
 const LINGER_FACTOR = 1.5
+export const LINGER_MS_MAX = 20_000
+/** An error's message comes early in an answer. */
+const QUOTED_BYTES_MAX = 16_384
 
-/** What is wrong, and what contract.json needs for it. */
-export interface Need {
-  problem: string
-  remedy: string
-}
-
-export interface Findings {
-  needs: Need[]
-  notes: string[]
+/** One run of all inputs. */
+export interface Surveyed {
+  /** Null if the execution has failed. */
+  survey: Survey | null
+  /** How many inputs got no answer, an error, or a status from 400 on. */
+  refused: number
+  /** How many of them got no answer, an error, or a status from 500 on. */
+  failed: number
+  /** Why the execution has failed, what the program has printed, and the starts of its answers. */
+  said: string
 }
 
 /**
@@ -42,45 +52,55 @@ export interface Findings {
  */
 export async function surveyProgram(
   subject: Subject,
+  command: AdaptedCommand,
   inputs: readonly Uint8Array[],
-  workDir: string,
-  signal: AbortSignal
-): Promise<Findings> {
-  const command = adaptedCommandOf(subject)
-  if (command === null || inputs.length === 0) return { needs: [], notes: [] }
+  { workDir, signal }: { workDir: string; signal: AbortSignal }
+): Promise<Surveyed> {
   const binargs = [ADAPTER_FILE, ...toArguments({ ...command, options: { ...command.options, survey: true } })]
-  // All inputs and the wait for late writes share one execution.
-  const extra = { ...subject.extra, exectimeout: SURVEY_TIMEOUT_MS }
-  const dir = join(workDir, 'survey')
-  await mkdir(dir)
   const frames = inputs.map((payload, index) => encodeFrame({ id: `${index}`, kind: 'request', payload }))
   const steps = planScenario([Buffer.concat(frames)]).slice(0, 1)
-  for await (const { node } of new Lab({ ...subject, binargs, extra }, dir, 0, signal).run([FIRST_WORLD], steps)) {
+  const lab = new Lab({ ...subject, binargs }, workDir, 0, signal)
+  for await (const { node, runs, printed } of lab.run([FIRST_WORLD], steps)) {
+    const { outcome, result } = runs[0] as ScratchRun
     const text = await ifThere(readFile(join(node.state.stateDir, SURVEY_FILE), 'utf8'))
-    if (text) return judgeSurvey(v.parse(SURVEY, JSON.parse(text)), command.options)
+    const answers = outcome.outputs.flatMap(({ content }) => splitFrames(content)).filter(isFrame)
+    const statuses = answers.map(({ kind, payload }) => (kind === 'error' ? 500 : (responseOf(payload)?.status ?? 200)))
+    const countFrom = (lowest: number) => inputs.length - statuses.filter((status) => status < lowest).length
+    const quoted = answers.map(({ payload }) => Buffer.from(payload.subarray(0, QUOTED_BYTES_MAX)).toString())
+    return {
+      survey: text ? (v.parse(SURVEY, JSON.parse(text)) as Survey) : null,
+      refused: countFrom(400),
+      failed: countFrom(500),
+      said: [result.parts.failure ?? '', printed, ...quoted].join('\n')
+    }
   }
-  return { needs: [], notes: ['late writes and writes beside the code were not checked, because that run has failed'] }
+  throw new Error('the survey has executed no ledger')
 }
 
+/** @param hasLocal false for the stdio adapter, which lacks the option `local` */
 export function judgeSurvey(
   { beside, late, hasTraceless, atShutdown }: Survey,
-  options: Partial<AdapterOptions>
-): Findings {
-  const needs: Need[] = []
-  const addOption = (option: string) => `add ${option} to "adapteroptions" in contract.json`
-  if (beside.length > 0) {
-    const data = proposeData([...(options.data ?? []), ...beside])
-    const problem = 'the program writes beside its code, where nodes keep nothing'
-    needs.push({ problem, remedy: `put "data": ${JSON.stringify(data)} into contract.json` })
-  }
-  if (late && !options.shutdown && late.afterMs > (options.linger ?? 0)) {
-    const linger = Math.ceil((LINGER_FACTOR * late.afterMs) / 100) * 100
+  options: Partial<AdapterOptions>,
+  hasLocal = true
+): { needs: Need[]; notes: string[] } {
+  const needs = proposePlaces(beside, options, hasLocal)
+  const savesLate = late && !options.shutdown && late.afterMs > (options.linger ?? 0)
+  const savesAtEnd = hasTraceless && atShutdown && !atShutdown.endsWith('/') && !options.shutdown
+  const overdue = [savesLate ? late.path : [], savesAtEnd ? atShutdown : []].flat().map((path) => `state/${path}`)
+  // A log that is flushed late is not worth a wait in every ledger. It may hide other late writes until the next survey.
+  const local = needs.find(({ key }) => key === 'local')?.value as string[] | undefined
+  const logs = proposeLocal(overdue, { ...options, ...(local && { local }) }, 'are written late')
+  if (logs.length > 0) return { needs: [...needs, ...logs], notes: [] }
+  if (savesLate) {
+    const linger = Math.min(LINGER_MS_MAX, Math.ceil((LINGER_FACTOR * late.afterMs) / 100) * 100)
     const problem = `the server wrote ${late.path} ${late.afterMs} ms after its last response, so an acknowledged write can be lost`
-    needs.push({ problem, remedy: `${addOption(`"linger": ${linger}`)}, or turn off the timer with which it writes` })
+    const need = needOf('linger', linger, problem)
+    needs.push({ ...need, remedy: `${need.remedy}, or turn off the timer with which it writes` })
   }
-  if (hasTraceless && atShutdown && !atShutdown.endsWith('/') && !options.shutdown) {
+  // What is saved beside the code reaches the state only once it is data.
+  if (savesAtEnd && beside.length === 0) {
     const problem = `the server wrote ${atShutdown} only when it was stopped, so an acknowledged write can be lost`
-    needs.push({ problem, remedy: addOption('"shutdown": true') })
+    needs.push(needOf('shutdown', true, problem))
   }
   const isLost = hasTraceless && !atShutdown && needs.length === 0
   const note =
@@ -88,8 +108,26 @@ export function judgeSurvey(
   return { needs, notes: isLost ? [note] : [] }
 }
 
-/** A new folder covers what is in it. SQLite's journal, WAL and shared-memory files need no entry. */
-function proposeData(written: string[]): string[] {
-  const paths = [...new Set(written.map((path) => path.replace(/-(wal|shm|journal)$/, '')))].sort()
-  return paths.filter((path) => !paths.some((other) => other !== path && other.endsWith('/') && path.startsWith(other)))
+/** Divides what a program writes beside its code into `data` and `local`. */
+export function proposePlaces(beside: readonly string[], options: Partial<AdapterOptions>, hasLocal: boolean): Need[] {
+  const { data = [], local = [] } = options
+  // SQLite's journal, WAL and shared-memory files need no entry.
+  const all = beside.map((path) => path.replace(/-(wal|shm|journal)$/, ''))
+  const placeOf = (path: string): string | null => {
+    const place = hasLocal ? findDisposable(path, all) : null
+    return place !== null && data.some((each) => each.startsWith(place)) ? null : place
+  }
+  const written = withoutCovered(all)
+  const kept = written.filter((path) => placeOf(path) === null)
+  const dropped = written.flatMap((path) => placeOf(path) ?? [])
+  const needs: Need[] = []
+  if (kept.length > 0) {
+    const problem = 'the program writes beside its code, where nodes keep nothing'
+    needs.push(needOf('data', withoutCovered([...data, ...kept]), problem))
+  }
+  if (dropped.length > 0) {
+    const problem = 'the server writes logs or temporary files beside its code, which is read-only'
+    needs.push(needOf('local', withoutCovered([...local, ...dropped]), problem))
+  }
+  return needs
 }

@@ -20,7 +20,8 @@ const startOf = (bytes: Uint8Array | undefined): string =>
 /** @param answers the output for each input, as far as the check has come */
 export function describeUnchecked(inputs: readonly Uint8Array[], answers: (UserOutput | undefined)[]): string[] {
   const notes = answers.slice(0, inputs.length).flatMap((answer, index) => {
-    const status = /HTTP (\d{3})\b/.exec(startOf(answer?.content))?.[1]
+    if (answer === undefined) return []
+    const status = /HTTP (\d{3})\b/.exec(startOf(answer.content))?.[1]
     if (status === undefined) return `input ${index + 1} is no HTTP request: write it like 'GET /notes'`
     return Number(status) >= 400 ? `input ${index + 1} got the status ${status}, so it may have checked little` : []
   })

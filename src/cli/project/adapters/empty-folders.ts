@@ -10,8 +10,8 @@ import { ifThere } from '../../../base/files.js'
 const NOT_OWN = /^(\.|node_modules$|__pycache__$)/
 const SHOWN_MAX = 8
 
-/** Returns a note on the empty folders of a project's bin/ that `data` does not cover. */
-export async function describeEmptyFolders(project: string, data: readonly string[]): Promise<string[]> {
+/** Lists the empty folders of a project's bin/ that `data` does not cover. */
+export async function listEmptyFolders(project: string, data: readonly string[]): Promise<string[]> {
   const empty: string[] = []
   const folders = ['bin/']
   for (const folder of folders) {
@@ -21,7 +21,12 @@ export async function describeEmptyFolders(project: string, data: readonly strin
     for (const entry of entries ?? [])
       if (entry.isDirectory() && !NOT_OWN.test(entry.name)) folders.push(`${folder}${entry.name}/`)
   }
+  return empty.sort()
+}
+
+export async function describeEmptyFolders(project: string, data: readonly string[]): Promise<string[]> {
+  const empty = await listEmptyFolders(project, data)
   if (empty.length === 0) return []
-  const list = JSON.stringify(empty.sort().slice(0, SHOWN_MAX))
+  const list = JSON.stringify(empty.slice(0, SHOWN_MAX))
   return [`nodes do not get empty folders: if the program writes into ${list}, add them to "data" in contract.json`]
 }

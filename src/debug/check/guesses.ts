@@ -1,0 +1,142 @@
+/**
+ * The settings that `hp-p2p check` tries when an adapted program fails. A failure rarely names its cause, so each of these
+ * is a guess from a symptom. A guess is proposed only if a second survey shows that it helps.
+ */
+import { statSync } from 'node:fs'
+import { basename, dirname, normalize } from 'node:path'
+import { type AdaptedCommand, DEFAULT_OPTIONS } from '../../adapters/options.js'
+import { DEFAULT_GRANTS } from '../../config/index.js'
+import { isShownToAll } from '../../contract/sandbox/system-paths.js'
+import { type Need, needOf, type Settings } from './needs.js'
+import { proposePlaces, type Surveyed } from './survey.js'
+
+export interface Guess {
+  needs: Need[]
+  /** Judges the survey that has run with these settings. */
+  helps(after: Surveyed): boolean
+}
+
+export interface Situation {
+  command: AdaptedCommand
+  /** The project's contract.json, with the proposals so far. */
+  settings: Settings
+  /** The project's empty folders, which nodes lack. */
+  emptyFolders: string[]
+  before: Surveyed
+}
+
+export const TIMED_OUT = /the (server|program) (took more than|did not listen( on port \d+)? within) \d+ s/
+/** The first is the most that fits the default `exectimeout`. Fixed steps give the same proposal on similar machines. */
+const TIMEOUTS = [19, 60]
+/** Each limit that a program may ask to raise, with what the node, the kernel and the runtimes say when it is reached. */
+const LIMITS: [key: string, symptom: RegExp][] = [
+  ['contractmemory', /memory limit of|out of memory|cannot allocate memory|allocation failed|MemoryError|ENOMEM/i],
+  ['contractprocesses', /limit of \d+ processes|cannot fork|can't fork|fork: (retry|resource)/i],
+  ['contractcpuseconds', /CPU time limit of/],
+  ['contractfiles', /too many open files|EMFILE/i],
+  ['contractfilebytes', /bytes for a file|file too large|EFBIG|SIGXFSZ/i],
+  ['contractstatebytes', /disk limit of/],
+  ['sandboxtmpbytes', /bytes in \/tmp|no space left on device|ENOSPC/i]
+]
+const LIMIT_FACTOR = 4
+/** Where installed software keeps its settings and parts. The folders of users and of the running system are never proposed. */
+const INSTALLED_PATH = /(?<![\w./-])\/(?:etc|opt|srv|snap|var\/lib)(?:\/[\w+@-][\w.+@-]*(?<!\.))+/g
+const COMPLAINT = /\b(fatal|uncaught|exception|traceback|warning)\b|error:/gi
+const TRIES_MAX = 4
+
+/** Returns the next longer `timeout`, if there is one. */
+export function proposeTimeout({ options }: AdaptedCommand, problem: string): Need[] {
+  const longer = TIMEOUTS.find((seconds) => seconds > (options.timeout ?? DEFAULT_OPTIONS.timeout))
+  return longer === undefined ? [] : [needOf('timeout', longer, problem)]
+}
+
+/** Lists the guesses that fit a survey, the cheapest to try first. */
+export function listGuesses(situation: Situation): Guess[] {
+  return [guessPorts, guessLimits, guessEmptyFolders, guessHiddenPaths, guessTimeouts].flatMap((guess) =>
+    guess(situation)
+  )
+}
+
+function guessPorts({ command, before }: Situation): Guess[] {
+  const { ports = [], usedPort = null, hasTraceless } = before.survey ?? {}
+  const others = ports.filter((port) => port !== usedPort && port !== command.options.port)
+  // A port that the project names is doubted only if the server fails there.
+  if (command.options.port !== undefined && before.failed === 0) return []
+  return others.slice(0, TRIES_MAX).flatMap((port) => {
+    // The adapter would have chosen this port, had it been open in time.
+    const isLate = usedPort !== null && port === ports[0]
+    if (!isLate && before.refused === 0 && !hasTraceless) return []
+    const problem = `the server listens on the ports ${ports.join(', ')}, and takes its requests at ${port}`
+    const helps = ({ refused, survey }: Surveyed) =>
+      refused < before.refused ||
+      (refused === before.refused && refused === 0 && (isLate || survey?.hasTraceless === false))
+    return { needs: [needOf('port', port, problem)], helps }
+  })
+}
+
+function guessLimits({ settings, before }: Situation): Guess[] {
+  return LIMITS.flatMap(([key, symptom]) => {
+    const said = before.failed > 0 ? symptom.exec(before.said)?.[0] : undefined
+    const value = LIMIT_FACTOR * Number(settings[key] ?? DEFAULT_GRANTS[key])
+    if (said === undefined || !(value > 0)) return []
+    const needs = [needOf(key, value, `the program reaches a limit of the node ("${said}")`)]
+    return { needs, helps: (after) => !symptom.test(after.said) }
+  })
+}
+
+/** Programs that answer an error with the status 200 still print it, or show it in the page. */
+const countComplaints = ({ said }: Surveyed): number => said.match(COMPLAINT)?.length ?? 0
+
+const isTroubled = (run: Surveyed): boolean => run.refused > 0 || countComplaints(run) > 0
+
+const isBetter = (before: Surveyed, after: Surveyed): boolean =>
+  after.refused < before.refused ||
+  (after.refused === before.refused && countComplaints(after) < countComplaints(before))
+
+function guessEmptyFolders({ command, emptyFolders, before }: Situation): Guess[] {
+  if (emptyFolders.length === 0 || !isTroubled(before)) return []
+  const problem = 'the program expects folders that are empty in the project, and nodes get only files'
+  const needs = proposePlaces(emptyFolders, command.options, command.name === 'http')
+  return [{ needs: needs.map((need) => ({ ...need, problem })), helps: (after) => isBetter(before, after) }]
+}
+
+/** True if every account of this machine may read the path, so that it holds no secret of one. */
+function isPublic(path: string, access = 0o004): boolean {
+  try {
+    return (statSync(path).mode & access) !== 0 && (path === '/' || isPublic(dirname(path), 0o001))
+  } catch {
+    return false
+  }
+}
+
+/** A program names the file that it misses, or silently runs without its settings, which by convention lie in /etc/NAME. */
+function guessHiddenPaths({ command, settings, before }: Situation): Guess[] {
+  if (!isTroubled(before)) return []
+  const given = settings.sandboxpaths ?? []
+  const named = (before.said.match(INSTALLED_PATH) ?? []).map((path) => normalize(path))
+  const programs = command.words.map((word) => basename(word).replace(/[\d.]+$/, ''))
+  const usual = programs.filter((name) => /^[a-z][\w-]*$/.test(name) && isPublic(`/usr/bin/${name}`))
+  const isHidden = (path: string) => !isShownToAll(path) && !given.some((each) => `${path}/`.startsWith(`${each}/`))
+  const paths = [...new Set([...named, ...usual.map((name) => `/etc/${name}`)])]
+  return paths
+    .filter((path) => isHidden(path) && isPublic(path))
+    .slice(0, TRIES_MAX)
+    .map((path) => ({
+      needs: [
+        needOf('sandboxpaths', [...given, path], 'the program needs files of this machine that the sandbox hides')
+      ],
+      // It may now fail on the next file that it misses.
+      helps: (after) =>
+        isBetter(before, after) || (before.failed > 0 && named.includes(path) && !after.said.includes(path))
+    }))
+}
+
+function guessTimeouts({ command, before }: Situation): Guess[] {
+  const said = TIMED_OUT.exec(before.said)?.[0]
+  if (said === undefined) return []
+  const longer = TIMEOUTS.filter((seconds) => seconds > (command.options.timeout ?? DEFAULT_OPTIONS.timeout))
+  return longer.map((seconds) => ({
+    needs: [needOf('timeout', seconds, said)],
+    helps: (after) => !TIMED_OUT.test(after.said)
+  }))
+}
