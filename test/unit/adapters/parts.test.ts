@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { exchange } from '../../../src/adapters/http/exchange.js'
 import { headerOf } from '../../../src/adapters/http/headers.js'
 import { PART, parseRequest, RESPONSE_BYTES_MAX } from '../../../src/adapters/http/message.js'
@@ -20,16 +20,17 @@ const FILE = randomBytes(2 * RESPONSE_BYTES_MAX + 1000)
 const OTHER = Buffer.concat([Buffer.of(~(FILE[0] as number)), FILE.subarray(1)])
 type Kind = 'ranges' | 'length' | 'chunks'
 
-/** @param fileAt the content and its tag at the server's request with this number */
-async function open(kind: Kind, fileAt = (_: number): [Buffer, string] => [FILE, 'a'], wireVersion = 8) {
+/** @param fileAt the content and its tag or date at the server's request with this number */
+async function open(kind: Kind, fileAt = (_: number): [Buffer, string | Date] => [FILE, 'a'], wireVersion = 8) {
   const asked: (string | undefined)[] = []
   const server = createServer(({ headers }, response) => {
-    const [file, etag] = fileAt(asked.push(headers.range))
+    const [file, tag] = fileAt(asked.push(headers.range))
+    const validator = tag instanceof Date ? { 'last-modified': tag.toUTCString() } : { etag: tag }
     const [range, first = 0, last] = (kind === 'ranges' && /^bytes=(\d+)-(\d*)$/.exec(headers.range ?? '')) || []
     const body = file.subarray(Number(first), last ? Number(last) + 1 : undefined)
     response.writeHead(range ? 206 : 200, {
       ...(kind !== 'chunks' && { 'content-length': body.length }),
-      ...(kind === 'ranges' && { 'accept-ranges': 'bytes', etag }),
+      ...(kind === 'ranges' && { 'accept-ranges': 'bytes', ...validator }),
       ...(range && { 'content-range': `bytes ${first}-${Number(first) + body.length - 1}/${file.length}` })
     })
     response.end(body)
@@ -79,12 +80,25 @@ describe('a response that is larger than a message', () => {
 
   it.each<Kind>(['ranges', 'chunks'])('breaks off if the file changes at a server with %s', async (kind) => {
     const { download } = await open(kind, (count) => (count === 1 ? [FILE, 'a'] : [OTHER, 'b']))
-    await expect(download()).rejects.toThrow()
+    await expect(download().then(({ status }) => status)).rejects.toThrow()
   })
 
   it('goes on at a server that has another tag for the same file', async () => {
     const { download } = await open('ranges', (count) => [FILE, count === 1 ? 'a' : 'b'])
     expect((await download()).body.equals(FILE)).toBe(true)
+  })
+
+  it('is not sent again from its start when it returns to an earlier server', async () => {
+    const { download, asked } = await open('ranges', (count) => [FILE, count === 2 || count === 3 ? 'b' : 'a'])
+    expect((await download()).body.equals(FILE)).toBe(true)
+    expect(asked.map(Boolean)).toEqual([false, true, false, true])
+  })
+
+  it('breaks off if the file changes within the second that its date names', async () => {
+    vi.useFakeTimers({ toFake: ['Date'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const { download } = await open('ranges', (count) => [count === 1 ? FILE : OTHER, new Date()])
+    await expect(download().then(({ status }) => status)).rejects.toThrow()
   })
 
   it('is refused before wire version 8', async () => {
