@@ -9,14 +9,21 @@
  * - The file is named as a log, a session, a cache or a temporary file, which others may rotate or remove at any time.
  *   Or it comes from the state, and the server has never read it.
  * - No process has it mapped, or open other than for appending. A log that is open is truncated, as logrotate does.
+ * - If the server has read the file or made it, a name is not enough. The read is repeated, and the server must show
+ *   that it goes by the file and not by its memory (`Doubt`).
+ *
+ * No rule short of a restart can prove what a server remembers, which is why the option `restart` exists.
  *
  * Access times tell what was read. With `relatime`, the first read of a file moves that time beyond its modification.
  */
+import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'
 import { nextFileTime } from '../changes.js'
 
 const LOG = /(^|[/._-])logs?($|[/._-])/i
 const DISPOSABLE = /(^|[/._-])(sess|sessions?(id\w+)?|caches?|te?mp)($|[/._-])/i
+/** The parts of a path that differ among files of one kind: an id or a hash, and folders named by its first digits. */
+const ID = /(?=[\w-]*[\dA-Z])[\w-]{20,}|(?<=\/)[\da-f]{1,2}(?=\/)/g
 
 export interface Write {
   path: string
@@ -34,19 +41,94 @@ export type Remedy = 'truncate' | 'restore' | 'leave' | 'restart'
 
 export const wasRead = ({ atimeNs, mtimeNs }: fs.BigIntStats): boolean => atimeNs > mtimeNs
 
-export function chooseRemedy({ path, before, after, atStart, hold }: Write): Remedy {
+export const isNamedAsLog = (path: string): boolean => LOG.test(path)
+
+const isUnread = ({ before, after }: Write): boolean =>
+  before !== undefined && before.ino === after?.ino && !wasRead(before) && after.atimeNs === before.atimeNs
+
+export function chooseRemedy(write: Write): Remedy {
+  const { path, before, after, atStart, hold } = write
   if (atStart === 'read' || hold === 'other' || before?.isFile() === false) return 'restart'
-  const isLog = LOG.test(path)
+  const isLog = isNamedAsLog(path)
   const isNamed = isLog || DISPOSABLE.test(path)
   if (after?.isFile() === false) return isNamed && before === undefined && after.isDirectory() ? 'leave' : 'restart'
   const isSameFile = before !== undefined && before.ino === after?.ino
   const hasGrown = before === undefined || (isSameFile && after.size > before.size)
   // The state lacks what the start has written, so the file cannot be restored from there.
   if (atStart === 'written') return isLog && hasGrown ? 'truncate' : 'restart'
-  const isUnread = isSameFile && !wasRead(before) && after.atimeNs === before.atimeNs
-  if (!isNamed && !isUnread) return 'restart'
-  if (hold === 'appending') return hasGrown && (isLog || isUnread) ? 'truncate' : 'restart'
+  if (!isNamed && !isUnread(write)) return 'restart'
+  if (hold === 'appending') return hasGrown && (isLog || isUnread(write)) ? 'truncate' : 'restart'
   return 'restore'
+}
+
+/** True if the server knows all that the file holds, and so could be keeping it in memory. */
+export function mayBeRemembered(write: Write): boolean {
+  const { before, after } = write
+  return before === undefined ? after?.isFile() === true && after.size > 0n : !isUnread(write)
+}
+
+/** A server is taken to treat all files of one kind alike, such as the sessions that exist, or the new ones. */
+export const kindOf = ({ path, before }: Write): string => `${before ? 'old' : 'new'} ${path.replace(ID, '*')}`
+
+/** Hashes the first bytes of a file, and leaves its access time alone. */
+export function hashStart(place: string, bytes: bigint): string | undefined {
+  const fd = openQuietly(place)
+  if (fd === undefined) return undefined
+  try {
+    return createHash('sha256')
+      .update(fs.readFileSync(fd).subarray(0, Number(bytes)))
+      .digest('hex')
+  } finally {
+    fs.closeSync(fd)
+  }
+}
+
+/** A running server may have removed the file just now, or have made it unreadable. */
+function openQuietly(place: string): number | undefined {
+  try {
+    return fs.openSync(place, fs.constants.O_RDONLY | fs.constants.O_NOATIME)
+  } catch {
+    return undefined
+  }
+}
+
+/** Watches a file that the server may remember, while the read that has written it is repeated. */
+export class Doubt {
+  /** The server may replace the file, and its access time would be gone then. */
+  readonly #fd: number | undefined
+  readonly #size: bigint
+  readonly #hash: string | undefined
+
+  /** @param place where the written file lies */
+  constructor(
+    private readonly write: Write,
+    private readonly place: string
+  ) {
+    this.#fd = openQuietly(place)
+    this.#size = write.after?.size ?? 0n
+    this.#hash = hashStart(place, this.#size)
+    // The file also looks changed, as a restored one does. A server that checks for that may keep it in memory.
+    if (this.#fd !== undefined) fs.futimesSync(this.#fd, 0, new Date())
+  }
+
+  /**
+   * Ends the watch. True if the server has read the file again. For a new file it is also enough that it has extended
+   * it as a log, or has made another of its kind, as it does for each new session.
+   *
+   * @param writes those to files that the first read has not written
+   */
+  isCleared(writes: Write[]): boolean {
+    if (this.#fd === undefined) return false
+    const { atimeNs, size, ino } = fs.fstatSync(this.#fd, { bigint: true })
+    fs.closeSync(this.#fd)
+    const { path, before } = this.write
+    if (atimeNs > 0n) return true
+    if (before !== undefined) return false
+    const isThere = fs.lstatSync(this.place, { bigint: true, throwIfNoEntry: false })?.ino === ino
+    const isExtended = isThere && size > this.#size && hashStart(this.place, this.#size) === this.#hash
+    const isSibling = (other: Write) => kindOf(other) === kindOf(this.write)
+    return (isExtended && isNamedAsLog(path)) || writes.some(isSibling)
+  }
 }
 
 /** False on a file system that is mounted with `noatime`. Nothing can be taken back there. */

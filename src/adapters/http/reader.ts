@@ -28,6 +28,8 @@ const START_WAIT_MS = 3000
 /** The copy of a large state or program is made over several reads, for the same reason. */
 const COPY_WAIT_MS = 1500
 const SETTLE_MS = 500
+/** The next read waits while one is repeated, so that may take only this share of `timeout`. */
+const REPEAT_SHARE = 0.3
 const KEEP = 'To keep such writes, add the path of its URL to "writes" in "adapteroptions" of contract.json.'
 
 export class ReadServer {
@@ -38,6 +40,8 @@ export class ReadServer {
   /** The version of the state that the copy knows of. */
   #version: string | null = null
   #reported = ''
+  /** The last request that this run of the server has got. */
+  #last: HttpRequest | null = null
 
   /** @param copyDir is replaced by the copy. @param copyBytesMax bounds the copy, beside the room on its disk */
   constructor(
@@ -81,6 +85,7 @@ export class ReadServer {
     if (this.#copy.isBehind) return await this.serve(request, version, cursor, endMs)
     const send: Send = async (asked, filter) =>
       server.address ? await exchange(server.address, asked, timeout * 1000, filter) : 'broken'
+    this.#last = request
     const part = await fetchPart(send, request, cursor)
     if (part === 'changed') return ownResponse(409, 'the response has changed since its first part: ask again')
     const result = typeof part === 'string' ? part : toMessage(part.response, request, part.header ? [part.header] : [])
@@ -93,6 +98,7 @@ export class ReadServer {
   async stop(): Promise<void> {
     await this.#server?.kill()
     this.#server = null
+    this.#last = null
   }
 
   /** Discards what the last read has written and catches up with the state, by a refresh or by stopping the server. */
@@ -104,7 +110,8 @@ export class ReadServer {
     // A server that is still starting is not restarted for a changed database, or a slow one might never finish.
     if (server.address === null) return this.#copy.findDatabases([]) === null ? await this.stop() : undefined
     await server.settle(SETTLE_MS)
-    const writes = this.#copy.findWrites().filter((path) => !this.#local.has(path))
+    const writes = await this.#findWrites(server)
+    if (this.#server === null) return this.#report(writes[0] ?? 'its data')
     const isMirrorChanged = this.#mirror.isChanged()
     if (writes.length > 0 || isMirrorChanged) this.#report(writes[0] ?? 'its data')
     else if (!this.#copy.isBehind) return
@@ -115,6 +122,20 @@ export class ReadServer {
       await this.stop()
     // Wait for a tick of the file clock, so that the next write gets a time that the copy has not seen.
     await nextFileTime()
+  }
+
+  /** Returns what the last read has written. That read is repeated if it is unclear whether the server remembers it. */
+  async #findWrites(server: WebServer): Promise<string[]> {
+    const find = () => this.#copy.findWrites().filter((path) => !this.#local.has(path))
+    const writes = find()
+    const [request, { address }, { restart, timeout }] = [this.#last, server, this.options]
+    if (restart || request === null || address === null || this.#copy.findDatabases([]) === null) return writes
+    const repeat = async (): Promise<void> => {
+      const response = await exchange(address, request, REPEAT_SHARE * timeout * 1000)
+      await (typeof response === 'string' ? this.stop() : server.settle(SETTLE_MS))
+    }
+    const others = writes.filter((path) => !this.#copy.isDatabase(path))
+    return (await this.#copy.clearDoubts(others, repeat)) ? find() : writes
   }
 
   /** A server may write in every read, so a series of writes to one folder is reported once. */

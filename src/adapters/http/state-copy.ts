@@ -21,7 +21,18 @@ import { type Entries, findWritten, listEntries, roomIn } from '../files.js'
 import { hasHotJournal } from '../rollback-journal.js'
 import { CHANGE_COUNTER_AT, canCheckpoint, checkpointInPlace, isLocked, journalModeOf, resetLog } from '../wal.js'
 import type { OpenFile } from './machine.js'
-import { chooseRemedy, keepsAccessTimes, type Write, wasRead } from './passing-writes.js'
+import {
+  chooseRemedy,
+  Doubt,
+  hashStart,
+  isNamedAsLog,
+  keepsAccessTimes,
+  kindOf,
+  mayBeRemembered,
+  type Remedy,
+  type Write,
+  wasRead
+} from './passing-writes.js'
 
 /** A file takes at least this much room. */
 const BLOCK_BYTES = 4096
@@ -31,6 +42,9 @@ const PAGE_BYTES_MIN = 512n
 const LINKS_MAX = 256
 /** A connection parses the schema again when this number of the database's header changes. */
 const SCHEMA_COOKIE_AT = 40
+/** A read that leaves more files than this in doubt restarts the server, since each takes a descriptor. */
+const DOUBTS_MAX = 128
+const KINDS_MAX = 4096
 
 type Way = 'folder' | 'copy' | 'link'
 
@@ -117,6 +131,10 @@ export class StateCopy {
   /** The listing before that. */
   #previous: Entries = new Map()
   readonly #atStart = new Map<string, Write['atStart']>()
+  /** The hashes of the logs that the start has written. */
+  readonly #logsAtStart = new Map<string, string | undefined>()
+  /** The kinds of files that this run of the server has shown not to keep in memory. */
+  readonly #cleared = new Set<string>()
   #seesReads: boolean | undefined
   /** What the server has written to the copy. */
   readonly #written = new Set<string>()
@@ -169,7 +187,14 @@ export class StateCopy {
   async noteStart(): Promise<void> {
     const written = this.findWrites()
     this.#atStart.clear()
-    for (const path of written) this.#atStart.set(path, 'written')
+    this.#logsAtStart.clear()
+    this.#cleared.clear()
+    for (const path of written) {
+      this.#atStart.set(path, 'written')
+      const stats = this.#copied.get(path)
+      if (stats?.isFile() && isNamedAsLog(path))
+        this.#logsAtStart.set(path, hashStart(`${this.dir}/${path}`, stats.size))
+    }
     for (const [path, stats] of this.#copied) {
       const before = this.#previous.get(path)
       const isRead = wasRead(stats) || (before?.ino === stats.ino && before.atimeNs !== stats.atimeNs)
@@ -185,21 +210,61 @@ export class StateCopy {
   }
 
   /**
+   * If the server may remember some of these writes of the last `findWrites`, this repeats the read to find out. It
+   * then returns true, and the next `findWrites` lists the writes of both reads.
+   */
+  async clearDoubts(paths: string[], repeat: () => Promise<void>): Promise<boolean> {
+    const writes = paths.map((path) => this.#describe(path))
+    const open = writes.filter((write) => this.#isInDoubt(write))
+    const isHopeless =
+      !this.#seesReads ||
+      open.length > DOUBTS_MAX ||
+      open.some(({ after }) => after === undefined) ||
+      writes.some((write) => chooseRemedy(write) === 'restart')
+    if (open.length === 0 || isHopeless) return false
+    const doubts = open.map((write) => new Doubt(write, `${this.dir}/${write.path}`))
+    const [before, between] = [this.#previous, this.#copied]
+    await repeat()
+    const made = this.findWrites().flatMap((path) => (between.has(path) ? [] : this.#describe(path)))
+    this.#copied = before
+    if (this.#cleared.size > KINDS_MAX) this.#cleared.clear()
+    const failed = doubts.filter((doubt) => !doubt.isCleared(made))
+    if (failed.length === 0) for (const write of open) this.#cleared.add(kindOf(write))
+    return true
+  }
+
+  #describe(path: string, hold?: Write['hold']): Write {
+    return {
+      path,
+      before: this.#previous.get(path),
+      after: this.#copied.get(path),
+      atStart: this.#atStart.get(path),
+      hold
+    }
+  }
+
+  #isInDoubt(write: Write): boolean {
+    return mayBeRemembered(write) && !this.#cleared.has(kindOf(write))
+  }
+
+  #chooseRemedy(write: Write): Remedy {
+    const { path, before, hold } = write
+    const remedy = this.#isInDoubt(write) ? 'restart' : chooseRemedy(write)
+    if (remedy !== 'truncate' || hold === 'appending') return remedy
+    // A file also grows when it is written anew, and cutting it would then corrupt it.
+    const hash = hashStart(`${this.dir}/${path}`, before?.size ?? 0n)
+    return hash !== undefined && hash === this.#logsAtStart.get(path) ? remedy : 'restart'
+  }
+
+  /**
    * Undoes these writes of the last `findWrites` under a paused server. Returns false if it must restart instead.
    *
    * @param holds how the server holds the copy's files
    */
   takeBack(writes: string[], holds: Map<string, Write['hold']>): boolean {
-    const remedies = writes.map((path) =>
-      chooseRemedy({
-        path,
-        before: this.#previous.get(path),
-        after: this.#copied.get(path),
-        atStart: this.#atStart.get(path),
-        hold: holds.get(path)
-      })
-    )
-    if (!this.#seesReads || remedies.includes('restart')) return false
+    if (!this.#seesReads) return false
+    const remedies = writes.map((path) => this.#chooseRemedy(this.#describe(path, holds.get(path))))
+    if (remedies.includes('restart')) return false
     for (const [index, path] of writes.entries()) {
       const place = `${this.dir}/${path}`
       if (remedies[index] === 'truncate') fs.truncateSync(place, Number(this.#previous.get(path)?.size ?? 0))

@@ -46,10 +46,12 @@ describe("a read's write", CAN_TAKE_BACK, () => {
     const { read, state } = await open(start, { 'app.log': 'old,', 'sessions/a': 'agreed', visit: 'agreed' })
     const write = `fs.writeSync(log, 'line,'); fs.writeFileSync('visit', 'now')
       fs.writeFileSync('sessions/new', text('sessions/a') + ' longer'); fs.renameSync('sessions/new', 'sessions/a')
-      fs.mkdirSync('cache', { recursive: true }); fs.writeFileSync('cache/page', ''); fs.writeFileSync('sessions/b', '')`
+      fs.mkdirSync('cache', { recursive: true }); fs.writeFileSync('cache/page', ''); fs.appendFileSync('error.log', 'line,')
+      fs.writeFileSync('sessions/' + crypto.randomUUID(), 'guest')`
     for (let count = 0; count < 3; count++) await read(write)
     const show = `[text('app.log'), text('visit'), text('sessions/a'), fs.readdirSync('sessions'), fs.readdirSync('cache')].join('|')`
-    expect(await read(show)).toBe('4 old,start,|agreed|agreed|a|')
+    // The first read is repeated once.
+    expect(await read(show)).toBe('5 old,start,|agreed|agreed|a|')
     expect(readFileSync(join(state, 'app.log'), 'utf8')).toBe('old,')
   })
 
@@ -62,5 +64,31 @@ describe("a read's write", CAN_TAKE_BACK, () => {
     const { read } = await open(start, { 'sessions.json': 'agreed', catalog: 'agreed' })
     await read(write)
     expect(await read(`text('sessions.json') + text('catalog')`)).toBe('1 agreedagreed')
+  })
+
+  const load = (path: string) => `globalThis.kept ??= fs.existsSync('${path}') ? text('${path}') : 'agreed'`
+  it.each([
+    ['rewritten', 'sessions.json', `fs.writeFileSync('sessions.json', kept += ' new')`],
+    ['replaced', 'sessions.json', `fs.writeFileSync('t', kept += ' new'); fs.renameSync('t', 'sessions.json')`],
+    ['extended', 'events.log', `kept += ' new'; fs.appendFileSync('events.log', ' new')`],
+    ['removed', 'sessions.json', `kept = ''; fs.rmSync('sessions.json', { force: true })`],
+    ['made', 'tmp/db.json', `fs.writeFileSync('tmp/db.json', kept = 'new')`],
+    ['made once', 'tmp/db.json', `kept === 'new' || fs.writeFileSync('tmp/db.json', kept = 'new')`]
+  ])('shows in no later answer of a server that has loaded the file late, and has %s it', async (_, path, write) => {
+    const { read } = await open('', { 'sessions.json': 'agreed', 'events.log': 'agreed', 'tmp/other': '' })
+    await read(`${load(path)}; ${write}`)
+    expect(await read(load(path))).toBe('1 agreed')
+  })
+
+  it('is not cut off a file that has grown by being rewritten', async () => {
+    const { read } = await open(`fs.writeFileSync('log.json', '[]')`, { other: '' })
+    await read(`fs.writeFileSync('log.json', JSON.stringify([...JSON.parse(text('log.json')), 'new']))`)
+    expect(await read(`text('log.json')`)).toBe('1 []')
+  })
+
+  it('is cut off a log that the server opens for each line', async () => {
+    const { read } = await open(`fs.appendFileSync('app.log', 'start,')`, { other: '' })
+    for (let count = 0; count < 2; count++) await read(`fs.appendFileSync('app.log', 'line,')`)
+    expect(await read(`text('app.log')`)).toBe('3 start,')
   })
 })
