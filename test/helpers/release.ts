@@ -69,10 +69,11 @@ export async function unpackRelease(name: string, dir: string, archive = 'files'
 /** Runs `devnet` until all nodes take inputs. `onStart` gets the way to stop it, also for a start that fails. */
 export async function startDevnet(
   args: string[],
-  onStart: (stop: () => Promise<void>) => void
+  onStart: (stop: () => Promise<void>) => void,
+  main = MAIN
 ): Promise<RunningNetwork> {
   const port = await findFreeRow(33)
-  const child = spawn(process.execPath, [MAIN, 'devnet', ...args, '--base-port', String(port), '--json'], {
+  const child = spawn(process.execPath, [main, 'devnet', ...args, '--base-port', String(port), '--json'], {
     stdio: ['ignore', 'pipe', 'inherit']
   })
   const ended = once(child, 'exit')
