@@ -26,7 +26,7 @@ export type BankName = keyof typeof BANKS
 export const BANK_NAMES = Object.keys(BANKS) as BankName[]
 
 /** No account runs out of money in any run. */
-const FIRST_BALANCE = 1_000_000
+export const FIRST_BALANCE = 1_000_000
 /** One request opens or adds up so many accounts. */
 const PAGE = 10_000
 
@@ -56,19 +56,11 @@ export class Books {
   transfers = 0
   readonly #pages: Page[] = []
 
-  /** @param sums those of earlier books, for a bank whose accounts are open */
-  constructor(
-    readonly accounts: number,
-    sums?: readonly number[]
-  ) {
+  constructor(readonly accounts: number) {
     for (let first = 0; first < accounts; first += PAGE) {
       const end = Math.min(accounts, first + PAGE)
-      this.#pages.push({ first, end, sum: sums?.[first / PAGE] ?? (end - first) * FIRST_BALANCE })
+      this.#pages.push({ first, end, sum: (end - first) * FIRST_BALANCE })
     }
-  }
-
-  get sums(): number[] {
-    return this.#pages.map(({ sum }) => sum)
   }
 
   async open(teller: Pick<Teller, 'request'>, pagesAtOnce = 1): Promise<void> {

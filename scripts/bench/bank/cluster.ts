@@ -1,15 +1,16 @@
-import { existsSync } from 'node:fs'
-import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { copyFile, mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { PACKAGE_DIR } from '../../../dist/base/package.js'
 import { type BankName, Books, writeBank } from '../../../test/helpers/bank.js'
 import { type Cluster, type Site, type User, userOf } from '../rival/cluster.js'
 import { createDevnet } from '../rival/hp.js'
-import { PAGES_AT_ONCE } from './systems.js'
 
 type Library = typeof import('../../../dist/client/node.js')
 type Client = Awaited<ReturnType<Library['HotPocketClient']['connect']>>
+
+/** So many pages of accounts are opened or added up at once, which lets them share a ledger. */
+export const PAGES_AT_ONCE = 10
 
 export interface BankOptions {
   name: BankName
@@ -17,38 +18,33 @@ export interface BankOptions {
   window: number
   /** The built copy whose node, contract library and client run. The default is this one. */
   packageDir?: string
-  isUnsigned?: boolean
-  /** A folder in which the network and its books outlast the turn, so that the next one need not open the accounts. */
-  keepIn?: string | undefined
+  /** A SQLite database with the open accounts, with which the network begins. */
+  database?: string
 }
 
-/**
- * Takes the sums that the last turn has audited. They are missing until this turn has audited too, because a turn
- * that fails leaves transfers in doubt. Without them the network begins anew.
- */
-async function takeKeptSums(dir: string): Promise<number[] | undefined> {
-  const path = join(dir, 'books.json')
-  const sums = existsSync(path) ? (JSON.parse(await readFile(path, 'utf8')) as number[]) : undefined
-  await rm(sums === undefined ? join(dir, 'network') : path, { recursive: true, force: true })
-  await mkdir(dir, { recursive: true })
-  return sums
+/** Gives the project the state that the bank has after its migration. */
+async function seedState(state: string, database: string): Promise<void> {
+  await mkdir(state, { recursive: true })
+  await copyFile(database, join(state, 'db.sqlite'))
+  await writeFile(join(state, 'migrations.count'), '1\n')
 }
 
 /** The network that `devnet` makes for a project with the bank. Its users go through the client library. */
 export async function createBankCluster(site: Site, options: BankOptions): Promise<Cluster> {
-  const { name, accounts, window, packageDir = PACKAGE_DIR, isUnsigned, keepIn } = options
+  const { name, accounts, window, packageDir = PACKAGE_DIR, database } = options
   const { HotPocketClient }: Library = await import(pathToFileURL(join(packageDir, 'dist/client/node.js')).href)
   const contract = join(site.dir, 'bank')
   await writeBank(contract, name, 0, join(packageDir, 'dist/cli/bin.cjs'))
-  const sums = keepIn === undefined ? undefined : await takeKeptSums(keepIn)
-  const place = { ...site, dir: keepIn ?? site.dir }
-  const { urlOf, ...devnet } = await createDevnet(place, { packageDir, contract, sandbox: 'on' })
-  const books = new Books(accounts, sums)
+  if (database !== undefined) await seedState(join(contract, 'state'), database)
+  const { urlOf, ...devnet } = await createDevnet(site, { packageDir, contract, sandbox: 'on' })
+  // Each node now has its own copy.
+  await rm(join(contract, 'state'), { recursive: true, force: true })
+  const books = new Books(accounts)
   const clients: Client[] = []
-  let opened = sums === undefined ? undefined : Promise.resolve()
+  let opened = database === undefined ? undefined : Promise.resolve()
 
   const connectClient = async (node: number): Promise<Client> => {
-    const client = await HotPocketClient.connect(urlOf(node), { reconnect: false, sign: !isUnsigned })
+    const client = await HotPocketClient.connect(urlOf(node), { reconnect: false, sign: true })
     clients.push(client)
     // The first user opens the accounts, and nobody is let in before that is done.
     opened ??= books.open(client, PAGES_AT_ONCE).catch(site.fail)
@@ -70,8 +66,9 @@ export async function createBankCluster(site: Site, options: BankOptions): Promi
     connectCrowd: (count) => Promise.all(Array.from({ length: count }, (_, index) => connect(index))),
     connectReader: () => connect(0, 'read'),
     audit: async () => {
-      await books.audit(await connectClient(0), PAGES_AT_ONCE)
-      if (keepIn !== undefined) await writeFile(join(keepIn, 'books.json'), JSON.stringify(books.sums))
+      const client = await connectClient(0)
+      await books.audit(client, PAGES_AT_ONCE)
+      await client.close()
     },
     stop: async () => {
       await Promise.all(clients.map((client) => client.close()))

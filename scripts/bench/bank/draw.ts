@@ -1,7 +1,7 @@
 /** `npm run bench chart` draws the manual's chart from the results that `npm run bench bank -- --save` has written. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { parseOptions, refuse } from '../../options.js'
-import { drawChart, parseSamples } from './chart.js'
+import { drawChart, parseResults } from './chart.js'
 
 const { values } = parseOptions('usage: npm run bench chart -- [--results FILE] [--out FILE]', {
   args: process.argv.slice(3),
@@ -12,7 +12,7 @@ const { values } = parseOptions('usage: npm run bench chart -- [--results FILE] 
 })
 
 try {
-  writeFileSync(values.out, drawChart(parseSamples(readFileSync(values.results, 'utf8'))))
+  writeFileSync(values.out, drawChart(parseResults(readFileSync(values.results, 'utf8'))))
 } catch (error) {
   refuse(`cannot draw ${values.results}: ${(error as Error).message}`)
 }

@@ -1,117 +1,161 @@
-/** `npm run bench bank` measures a bank on each library, and CometBFT, in turns. The method is in docs/development/benchmarks.md. */
-import { resolve } from 'node:path'
+/** `npm run bench bank` compares a bank on two builds and on CometBFT. The method is in docs/development/benchmarks.md. */
+import { appendFileSync, writeFileSync } from 'node:fs'
+import { cpus, homedir } from 'node:os'
+import { join, resolve } from 'node:path'
 import { PACKAGE_DIR } from '../../../dist/base/package.js'
-import { BANK_NAMES } from '../../../test/helpers/bank.js'
 import { parseOptions, readCount, refuse } from '../../options.js'
-import type { Cluster, Site } from '../rival/cluster.js'
+import type { System } from '../rival/cluster.js'
 import { createCometCluster } from '../rival/comet.js'
-import { readBefore, readCometVersion, readList, readScale, runSeries } from '../rival/series.js'
-import type { Labels } from '../rival/table.js'
+import { prepareProcess, readBuild, readList } from '../rival/series.js'
 import { SPARING_NODES_MIN } from '../rival/turn.js'
+import { Cache } from './cache.js'
+import type { Result } from './chart.js'
 import { createBankCluster } from './cluster.js'
-import { buildApplication, createCometBank } from './comet.js'
-import { type BankSystem, isRival, parseSystem, RIVALS } from './systems.js'
+import { createCometBank } from './comet.js'
+import { Contest, type Network } from './contest.js'
+import { formatHead, formatRow, quotientsOf, SUBJECT } from './report.js'
+import { ROWS, type Row, type RowName, type Scene } from './rows.js'
+import { figureOf } from './statistics.js'
 
-const ROWS = ['ready', 'next', 'paused', 'rate', 'read', 'reads', 'down'] as const
-const LABELS: Labels = {
-  nextP50Ms: 'answer, next at once, p50, ms',
-  nextP99Ms: 'answer, next at once, p99, ms',
-  pausedP50Ms: 'answer, with pauses, p50, ms',
-  downMeanMs: 'one down, next at once, mean, ms',
-  downP99Ms: 'one down, next at once, p99, ms',
-  downPausedMeanMs: 'one down, with pauses, mean, ms',
-  inputsPerS: 'transfers/s',
-  readP50Ms: 'a read, p50, ms',
-  readCpuMs: 'CPU of all nodes for one read, ms',
-  readsPerS: 'reads/s'
-}
-/** One node may take so long to open and add up one account. */
-const ACCOUNT_MS = 0.2
+const ROW_NAMES = Object.keys(ROWS) as RowName[]
+const RIVALS = ['comet-bank', 'cometbft'] as const
+const LIBRARIES = ['node', 'go', 'python'] as const
+/** A new network answers one user for so long, a part of it at each node, before anything counts. */
+const WARM_UP_MS = 4000
 
 const USAGE = `usage: npm run bench bank -- [options]
-  --systems LIST   of ${[...BANK_NAMES, ...RIVALS].join()} (default: all, also on --before)
-                   node-before runs on --before, node-unsigned signs no requests, and node:1000000 has so many accounts
-  --cometbft FILE  CometBFT's program (default: cometbft on the PATH)
-  --abci FILE      the program of comet-bank (default: Go builds it from scripts/bench/bank/abci)
-  --before DIR     a built copy of another release
-  --nodes LIST     sizes of the networks (default: 4)
-  --accounts N     accounts that are opened before the measurement (default: 100000)
-  --keep DIR       keeps hp-p2p's networks there, so that later turns and runs find their accounts open
-  --delay MS       delays all bytes between the nodes, each way
-  --rows LIST      of ${ROWS.join()} (default: next,paused,rate,read,reads; with --delay next,paused,down)
-  --window N       transfers that each of the 50 users keeps under way (default: 64)
-  --pairs N        turns of each system (default: 3)
-  --scale X        multiplies all durations (default: 1)
-  --save FILE      writes the figures of every turn there as they come, for npm run bench chart`
+  --this DIR      the built copy that is compared with all others (default: this one)
+  --before DIR    another built copy, such as the last release
+  --rivals LIST   of ${RIVALS.join()}, or none (default: both)
+  --rows LIST     of ${ROW_NAMES.join()}
+                  (default: all but the last two)
+  --seconds N     the time for each row's rounds; four times as long halves an interval (default: 25 to 100, by row)
+  --nodes N       validators (default: 4)
+  --delay MS      between the nodes in the rows with delay, each way (default: 25)
+  --library NAME  of the bank on ledger.state: ${LIBRARIES.join()} (default: node)
+  --accounts N    of the bank on ledger.state, and of comet-bank (default: 100000)
+  --window N      transfers that each of hp-p2p's 50 users keeps under way (default: 64)
+  --cache DIR     keeps the rivals' programs and the filled databases (default: ~/.cache/hp-p2p-bench)
+  --save FILE     writes each row's main figures there, for npm run bench chart`
 
 const { values } = parseOptions(USAGE, {
   args: process.argv.slice(3),
   options: {
-    systems: { type: 'string' },
-    cometbft: { type: 'string', default: 'cometbft' },
-    abci: { type: 'string' },
+    this: { type: 'string', default: PACKAGE_DIR },
     before: { type: 'string' },
-    nodes: { type: 'string', default: '4' },
-    accounts: { type: 'string', default: '100000' },
-    keep: { type: 'string' },
-    delay: { type: 'string' },
+    rivals: { type: 'string' },
     rows: { type: 'string' },
+    seconds: { type: 'string' },
+    nodes: { type: 'string', default: '4' },
+    delay: { type: 'string', default: '25' },
+    library: { type: 'string', default: 'node' },
+    accounts: { type: 'string', default: '100000' },
     window: { type: 'string', default: '64' },
-    pairs: { type: 'string', default: '3' },
-    scale: { type: 'string', default: '1' },
+    cache: { type: 'string', default: join(homedir(), '.cache/hp-p2p-bench') },
     save: { type: 'string' }
   }
 })
 
-function readSystem(name: string): BankSystem {
+const rowOf = (name: RowName): Row => ROWS[name]
+const chosen = readList('rows', values.rows, ROW_NAMES)
+const rows = ROW_NAMES.filter((name) => chosen?.includes(name) ?? !rowOf(name).scene.hasOneDown)
+const builds = new Map([[SUBJECT, readBuild('this', values.this)]])
+if (values.before !== undefined) builds.set('before', readBuild('before', values.before))
+const rivals = values.rivals === 'none' ? [] : [...new Set(readList('rivals', values.rivals, RIVALS) ?? RIVALS)]
+const columns = [...builds.keys(), ...rivals]
+const seconds = values.seconds === undefined ? undefined : readCount(values.seconds, 'seconds')
+const losesNode = rows.some((name) => name === 'start' || rowOf(name).scene.hasOneDown)
+const size = readCount(values.nodes, 'nodes', losesNode ? SPARING_NODES_MIN : 1)
+const delayMs = readCount(values.delay, 'delay', 1)
+const library = LIBRARIES.find((name) => name === values.library) ?? refuse(`--library takes ${LIBRARIES.join()}`)
+const accounts = readCount(values.accounts, 'accounts', 1)
+const window = readCount(values.window, 'window', 1)
+const cache = new Cache(resolve(values.cache))
+
+function ownSystem(packageDir: string, sqliteAccounts: number | undefined): System {
+  if (sqliteAccounts === undefined)
+    return (site) => createBankCluster(site, { name: library, accounts, window, packageDir })
+  const database = cache.database(sqliteAccounts)
+  return (site) => createBankCluster(site, { name: 'sqlite', accounts: sqliteAccounts, window, packageDir, database })
+}
+
+function rivalSystem(name: (typeof RIVALS)[number]): System {
+  const binary = cache.cometbft()
+  if (name === 'cometbft') return (site) => createCometCluster(site, binary, 'persistent_kvstore')
+  const application = cache.application()
+  return (site) => createCometBank(site, binary, application, accounts)
+}
+
+/** The contenders of a row, by their names. */
+function systemsOf({ scene, isOwn, alsoAccounts }: Row): Map<string, System> {
+  const systems = new Map<string, System>()
+  for (const [name, dir] of builds) systems.set(name, ownSystem(dir, scene.sqliteAccounts))
+  if (alsoAccounts !== undefined) {
+    const name = `${SUBJECT} with ${alsoAccounts.toLocaleString('en-US')} accounts`
+    systems.set(name, ownSystem(builds.get(SUBJECT) as string, alsoAccounts))
+  }
+  if (!isOwn) for (const name of rivals) systems.set(name, rivalSystem(name))
+  return systems
+}
+
+async function warmUp({ cluster, loads }: Network, { isDelayed, hasOneDown }: Scene): Promise<void> {
+  for (let node = 0; node < size; node++) {
+    const user = await cluster.connect(node)
+    await loads.oneByOne(user, WARM_UP_MS / size)
+    user.close()
+  }
+  if (isDelayed) await cluster.checkDelay?.()
+  if (hasOneDown) await cluster.kill(size - 1)
+}
+
+/** Prints each row once the books of all its networks have been checked. */
+async function measureScene(scene: Scene, names: RowName[], interrupted: AbortSignal): Promise<void> {
+  const contest = new Contest(size, scene.isDelayed ? delayMs : undefined, interrupted)
+  const entered = new Map<string, Network>()
+  const left = [...names]
   try {
-    return parseSystem(name)
+    for (const name of names) {
+      const row = rowOf(name)
+      const networks: Network[] = []
+      for (const [contender, system] of systemsOf(row)) {
+        if (!entered.has(contender)) console.error(`${name}: starting ${contender}`)
+        const network = entered.get(contender) ?? (await contest.enter(contender, system, (it) => warmUp(it, scene)))
+        entered.set(contender, network)
+        networks.push(network)
+      }
+      console.error(`${name}: taking turns`)
+      const turns = await contest.play(networks, row.playerOf, 1000 * (seconds ?? row.seconds))
+      for (const network of networks) await contest.run(network, async () => network.cluster.audit?.())
+      console.log(formatRow(row.title, columns, turns))
+      left.shift()
+      for (const [system, own] of turns) save({ row: name, system, value: figureOf(quotientsOf(own)) })
+    }
   } catch (error) {
-    return refuse((error as Error).message)
+    console.error(`no figures for ${left.join()}: ${(error as Error).message}`)
+    process.exitCode = 1
+  } finally {
+    await contest.close()
   }
 }
 
-const withBefore = (bank: string): string[] => (values.before === undefined ? [bank] : [bank, `${bank}-before`])
-const names = [...new Set(values.systems?.split(',') ?? [...BANK_NAMES.flatMap(withBefore), ...RIVALS])]
-const systems = names.map(readSystem)
-const delayMs = values.delay === undefined ? undefined : readCount(values.delay, 'delay', 1)
-const rows =
-  readList('rows', values.rows, ROWS) ??
-  (delayMs === undefined ? ['next', 'paused', 'rate', 'read', 'reads'] : ['next', 'paused', 'down'])
-if (rows.includes('down') && delayMs === undefined)
-  refuse("the row down needs --delay, which CometBFT's timeouts follow")
-if (values.keep !== undefined && delayMs !== undefined)
-  refuse('--delay cannot go with --keep, since a kept node remembers the undelayed way to its peers')
-const sizes = values.nodes
-  .split(',')
-  .map((size) => readCount(size, 'nodes', rows.includes('down') ? SPARING_NODES_MIN : 1))
-const pairs = readCount(values.pairs, 'pairs', 1)
-const scale = readScale(values.scale)
-const defaultAccounts = readCount(values.accounts, 'accounts', 1)
-const window = readCount(values.window, 'window', 1)
-const before = systems.some(({ isBefore }) => isBefore) ? readBefore(values.before) : ''
-const rivals = names.filter((name) => isRival(parseSystem(name).bank))
-const version = rivals.length > 0 ? `, CometBFT ${readCometVersion(values.cometbft)}` : ''
-const application = systems.some(({ bank }) => bank === 'comet-bank') ? (values.abci ?? buildApplication()) : ''
-
-function createCluster(name: string, site: Site): Promise<Cluster> {
-  const { bank, isBefore, isUnsigned, accounts = defaultAccounts } = parseSystem(name)
-  if (bank === 'cometbft') return createCometCluster(site, values.cometbft, 'persistent_kvstore')
-  if (bank === 'comet-bank') return createCometBank(site, values.cometbft, application, accounts)
-  const keepIn = values.keep && resolve(values.keep, `${name.split(':')[0]}-${accounts}-${site.size}`)
-  const packageDir = isBefore ? before : PACKAGE_DIR
-  return createBankCluster(site, { name: bank, accounts, window, packageDir, isUnsigned, keepIn })
+function save(result: Result): void {
+  const value = Number(result.value.toPrecision(4))
+  if (values.save !== undefined) appendFileSync(values.save, `${JSON.stringify({ ...result, value })}\n`)
 }
 
-await runSeries({
-  ...{ names, sizes, pairs, scale, delayMs },
-  bases: rivals,
-  labels: LABELS,
-  save: values.save,
-  remarks: `${version}; --accounts ${defaultAccounts} --window ${window}`,
-  turnOf: (name, size) => ({
-    rows,
-    setupMs: size * (parseSystem(name).accounts ?? defaultAccounts) * ACCOUNT_MS,
-    system: (site) => createCluster(name, site)
-  })
-})
+try {
+  // A missing Go or Python should end the run now, and not in its middle.
+  for (const name of rows) systemsOf(rowOf(name))
+  if (values.save !== undefined) writeFileSync(values.save, '')
+} catch (error) {
+  refuse((error as Error).message)
+}
+const interrupted = prepareProcess()
+console.log(
+  `${cpus().length} cores (${cpus()[0]?.model}), Node.js ${process.version}; ${process.argv.slice(2).join(' ')}`
+)
+console.log(`A cell has a ratio, [its 95 % confidence interval], and (the other's figure).\n\n${formatHead(columns)}`)
+for (const scene of new Set(rows.map((name) => rowOf(name).scene))) {
+  const names = rows.filter((name) => rowOf(name).scene === scene)
+  if (!interrupted.aborted) await measureScene(scene, names, interrupted)
+}

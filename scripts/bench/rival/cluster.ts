@@ -23,7 +23,9 @@ export interface Cluster {
   readonly size: number
   /** Each user of a crowd keeps so many inputs under way. The system reaches its highest rate with it. */
   readonly window: number
-  /** Of the nodes that run. */
+  /** Its nodes close the connections of users after a freeze of half a minute. */
+  readonly dropsSilentUsers?: boolean
+  /** Of the nodes that run, in their order, and then of applications that run apart from them. */
   pids(): number[]
   start(node: number): void
   kill(node: number): Promise<void>

@@ -36,10 +36,7 @@ export interface Caller {
   close(): void
 }
 
-/** Rejects while the node is not ready. */
 export async function connectCaller(address: string, site: Site): Promise<Caller> {
-  const status = await query<{ sync_info: { catching_up: boolean } }>(address, 'status')
-  if (status.sync_info.catching_up) throw new Error('the node is catching up')
   let resolveCall = (_: string): void => {}
   const socket = await openSocket(`ws://${address}/websocket`, site, (data) => {
     const result = resultOf<{ height?: string; tx_result?: Outcome; response?: Outcome }>(JSON.parse(data.toString()))
@@ -59,14 +56,12 @@ export async function connectCaller(address: string, site: Site): Promise<Caller
   }
 }
 
-export async function connectUser(address: string, site: Site): Promise<User> {
-  const caller = await connectCaller(address, site)
+export function userOfCaller(caller: Caller, site: Site): User {
   return userOf(() => caller.commit(nextInput()), caller.close, site)
 }
 
 /** Stores one key, and asks for it again and again. */
-export async function connectReader(address: string, site: Site): Promise<User> {
-  const caller = await connectCaller(address, site)
+export async function readerOfCaller(caller: Caller, site: Site): Promise<User> {
   const input = nextInput()
   const [key = '', value] = input.split('=')
   await caller.commit(input)
@@ -82,7 +77,7 @@ interface Transaction {
   onExecuted?(): void
 }
 
-/** A crowd costs the node least when one subscriber reads each executed block for all users. */
+/** A crowd costs the node least when one subscriber reads each executed block for all users. It leaves with the last of them. */
 export async function connectCrowd(
   address: string,
   site: Site,
@@ -105,10 +100,13 @@ export async function connectCrowd(
   let reading = Promise.resolve()
   const subscriber = await openSocket(url, site, (data) => {
     const event = resultOf<{ data?: { value: { header: { height: string } } } }>(JSON.parse(data.toString())).data
-    if (event !== undefined) reading = reading.then(() => readBlock(event.value.header.height)).catch(site.fail)
+    // An empty block may follow the last answer, and the network may be gone before that block is read.
+    if (event === undefined || senders.size === 0) return
+    reading = reading.then(() => (senders.size > 0 ? readBlock(event.value.header.height) : undefined)).catch(site.fail)
   })
   subscriber.send(call('subscribe', { query: "tm.event='NewBlockHeader'" }))
   await once(subscriber, 'message')
+  let present = count
   const connect = async (): Promise<User> => {
     const socket = await openSocket(url, site, (data) => {
       if (!data.includes('"code":0,')) throw new Error(`input refused: ${data}`)
@@ -121,7 +119,10 @@ export async function connectCrowd(
         socket.send(call('broadcast_tx_sync', { tx }))
       },
       onAnswers: () => {},
-      close: () => socket.close()
+      close: () => {
+        socket.close()
+        if (--present === 0) subscriber.close()
+      }
     }
     return user
   }

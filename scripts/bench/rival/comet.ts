@@ -4,7 +4,7 @@ import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { findFreePorts, HOST, userUrls } from '../../../src/cli/devnet/ports.js'
 import type { Cluster, Site } from './cluster.js'
-import { connectCrowd, connectReader, connectUser, query } from './comet-rpc.js'
+import { type Caller, connectCaller, connectCrowd, query, readerOfCaller, userOfCaller } from './comet-rpc.js'
 import { delayPorts } from './delay.js'
 
 /** The fastest configuration found, by section and key of config.toml. */
@@ -27,6 +27,8 @@ const SETTINGS = {
   'rpc.max_subscriptions_per_client': 1000,
   'rpc.experimental_subscription_buffer_size': 20_000,
   'rpc.experimental_websocket_write_buffer_size': 20_000,
+  // On a busy machine, the block that opens a bank's accounts takes longer than the default of 10 s.
+  'rpc.timeout_broadcast_tx_commit': '120s',
   'rpc.pprof_laddr': ''
 }
 
@@ -45,6 +47,22 @@ const SIGNED = 2
 
 /** The applications that are built into the node. The first keeps its store in memory, and the second on disk. */
 type CometApp = 'kvstore' | 'persistent_kvstore'
+
+export interface Application {
+  /** The name of a built-in application, or the address of one that runs apart. */
+  address: string
+  child?: ChildProcess
+}
+
+interface CometNetwork extends Omit<Cluster, 'connect' | 'connectCrowd'> {
+  addressOf(node: number): string
+  /** Rejects while the network is not ready. */
+  connectCaller(node: number): Promise<Caller>
+}
+
+interface Status {
+  sync_info: { catching_up: boolean }
+}
 
 interface Commit {
   signed_header: { commit: { height: string; signatures: { block_id_flag: number; validator_address: string }[] } }
@@ -66,26 +84,26 @@ function configure(path: string, settings: Record<string, unknown>): void {
 }
 
 export async function createCometCluster(site: Site, binary: string, app: CometApp): Promise<Cluster> {
-  const { addressOf, ...network } = await createCometNetwork(site, binary, async () => app)
+  const { addressOf, ...network } = await createCometNetwork(site, binary, async () => ({ address: app }))
   return {
     ...network,
-    connect: (index) => connectUser(addressOf(index), site),
+    connect: async (index) => userOfCaller(await network.connectCaller(index), site),
     // CometBFT is faster with all users at one node.
     connectCrowd: (count) => connectCrowd(addressOf(0), site, count),
-    connectReader: () => connectReader(addressOf(0), site)
+    connectReader: async () => readerOfCaller(await network.connectCaller(0), site)
   }
 }
 
 /**
  * The network that `cometbft testnet` makes, without its users.
  *
- * @param appOf gives the name or the address of the application for the node in `home`
+ * @param appOf gives the application for the node in `home`
  */
 export async function createCometNetwork(
   site: Site,
   binary: string,
-  appOf: (home: string) => Promise<string>
-): Promise<Omit<Cluster, 'connect' | 'connectCrowd'> & { addressOf(node: number): string }> {
+  appOf: (home: string) => Promise<Application>
+): Promise<CometNetwork> {
   const { dir, size, delayMs } = site
   const command = (...args: string[]): string => execFileSync(binary, args, { encoding: 'utf8', stdio: 'pipe' }).trim()
   command('testnet', '--home', dir, '--v', String(size), '--o', dir, '--populate-persistent-peers=false')
@@ -122,12 +140,33 @@ export async function createCometNetwork(
     await Promise.all(children.map(kill))
   }
   process.on('exit', stop)
+
+  /**
+   * A node drops the transactions that peers send while it catches up, and no peer sends them again. Without empty
+   * blocks, validators that have no transaction do not start a round, and the one node that has it would wait forever.
+   * So nobody is let in until every node has caught up.
+   */
+  let isReady = false
+  const requireReady = async (): Promise<void> => {
+    for (const { rpc } of isReady ? [] : nodes) {
+      if ((await query<Status>(rpc, 'status')).sync_info.catching_up) throw new Error('a node is catching up')
+    }
+    isReady = true
+  }
   return {
     size,
     window: 32,
-    pids: () => children.filter(({ killed }) => !killed).map(({ pid }) => pid as number),
+    dropsSilentUsers: true,
+    pids: () =>
+      [...children, ...apps.flatMap(({ child }) => child ?? [])]
+        .filter(({ killed, exitCode, signalCode }) => !killed && exitCode === null && signalCode === null)
+        .map(({ pid }) => pid as number),
+    connectCaller: async (index) => {
+      await requireReady()
+      return await connectCaller(nodeAt(index).rpc, site)
+    },
     start: (index) => {
-      children[index] = startNode(binary, apps[index] as string, nodeAt(index).home, site)
+      children[index] = startNode(binary, (apps[index] as Application).address, nodeAt(index).home, site)
     },
     kill: (index) => kill(children[index]),
     addressOf: (index) => nodeAt(index).rpc,
@@ -145,7 +184,11 @@ export async function createCometNetwork(
 function startNode(binary: string, app: string, home: string, { fail }: Site): ChildProcess {
   const logPath = join(home, 'node.log')
   const log = openSync(logPath, 'a')
-  const child = spawn(binary, ['start', '--home', home, '--proxy_app', app], { stdio: ['ignore', log, log] })
+  // Linux shares the cores by session, and each node of hp-p2p has its own too.
+  const child = spawn(binary, ['start', '--home', home, '--proxy_app', app], {
+    detached: true,
+    stdio: ['ignore', log, log]
+  })
   closeSync(log)
   return child.on('error', fail).on('exit', () => {
     if (!child.killed) fail(new Error(`the node in ${home} ended:\n${readFileSync(logPath, 'utf8').slice(-1000)}`))

@@ -5,8 +5,7 @@ import { parseOptions, readCount, refuse } from '../../options.js'
 import type { System } from './cluster.js'
 import { createCometCluster } from './comet.js'
 import { createHpCluster } from './hp.js'
-import { readBefore, readCometVersion, readList, readScale, runSeries } from './series.js'
-import { LABELS } from './table.js'
+import { readBuild, readCometVersion, readList, readScale, runSeries } from './series.js'
 import { type Row, SPARING_NODES_MIN } from './turn.js'
 
 const NAMES = ['sandbox', 'plain', 'before', 'runtime', 'cometbft'] as const
@@ -56,7 +55,7 @@ const sizes = values.nodes
   .map((size) => readCount(size, 'nodes', rows?.includes('restart') ? SPARING_NODES_MIN : 1))
 const pairs = readCount(values.pairs, 'pairs', 1)
 const scale = readScale(values.scale)
-const before = names.includes('before') ? readBefore(values.before) : ''
+const before = names.includes('before') ? readBuild('before', values.before) : ''
 const runtime = names.includes('runtime') ? `, runtime ${readRuntimeVersion()}` : ''
 const rival = names.includes('cometbft') ? `, CometBFT ${readCometVersion(values.cometbft)}` : ''
 
@@ -70,7 +69,6 @@ const SYSTEMS: Record<(typeof NAMES)[number], System> = {
 
 await runSeries({
   ...{ names, sizes, pairs, scale },
-  labels: LABELS,
   remarks: runtime + rival,
   turnOf: (name, size) => ({ system: SYSTEMS[name], rows: rows ?? defaultRows(size) })
 })

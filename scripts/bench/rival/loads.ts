@@ -3,7 +3,11 @@ import { type Latency, latencyOf } from '../measures.js'
 import { measureLoad, usageOf } from '../processes.js'
 import type { Cluster, User } from './cluster.js'
 
+export const CROWD = 50
+export const PAUSE_MS = 250
 const POLL_MS = 25
+/** A node that has started is at rest once it takes less than this share of a core for so long. */
+const REST = { share: 0.25, ms: 400 }
 /** The interval at which a steady load sends the inputs that are due. */
 const TICK_MS = 2
 
@@ -37,18 +41,33 @@ export class Loads {
   /** Starts all nodes. @returns the seconds until each has answered a user of its own */
   async start(): Promise<number> {
     const startMs = performance.now()
-    const startNode = async (_: unknown, node: number): Promise<void> => {
-      this.#cluster.start(node)
-      let user: User | null = null
-      while (user === null) {
-        await this.#wait(POLL_MS)
-        user = await this.#cluster.connect(node).catch(() => null)
-      }
-      await ask(user)
-      user.close()
-    }
-    await Promise.all(Array.from({ length: this.#cluster.size }, startNode))
+    await Promise.all(Array.from({ length: this.#cluster.size }, (_, node) => this.#startNode(node)))
     return (performance.now() - startMs) / 1000
+  }
+
+  async #startNode(node: number): Promise<void> {
+    this.#cluster.start(node)
+    let user: User | null = null
+    while (user === null) {
+      await this.#wait(POLL_MS)
+      user = await this.#cluster.connect(node).catch(() => null)
+    }
+    await ask(user)
+    user.close()
+  }
+
+  /** Kills the last node and starts it again. Its CPU time counts until it has answered a user, and has come to rest. */
+  async startAfterKill(): Promise<{ cpuS: number; readyS: number }> {
+    const victim = this.#cluster.size - 1
+    await this.#cluster.kill(victim)
+    const startMs = performance.now()
+    await this.#startNode(victim)
+    const readyS = (performance.now() - startMs) / 1000
+    const pid = this.#cluster.pids()[victim] as number
+    for (;;) {
+      const { load } = await measureLoad([pid], () => this.#wait(REST.ms))
+      if (load.cpuPercent < 100 * REST.share) return { cpuS: usageOf(pid).cpuS, readyS }
+    }
   }
 
   /** @returns the means over the nodes */
@@ -61,7 +80,11 @@ export class Loads {
   }
 
   /** Sends one input after another. `cpuMs` is the processor time of all nodes for one input. */
-  async oneByOne(user: User, ms: number, pauseMs = 0): Promise<Latency & { meanMs: number; cpuMs: number }> {
+  async oneByOne(
+    user: User,
+    ms: number,
+    pauseMs = 0
+  ): Promise<Latency & { count: number; meanMs: number; cpuMs: number }> {
     const times: number[] = []
     const cpuBeforeMs = this.#cpuMs()
     const endMs = performance.now() + ms
@@ -72,7 +95,7 @@ export class Loads {
       times.push(performance.now() - sentMs)
     } while (performance.now() < endMs)
     const meanMs = times.reduce((sum, time) => sum + time) / times.length
-    return { ...latencyOf(times), meanMs, cpuMs: (this.#cpuMs() - cpuBeforeMs) / times.length }
+    return { ...latencyOf(times), count: times.length, meanMs, cpuMs: (this.#cpuMs() - cpuBeforeMs) / times.length }
   }
 
   /**
@@ -81,7 +104,7 @@ export class Loads {
    *
    * @returns answers a second
    */
-  async saturate(users: User[], warmUpMs: number, ms: number, window = this.#cluster.window): Promise<number> {
+  async saturate(users: User[], warmUpMs: number, ms: number): Promise<number> {
     let sent = 0
     let answered = 0
     let first: { atMs: number; answered: number } | undefined
@@ -100,10 +123,38 @@ export class Loads {
         answered += count
         if (rate === undefined) send(user, count)
       }
-      send(user, window)
+      send(user, this.#cluster.window)
     }
     while (rate === undefined || answered < sent) await this.#wait(POLL_MS)
     return rate
+  }
+
+  /** Keeps each user's window full for `ms`, and waits for the last answer. `cpuMs` is that of all nodes for all inputs. */
+  async burst(
+    users: User[],
+    ms: number,
+    window = this.#cluster.window
+  ): Promise<{ count: number; seconds: number; cpuMs: number }> {
+    const startMs = performance.now()
+    const cpuBeforeMs = this.#cpuMs()
+    let count = 0
+    const keepBusy = (user: User): Promise<void> =>
+      new Promise((resolve) => {
+        let open = 0
+        const send = (inputs: number): void => {
+          open += inputs
+          for (let left = inputs; left > 0; left--) user.send()
+        }
+        user.onAnswers = (answers) => {
+          count += answers
+          open -= answers
+          if (performance.now() < startMs + ms) send(answers)
+          if (open === 0) resolve()
+        }
+        send(window)
+      })
+    await Promise.all(users.map(keepBusy))
+    return { count, seconds: (performance.now() - startMs) / 1000, cpuMs: this.#cpuMs() - cpuBeforeMs }
   }
 
   /** Sends at a fixed rate. A latency counts from when its input was due, so that a late sender hides no stall. */

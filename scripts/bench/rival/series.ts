@@ -1,10 +1,10 @@
-/** What the benchmarks against CometBFT share: their options, the order of turns, and the report. */
+/** Options that the benchmarks against CometBFT share, and the order and the report of the turns of `rival`. */
 import { spawnSync } from 'node:child_process'
-import { appendFileSync, existsSync, writeFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { join, resolve } from 'node:path'
 import { refuse } from '../../options.js'
-import { type Figures, formatTable, type Labels, type Sample } from './table.js'
+import { type Figures, formatTable, type Sample } from './table.js'
 import { runTurn, type Turn } from './turn.js'
 
 export function readList<T extends string>(
@@ -22,9 +22,9 @@ export function readScale(text: string): number {
   return scale > 0 && scale <= 1000 ? scale : refuse(`--scale ${text} is not a number above 0 and up to 1000`)
 }
 
-export function readBefore(dir: string | undefined): string {
+export function readBuild(option: string, dir: string | undefined): string {
   if (dir !== undefined && existsSync(join(dir, 'dist/cli/bin.cjs'))) return resolve(dir)
-  return refuse('--before must name a copy of hp-p2p in which npm run build has run')
+  return refuse(`--${option} must name a copy of hp-p2p in which npm run build has run`)
 }
 
 export function readCometVersion(binary: string): string {
@@ -37,45 +37,43 @@ and give --cometbft "$(go env GOPATH)/bin/cometbft", or leave it out of --system
 
 export interface Series<Name extends string> {
   names: Name[]
-  /** Each of these systems gets a table of the ratios to it. Without any, the last system does. */
-  bases?: Name[]
-  delayMs?: number | undefined
   sizes: number[]
   pairs: number
   scale: number
-  labels: Labels
   /** Follows the machine's description in the report. */
   remarks: string
-  /** A file that gets the figures of every turn, as lines of JSON. */
-  save?: string | undefined
-  turnOf(name: Name, size: number): Pick<Turn, 'system' | 'rows' | 'setupMs'>
+  turnOf(name: Name, size: number): Pick<Turn, 'system' | 'rows'>
 }
 
 function formatSample(sample: Sample): string {
   return JSON.stringify(sample, (_, value) => (typeof value === 'number' ? Number(value.toFixed(3)) : value))
 }
 
-/** Measures the systems in turns, and prints the table, also after an interruption. */
-export async function runSeries<Name extends string>(series: Series<Name>): Promise<void> {
-  const { names, sizes, pairs, scale, delayMs, labels, remarks } = series
+/** Sets the environment that the nodes inherit. @returns a signal that aborts on an interruption */
+export function prepareProcess(): AbortSignal {
   // Node.js would parse these certificates at every start of a node, and no node here uses TLS.
   delete process.env.NODE_EXTRA_CA_CERTS
   const interruption = new AbortController()
-  for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interruption.abort(new Error('interrupted')))
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
+    process.on(signal, () => interruption.abort(new Error('interrupted')))
+  return interruption.signal
+}
+
+/** Measures the systems in turns, and prints the table, also after an interruption. */
+export async function runSeries<Name extends string>(series: Series<Name>): Promise<void> {
+  const { names, sizes, pairs, scale, remarks } = series
+  const interrupted = prepareProcess()
   const samples: Sample[] = []
-  if (series.save !== undefined) writeFileSync(series.save, '')
 
   const measure = async (name: Name, size: number): Promise<void> => {
-    const interrupted = interruption.signal
     if (interrupted.aborted) return
     const report = (figures: Figures): void => {
-      const sample = { system: name, nodes: size, delayMs, ...figures }
+      const sample = { system: name, nodes: size, ...figures }
       samples.push(sample)
       console.error(formatSample(sample))
-      if (series.save !== undefined) appendFileSync(series.save, `${formatSample(sample)}\n`)
     }
     try {
-      await runTurn({ ...series.turnOf(name, size), size, delayMs, scale, interrupted, report })
+      await runTurn({ ...series.turnOf(name, size), size, scale, interrupted, report })
     } catch (error) {
       console.error(`${name} with ${size} nodes failed: ${(error as Error).message}`)
       process.exitCode = 1
@@ -86,8 +84,6 @@ export async function runSeries<Name extends string>(series: Series<Name>): Prom
     for (let pair = 0; pair < pairs; pair++) for (const name of names) await measure(name, size)
   }
   const machine = `${cpus().length} cores (${cpus()[0]?.model}), Node.js ${process.version}${remarks}`
-  console.log(`${machine}; --pairs ${pairs} --scale ${scale}${delayMs === undefined ? '' : ` --delay ${delayMs}`}`)
-  for (const base of series.bases?.length ? series.bases : names.slice(-1)) {
-    console.log(`\n${formatTable(samples, names, base, pairs, labels)}`)
-  }
+  console.log(`${machine}; --pairs ${pairs} --scale ${scale}`)
+  console.log(`\n${formatTable(samples, names, names.at(-1) as Name, pairs)}`)
 }

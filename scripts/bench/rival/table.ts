@@ -1,19 +1,13 @@
-export const LABELS = {
+const LABELS = {
   nextP50Ms: 'next input at once, p50, ms',
   nextP99Ms: 'next input at once, p99, ms',
   pausedP50Ms: '250 ms after the last answer, p50, ms',
   firstP50Ms: 'the first 10 s after a start, at once, p50, ms',
   inputsPerS: 'inputs/s, 50 users',
-  downMeanMs: 'one node down, next at once, mean, ms',
-  downP99Ms: 'one node down, next at once, p99, ms',
-  downPausedMeanMs: 'one node down, 250 ms after the last answer, mean, ms',
   halfP50Ms: 'latency at half of that rate, p50, ms',
   halfP99Ms: 'latency at half of that rate, p99, ms',
   steadyP50Ms: 'latency at 2,000 inputs/s, p50, ms',
   steadyP99Ms: 'latency at 2,000 inputs/s, p99, ms',
-  readP50Ms: 'a read, p50, ms',
-  readCpuMs: 'CPU of all nodes for one read, ms',
-  readsPerS: 'reads/s, 50 users',
   cpuMs: 'CPU of all nodes for one input, ms',
   idlePercent: 'one idle node, % of a core',
   idleMib: 'one idle node, MiB',
@@ -22,16 +16,13 @@ export const LABELS = {
 }
 
 export type Figures = Partial<Record<keyof typeof LABELS, number>>
-/** The figures that a table shows, in their order. */
-export type Labels = Partial<typeof LABELS>
 
 export interface Sample extends Figures {
   system: string
   nodes: number
-  delayMs?: number | undefined
 }
 
-export function median(values: number[]): number {
+function median(values: number[]): number {
   const sorted = values.toSorted((a, b) => a - b)
   const middle = (sorted.length - 1) / 2
   return ((sorted[Math.floor(middle)] ?? Number.NaN) + (sorted[Math.ceil(middle)] ?? Number.NaN)) / 2
@@ -49,13 +40,12 @@ export function formatTable(
   samples: readonly Sample[],
   systems: readonly string[],
   base: string,
-  pairs: number,
-  labels: Labels
+  pairs: number
 ): string {
   const head = ['Nodes', `Ratio to ${base} (figure)`, ...systems]
   const rows = [head, head.map(() => '---')]
   for (const size of new Set(samples.map(({ nodes }) => nodes))) {
-    for (const [figure, label] of Object.entries(labels) as [keyof Figures, string][]) {
+    for (const [figure, label] of Object.entries(LABELS) as [keyof Figures, string][]) {
       const valuesOf = (name: string): number[] =>
         samples
           .filter(({ system, nodes }) => system === name && nodes === size)

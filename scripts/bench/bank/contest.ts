@@ -1,0 +1,124 @@
+/**
+ * Runs several networks side by side, and lets them take short turns.
+ *
+ * Starting a network takes longer than the machine keeps its speed, so all stay alive. An idle network would still take
+ * a tenth of the cores, so at most one runs at a time, and the others are frozen with SIGSTOP. Only nodes and
+ * CometBFT's applications get signals: a node stops and wakes its contracts itself, and they rest while it does.
+ *
+ * The first failure of any network ends the whole contest. A figure thus never rests on the turns that went well.
+ */
+import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Cluster, System } from '../rival/cluster.js'
+import { Loads } from '../rival/loads.js'
+import { orderOf, type Quotient, ROUNDS_MIN } from './statistics.js'
+
+/** A network that needs longer to start, or for a turn, is stuck. */
+const STEP_MAX_MS = 300_000
+
+export interface Network {
+  name: string
+  cluster: Cluster
+  loads: Loads
+}
+
+/** What a turn has measured, by the figures' labels. */
+export type Turn = Record<string, Quotient>
+
+/** Takes one turn of a network. Round 0 is the warm-up, and does not count. */
+export type Player = (round: number) => Promise<Turn>
+
+function signalAll({ cluster }: Network, signal: 'SIGSTOP' | 'SIGCONT'): void {
+  for (const pid of cluster.pids()) process.kill(pid, signal)
+}
+
+export class Contest {
+  readonly #networks: Network[] = []
+  readonly #failure = new AbortController()
+  readonly #signal: AbortSignal
+  /** The nodes' helpers must outlive the nodes, which would otherwise report their loss. */
+  readonly #over = new AbortController()
+  readonly #dirs: string[] = []
+
+  constructor(
+    readonly size: number,
+    readonly delayMs: number | undefined,
+    interrupted: AbortSignal
+  ) {
+    this.#signal = AbortSignal.any([this.#failure.signal, interrupted])
+    process.on('exit', this.#wakeAll)
+  }
+
+  /** A frozen node would not notice that this process has ended. */
+  readonly #wakeAll = (): void => {
+    for (const network of this.#networks) signalAll(network, 'SIGCONT')
+  }
+
+  #fail(name: string, error: Error): void {
+    this.#failure.abort(new Error(`${name}: ${error.message}`))
+  }
+
+  /** Starts a network, lets `prepare` use it, and freezes it. */
+  async enter(name: string, system: System, prepare: (network: Network) => Promise<void>): Promise<Network> {
+    const dir = await mkdtemp(join(tmpdir(), 'hp-p2p-bank-'))
+    this.#dirs.push(dir)
+    const fail = (error: Error): void => this.#fail(name, error)
+    const cluster = await system({ dir, size: this.size, delayMs: this.delayMs, ended: this.#over.signal, fail })
+    const network = { name, cluster, loads: new Loads(cluster, this.#signal) }
+    this.#networks.push(network)
+    await this.run(network, async () => {
+      await network.loads.start()
+      await prepare(network)
+    })
+    return network
+  }
+
+  /** Wakes a network for `work`, and freezes it again. */
+  async run<T>(network: Network, work: () => Promise<T>): Promise<T> {
+    this.#signal.throwIfAborted()
+    const done = new AbortController()
+    const timer = setTimeout(() => this.#fail(network.name, new Error('the network is stuck')), STEP_MAX_MS)
+    try {
+      signalAll(network, 'SIGCONT')
+      const failed = once(this.#signal, 'abort', { signal: done.signal }).then(() =>
+        Promise.reject(this.#signal.reason)
+      )
+      const result = await Promise.race([work(), failed])
+      signalAll(network, 'SIGSTOP')
+      // The kernel would otherwise write this network's pages during another's turn.
+      execFileSync('sync', ['--file-system', tmpdir()])
+      return result
+    } catch (error) {
+      this.#fail(network.name, error as Error)
+      throw this.#signal.reason
+    } finally {
+      clearTimeout(timer)
+      done.abort()
+    }
+  }
+
+  /** Plays whole rounds for about `ms`. @returns each network's turns, by its name */
+  async play(networks: Network[], playerOf: (network: Network) => Player, ms: number): Promise<Map<string, Turn[]>> {
+    const seats = networks.map((network) => ({ network, player: playerOf(network), turns: [] as Turn[] }))
+    for (const { network, player } of seats) await this.run(network, () => player(0))
+    const endMs = performance.now() + ms
+    for (let round = 1; round <= ROUNDS_MIN || performance.now() < endMs; round++) {
+      for (const { network, player, turns } of orderOf(seats, round)) {
+        turns.push(await this.run(network, () => player(round)))
+      }
+    }
+    return new Map(seats.map(({ network, turns }) => [network.name, turns]))
+  }
+
+  async close(): Promise<void> {
+    this.#failure.abort()
+    this.#wakeAll()
+    process.off('exit', this.#wakeAll)
+    await Promise.all(this.#networks.map(({ cluster }) => cluster.stop()))
+    this.#over.abort()
+    for (const dir of this.#dirs) await rm(dir, { recursive: true, force: true, maxRetries: 3 })
+  }
+}

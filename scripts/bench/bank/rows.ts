@@ -1,0 +1,152 @@
+/** The rows of the bank benchmark: on which networks each runs, and what one turn does. */
+import type { Cluster, User } from '../rival/cluster.js'
+import { CROWD, PAUSE_MS } from '../rival/loads.js'
+import type { Network, Player } from './contest.js'
+
+/** Rows of one scene share their networks. */
+export interface Scene {
+  /** The accounts of a bank in SQLite, each of which takes 200 bytes. Without them, the bank is on `ledger.state`. */
+  sqliteAccounts?: number
+  isDelayed?: boolean
+  /** The last validator is killed before the first turn. */
+  hasOneDown?: boolean
+}
+
+export interface Row {
+  title: string
+  scene: Scene
+  /** The default time for the row's rounds. */
+  seconds: number
+  playerOf(network: Network): Player
+  /** The rivals have no part in the row. */
+  isOwn?: boolean
+  /** This build also takes turns with so many accounts in SQLite. */
+  alsoAccounts?: number
+}
+
+const LOOPBACK: Scene = {}
+const DELAYED: Scene = { isDelayed: true }
+const ONE_DOWN: Scene = { isDelayed: true, hasOneDown: true }
+const SQLITE_200_MB = { sqliteAccounts: 1_000_000 }
+const SQLITE_1_GB = { sqliteAccounts: 5_000_000 }
+
+const CPU = 'CPU time for one answer, ms'
+const LONE_TURN_MS = 600
+const TRANSFERS_TURN_MS = 1000
+const READS_TURN_MS = 400
+/** A crowd makes the node compile other code, and start more processes for reads. */
+const CROWD_WARM_UP_MS = 2500
+/** A node is killed with so many transfers just behind it. */
+const TRANSFERS_BEFORE_KILL = 64
+
+/**
+ * One user sends transfers one by one. The first answer does not count, because it meets a network that has just woken.
+ * The user moves on to the next node in each round, since CometBFT answers sooner at the node that proposes.
+ */
+const loneUser =
+  (pauseMs: number, { hasOneDown }: Scene = {}) =>
+  ({ cluster, loads }: Network): Player =>
+  async (round) => {
+    const user = await cluster.connect(round % (hasOneDown ? cluster.size - 1 : cluster.size))
+    await loads.oneByOne(user, 0)
+    const { p50Ms, meanMs, maxMs, cpuMs, count } = await loads.oneByOne(user, LONE_TURN_MS + pauseMs, pauseMs)
+    user.close()
+    return {
+      // About every other answer of CometBFT meets the dead validator's turn, so its median would be chance.
+      ms: { amount: hasOneDown ? meanMs : p50Ms, per: 1 },
+      'slowest answer of a turn, ms': { amount: maxMs, per: 1 },
+      [CPU]: { amount: cpuMs * count, per: count }
+    }
+  }
+
+interface Crowd {
+  connect(cluster: Cluster): Promise<User[]>
+  turnMs: number
+  /** The default is the cluster's. */
+  window?: number
+  /** Each user gets one answer before the turn counts. */
+  hasLeadIn?: boolean
+}
+
+/** Many users keep their windows full, and then wait for the last answers. */
+const crowd =
+  ({ connect, turnMs, window, hasLeadIn }: Crowd) =>
+  ({ cluster, loads }: Network): Player => {
+    let users: User[] = []
+    return async (round) => {
+      if (round === 0 || cluster.dropsSilentUsers) users = await connect(cluster)
+      if (hasLeadIn) await loads.burst(users, 0, 1)
+      const { count, seconds, cpuMs } = await loads.burst(users, round === 0 ? CROWD_WARM_UP_MS : turnMs, window)
+      if (cluster.dropsSilentUsers) for (const user of users) user.close()
+      return { 'a second': { amount: count, per: seconds }, [CPU]: { amount: cpuMs, per: count } }
+    }
+  }
+
+async function connectReaders({ connectReader }: Cluster): Promise<User[]> {
+  if (connectReader === undefined) throw new Error('this system has no reads')
+  return await Promise.all(Array.from({ length: CROWD }, connectReader))
+}
+
+const reads = crowd({ connect: connectReaders, turnMs: READS_TURN_MS, window: 1, hasLeadIn: true })
+
+/** These count from the moment at which the network wakes, so work that a node puts off is paid for in its next turn. */
+const transfers = crowd({ connect: (cluster) => cluster.connectCrowd(CROWD), turnMs: TRANSFERS_TURN_MS })
+
+const startAfterKill =
+  ({ cluster, loads }: Network): Player =>
+  async () => {
+    const user = await cluster.connect(0)
+    await loads.burst([user], 0, TRANSFERS_BEFORE_KILL)
+    user.close()
+    const { cpuS, readyS } = await loads.startAfterKill()
+    return { 's of CPU': { amount: cpuS, per: 1 }, 'until it answers, s': { amount: readyS, per: 1 } }
+  }
+
+/** A scene's rows run in this order, so that a crowd's transfers do not weigh on the other rows. */
+export const ROWS = {
+  'paused-delay': {
+    title: 'Answer after a pause, with delay',
+    scene: DELAYED,
+    seconds: 45,
+    playerOf: loneUser(PAUSE_MS)
+  },
+  'next-delay': {
+    title: 'Answer, next request at once, with delay',
+    scene: DELAYED,
+    seconds: 25,
+    playerOf: loneUser(0)
+  },
+  paused: { title: 'Answer after a pause', scene: LOOPBACK, seconds: 90, playerOf: loneUser(PAUSE_MS) },
+  next: { title: 'Answer, next request at once', scene: LOOPBACK, seconds: 60, playerOf: loneUser(0) },
+  reads: { title: 'Reads', scene: LOOPBACK, seconds: 45, playerOf: reads },
+  rate: { title: 'Transfers', scene: LOOPBACK, seconds: 100, playerOf: transfers },
+  'sqlite-200mb': { title: 'Transfers, SQLite of 200 MB', scene: SQLITE_200_MB, seconds: 90, playerOf: transfers },
+  'sqlite-1gb': {
+    title: 'Transfers, SQLite of 1 GB',
+    scene: SQLITE_1_GB,
+    seconds: 100,
+    playerOf: transfers,
+    alsoAccounts: SQLITE_200_MB.sqliteAccounts
+  },
+  start: {
+    title: 'A start after a kill, SQLite of 1 GB',
+    scene: SQLITE_1_GB,
+    seconds: 30,
+    playerOf: startAfterKill,
+    isOwn: true
+  },
+  'paused-down': {
+    title: 'Answer after a pause, with delay and one validator down',
+    scene: ONE_DOWN,
+    seconds: 45,
+    playerOf: loneUser(PAUSE_MS, ONE_DOWN)
+  },
+  'next-down': {
+    title: 'Answer, next request at once, with delay and one validator down',
+    scene: ONE_DOWN,
+    seconds: 45,
+    playerOf: loneUser(0, ONE_DOWN)
+  }
+} satisfies Record<string, Row>
+
+export type RowName = keyof typeof ROWS
