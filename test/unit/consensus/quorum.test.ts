@@ -5,6 +5,7 @@ import { liveFaults, quorumOf, safeFaults } from '../../../src/consensus/quorum.
 describe('quorum', () => {
   test.each([
     { n: 1, threshold: 67, q: 1, safe: 0, live: 0 },
+    { n: 3, threshold: 67, q: 3, safe: 2, live: 0 },
     { n: 4, threshold: 67, q: 3, safe: 1, live: 1 },
     { n: 5, threshold: 67, q: 4, safe: 2, live: 1 },
     { n: 7, threshold: 67, q: 5, safe: 2, live: 2 },

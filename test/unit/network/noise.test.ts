@@ -71,6 +71,18 @@ it.each([
   }
 })
 
+it('shows neither the plaintext nor that two messages are equal', async () => {
+  const { sender, out } = await connect()
+  const secret = randomBytes(32)
+  for (const message of [secret, secret]) {
+    sender.send(Buffer.from(message))
+    await turn()
+  }
+  const records = out.writes.map((write) => Buffer.from(write))
+  expect(records.map((record) => record.includes(secret))).toEqual([false, false])
+  expect(records[0]).not.toEqual(records[1])
+})
+
 it('writes the messages of one tick, and their length, in one write', async () => {
   const { sender, out, deliver } = await connect()
   for (const text of ['a', 'b', 'c']) sender.send(Buffer.from(text))

@@ -45,6 +45,14 @@ describe('the page', () => {
     expect(await ask('/', { method: 'HEAD' })).toMatchObject({ text: '', headers: { 'content-length': '10' } })
   })
 
+  it('may be framed by no foreign site, under any of its addresses', async () => {
+    const { ask } = await serve({ 'bin/hp-public/index.html': 'home', 'bin/hp-public/about.html': 'about' })
+    for (const path of ['/', '/index.html', '/about', '/a/deep/link']) {
+      const reply = await ask(path, { headers: { Accept: 'text/html' } })
+      expect(reply, path).toMatchObject({ status: 200, headers: { 'x-frame-options': 'SAMEORIGIN' } })
+    }
+  })
+
   it('shows nothing outside its folder, and nothing hidden', async () => {
     const { ask } = await serve({
       'state/upload.html': 'secret',

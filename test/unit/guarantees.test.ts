@@ -1,0 +1,37 @@
+/** Keeps the table in docs/development/guarantees.md in step with the guarantees and with the tests that it names. */
+import { existsSync, readFileSync } from 'node:fs'
+import { expect, it } from 'vitest'
+
+const urlOf = (path: string): URL => new URL(`../../${path}`, import.meta.url)
+const read = (path: string): string => readFileSync(urlOf(path), 'utf8')
+
+const [promises = '', notPromised] = read('docs/guarantees.md').split('\n## Not promised\n')
+/** A bold phrase names a guarantee or an attacker. */
+const names = [...promises.matchAll(/\*\*(.+?)\.?\*\*/g)].map(([, name]) => name)
+
+/** The table's rows after its head. A row without a name continues the guarantee above it. */
+const rows = read('docs/development/guarantees.md')
+  .split('\n')
+  .filter((line) => line.startsWith('|'))
+  .slice(2)
+  .map((line) => {
+    const [, name = '', file = '', title = ''] = line.split('|').map((cell) => cell.trim())
+    return { name, file: file.replaceAll('`', ''), title }
+  })
+
+/** Finds the titles of tests and groups, also after the table of an `each`. */
+function titlesIn(file: string): string[] {
+  if (!file.endsWith('.test.ts') || !existsSync(urlOf(file))) return []
+  const calls = read(file).matchAll(/(?:\b(?:it|test|describe)|\))\(\s*(['"`])(.+?)\1,/g)
+  return [...calls].map(([, , title = '']) => title)
+}
+
+it('every guarantee has a row, in the order of the manual, and every row has a guarantee', () => {
+  expect(notPromised).toBeDefined()
+  expect(names).not.toEqual([])
+  expect(rows.map(({ name }) => name).filter((name) => name !== '')).toEqual(names)
+})
+
+it('every row names a test that exists', () => {
+  expect(rows.filter(({ file, title }) => !titlesIn(file).includes(title))).toEqual([])
+})
