@@ -15,6 +15,8 @@ export interface Survey {
   atShutdown?: string | null
   /** The server's TCP ports, the likeliest for requests first. */
   ports?: number[]
+  /** The default of the variable `PORT`, and the ports that the command names. */
+  likelyPorts?: number[]
   /** The port that got the requests, unless a unix socket did. */
   usedPort?: number | null
   /** The real time of the server's slowest start, and of its slowest request. */

@@ -12,7 +12,7 @@ const ENTITIES: Record<string, string> = { amp: '&', lt: '<', gt: '>', quot: '"'
 const SITE = 'http://site'
 
 function decodeEntities(text: string): string {
-  return text.replace(/&(?:#(\d{1,5})|#x([\da-f]{1,4})|(amp|lt|gt|quot));/g, (_, decimal, hex, name) =>
+  return text.replace(/&(?:#(\d{1,5})|#[xX]([\da-fA-F]{1,4})|(amp|lt|gt|quot));/g, (_, decimal, hex, name) =>
     name ? (ENTITIES[name] as string) : String.fromCodePoint(decimal ? Number(decimal) : Number.parseInt(hex, 16))
   )
 }

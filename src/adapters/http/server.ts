@@ -71,7 +71,7 @@ export class WebServer {
   #exit: string | null = null
   readonly #namedPort: number | undefined
   /** Where a server with several ports most likely takes requests, the likeliest first. */
-  readonly #likelyPorts: number[]
+  readonly likelyPorts: number[]
   #probe: { socket: Socket; place: string | number } | null = null
   #failedProbes = 0
 
@@ -84,7 +84,7 @@ export class WebServer {
     this.#socketPath = `${own}/socket`
     this.#namedPort = port
     const inCommand = words.flatMap((word) => /(?:^|[:=]|^-p)(\d{2,5})\/?$/.exec(word)?.[1] ?? [])
-    this.#likelyPorts = [PORT, ...inCommand.map(Number)]
+    this.likelyPorts = [PORT, ...inCommand.map(Number)]
     const env = {
       HP_SOCKET: this.#socketPath,
       HOST: '127.0.0.1',
@@ -142,7 +142,7 @@ export class WebServer {
     if (best === undefined || this.address === null) return
     if (placeOf(best) !== placeOf(this.address)) this.address = best
     const ports = [...new Set(found.map(placeOf))]
-    if (ports.length > 1 && 'port' in best && !this.#likelyPorts.includes(best.port))
+    if (ports.length > 1 && 'port' in best && !this.likelyPorts.includes(best.port))
       warnOperator(
         `the server listens on the ports ${ports.join(', ')}, and gets its requests at ${best.port}. If that is wrong, set "port" in "adapteroptions" of contract.json`
       )
@@ -163,7 +163,7 @@ export class WebServer {
   }
 
   #rank(listeners: TcpListener[]): TcpListener[] {
-    const likely = this.#likelyPorts.flatMap((wanted) => listeners.filter(({ port }) => port === wanted))
+    const likely = this.likelyPorts.flatMap((wanted) => listeners.filter(({ port }) => port === wanted))
     return [...new Set([...likely, ...listeners])]
   }
 

@@ -75,8 +75,9 @@ export class LedgerServer {
   /** When the last start of the server began. */
   #beganNs = 0n
   /** What a survey reports about the server itself. */
-  readonly #seen: Required<Pick<Survey, 'ports' | 'usedPort' | 'startMs' | 'requestMs'>> = {
+  readonly #seen: Required<Pick<Survey, 'ports' | 'likelyPorts' | 'usedPort' | 'startMs' | 'requestMs'>> = {
     ports: [],
+    likelyPorts: [],
     usedPort: null,
     startMs: 0,
     requestMs: 0
@@ -292,9 +293,11 @@ export class LedgerServer {
   }
 
   #notePorts(): void {
-    const ports = this.#server?.listPorts() ?? []
-    const address = this.#server?.address
+    if (this.#server === null) return
+    const { address, likelyPorts } = this.#server
+    const ports = this.#server.listPorts()
     if (ports.length > 0) this.#seen.ports = ports
+    this.#seen.likelyPorts = likelyPorts
     if (address && 'port' in address) this.#seen.usedPort = address.port
   }
 

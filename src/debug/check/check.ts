@@ -133,6 +133,7 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
   const ledgers: CheckedLedger[] = []
   let found: Comparison | null = null
   let warning: string | undefined
+  let unsteadyRead: Uint8Array | undefined
   let usesPartyLine = false
   let hasEffect = false
   // Nodes restart a web server together, so its restarts need not give equal results. `findServerMemory` tests them
@@ -165,14 +166,16 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
     }
     if (webRequests !== null) {
       const [input] = step.users.flatMap((user) => user.inputs)
-      // A node throws away what a read writes, so that may differ too.
-      if (reads.includes(idOf(index)) && input) return await checkOnce(lab, withoutInput(steps, input), webRequests)
+      // A node throws away what a read writes, so that may differ too. The first ledger also has the writes of the start.
+      if (index > 0 && reads.includes(idOf(index))) unsteadyRead = input
+      if (unsteadyRead !== undefined) break
       const needs = proposeLocal(await listDifferingFiles(first, second), options ?? {}, 'differ between nodes')
       if (needs.length > 0) return { ok: false, ledgers, leaks: [], hasEffect, notes: [], needs }
     }
     found = await compareResults(first.result, second.result)
     break
   }
+  if (unsteadyRead !== undefined) return await checkOnce(lab, withoutInput(steps, unsteadyRead), webRequests)
   const leaks = found === null ? [] : await findLeaks(lab, steps.slice(0, ledgers.length), found, usesPartyLine)
   const ok = leaks.length === 0 && ledgers.every(({ failure }) => failure === null)
   const notes = describeLimits(lab)

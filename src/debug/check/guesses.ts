@@ -57,20 +57,25 @@ export function listGuesses(situation: Situation): Guess[] {
   )
 }
 
+/**
+ * A port for metrics may answer every request with 200, and the right one may fail for want of further settings. So fewer
+ * errors alone do not speak for a port.
+ */
 function guessPorts({ command, before }: Situation): Guess[] {
-  const { ports = [], usedPort = null, hasTraceless } = before.survey ?? {}
-  const others = ports.filter((port) => port !== usedPort && port !== command.options.port)
-  // A port that the project names is doubted only if the server fails there.
-  if (command.options.port !== undefined && before.failed === 0) return []
-  return others.slice(0, TRIES_MAX).flatMap((port) => {
+  const { ports = [], usedPort = null, likelyPorts = [], hasTraceless } = before.survey ?? {}
+  const named = command.options.port
+  if (named === undefined && ports.length < 2) return []
+  const isTrusted = usedPort !== null && (usedPort === named || likelyPorts.includes(usedPort))
+  const others = ports.filter((port) => port !== usedPort && port !== named).slice(0, TRIES_MAX)
+  return others.flatMap((port): Guess | [] => {
+    const needs = [
+      needOf('port', port, `the server takes its requests at the port ${port}, which is not the one tried`)
+    ]
     // The adapter would have chosen this port, had it been open in time.
-    const isLate = usedPort !== null && port === ports[0]
-    if (!isLate && before.refused === 0 && !hasTraceless) return []
-    const problem = `the server listens on the ports ${ports.join(', ')}, and takes its requests at ${port}`
-    const helps = ({ refused, survey }: Surveyed) =>
-      refused < before.refused ||
-      (refused === before.refused && refused === 0 && (isLate || survey?.hasTraceless === false))
-    return { needs: [needOf('port', port, problem)], helps }
+    const isLate = usedPort !== null && likelyPorts.includes(port)
+    if (!isTrusted && (isLate || before.isMisdirected)) return { needs, helps: (after) => !after.isMisdirected }
+    if (named !== undefined || !hasTraceless) return []
+    return { needs, helps: (after) => after.refused === 0 && after.survey?.hasTraceless === false }
   })
 }
 

@@ -23,15 +23,20 @@ const SURVEY = v.object({
   hasTraceless: v.optional(v.boolean()),
   atShutdown: v.optional(v.nullable(v.string())),
   ports: v.optional(v.array(v.number())),
+  likelyPorts: v.optional(v.array(v.number())),
   usedPort: v.optional(v.nullable(v.number())),
   startMs: v.optional(v.number()),
   requestMs: v.optional(v.number())
 })
 /** A proposed wait is this many times the one that was seen, for machines that are slower. */
 const LINGER_FACTOR = 1.5
-export const LINGER_MS_MAX = 20_000
+const LINGER_MS_MAX = 20_000
 /** An error's message comes early in an answer. */
 const QUOTED_BYTES_MAX = 16_384
+const UNKNOWN = [400, 404, 405, 501]
+const NO_HTTP = /the server (ended, or gave no valid response|did not listen|took more than)/
+/** A program that writes to several places in such a folder will write to others too, which the inputs do not reach. */
+const DATA_FOLDER = /^bin\/([^/]+\/)?(data|storage)\//
 
 /** One run of all inputs. */
 export interface Surveyed {
@@ -41,6 +46,8 @@ export interface Surveyed {
   refused: number
   /** How many of them got no answer, an error, or a status from 500 on. */
   failed: number
+  /** Most inputs were answered as a wrong port would: as unknown, or not by HTTP. */
+  isMisdirected: boolean
   /** Why the execution has failed, what the program has printed, and the starts of its answers. */
   said: string
 }
@@ -67,10 +74,12 @@ export async function surveyProgram(
     const statuses = answers.map(({ kind, payload }) => (kind === 'error' ? 500 : (responseOf(payload)?.status ?? 200)))
     const countFrom = (lowest: number) => inputs.length - statuses.filter((status) => status < lowest).length
     const quoted = answers.map(({ payload }) => Buffer.from(payload.subarray(0, QUOTED_BYTES_MAX)).toString())
+    const unknown = statuses.filter((status, at) => UNKNOWN.includes(status) || NO_HTTP.test(quoted[at] ?? ''))
     return {
       survey: text ? (v.parse(SURVEY, JSON.parse(text)) as Survey) : null,
       refused: countFrom(400),
       failed: countFrom(500),
+      isMisdirected: 2 * unknown.length > inputs.length,
       said: [result.parts.failure ?? '', printed, ...quoted].join('\n')
     }
   }
@@ -117,7 +126,9 @@ export function proposePlaces(beside: readonly string[], options: Partial<Adapte
     const place = hasLocal ? findDisposable(path, all) : null
     return place !== null && data.some((each) => each.startsWith(place)) ? null : place
   }
-  const written = withoutCovered(all)
+  const homes = withoutCovered([...data, ...all]).flatMap((path) => DATA_FOLDER.exec(path)?.[0] ?? [])
+  const shared = homes.filter((home, at) => homes.indexOf(home) < at && all.some((path) => path.startsWith(home)))
+  const written = withoutCovered([...all, ...shared])
   const kept = written.filter((path) => placeOf(path) === null)
   const dropped = written.flatMap((path) => placeOf(path) ?? [])
   const needs: Need[] = []

@@ -1,0 +1,82 @@
+import { describe, expect, it } from 'vitest'
+import { HiddenFields } from '../../../src/adapters/http/hidden-fields.js'
+import { parseRequest, parseResponse } from '../../../src/adapters/http/message.js'
+import type { AdapterOptions } from '../../../src/adapters/options.js'
+import { listGuesses } from '../../../src/debug/check/guesses.js'
+import { type Need, needOf, proposeLocal, settingsFor } from '../../../src/debug/check/needs.js'
+import { patternOf } from '../../../src/debug/check/server-reads.js'
+import { judgeSurvey, type Surveyed } from '../../../src/debug/check/survey.js'
+
+const valuesOf = (needs: Need[]) => Object.fromEntries(needs.map(({ key, value }) => [key, value]))
+
+describe('the settings that check proposes', () => {
+  it('keep logs and caches local, but never sessions, databases or what only sounds like a log', () => {
+    const kept = ['bin/audit-log.json', 'bin/blog/', 'bin/logs/', 'bin/tmp/']
+    const beside = [...kept, 'bin/logs/all.db', 'bin/tmp/sessions/', 'bin/app.pid', 'bin/var/cache/views/']
+    expect(valuesOf(judgeSurvey({ beside }, {}).needs)).toEqual({
+      data: kept,
+      local: ['bin/app.pid', 'bin/var/cache/']
+    })
+    expect(valuesOf(judgeSurvey({ beside: ['bin/app.log'] }, {}, false).needs)).toEqual({ data: ['bin/app.log'] })
+    expect(proposeLocal(['state/app.log'], { data: ['bin/app.log'] }, 'differ')).toEqual([])
+  })
+
+  it('take a folder for data whole if the program writes to several places in it', () => {
+    const dataOf = (...beside: string[]) => valuesOf(judgeSurvey({ beside }, {}).needs).data
+    expect(dataOf('bin/data/pages/', 'bin/data/meta/')).toEqual(['bin/data/'])
+    expect(dataOf('bin/data/db', 'bin/data/db-wal')).toEqual(['bin/data/db'])
+  })
+
+  it('make a log that is flushed late local, rather than wait for it', () => {
+    const { needs } = judgeSurvey({ beside: [], late: { path: 'log/app', afterMs: 1000 } }, { local: ['bin/tmp/'] })
+    expect(valuesOf(needs)).toEqual({ local: ['bin/tmp/', 'state/log/'] })
+  })
+
+  it('keep the options that the project has', () => {
+    const needs = [needOf('linger', 1, ''), needOf('data', ['bin/a'], ''), needOf('linger', 2, '')]
+    const settings = settingsFor(needs, { adapteroptions: { port: 80 }, sandboxpaths: ['/opt'] })
+    expect(settings).toEqual({ data: ['bin/a'], adapteroptions: { port: 80, linger: 2 } })
+  })
+
+  it('name all requests like a GET that writes', () => {
+    expect(patternOf('/v1/confirm/a7f3?next=/', ['/'])).toBe('/v1/confirm/*')
+    expect(patternOf('/index.php?do=logout&lang=en&t=7', ['/index.php?lang=en'])).toBe('/index.php?do=logout')
+  })
+
+  const guess = (before: Partial<Surveyed>, options: Partial<AdapterOptions> = {}) =>
+    listGuesses({
+      command: { name: 'http', options, words: ['bin/app'] },
+      settings: {},
+      emptyFolders: [],
+      before: { survey: null, refused: 1, failed: 1, isMisdirected: false, said: '', ...before }
+    }).map(({ needs }) => valuesOf(needs))
+
+  it('follow the symptom of a failure', () => {
+    expect(guess({ said: 'the server did not listen within 15 s' })).toEqual([{ timeout: 19 }, { timeout: 60 }])
+    expect(guess({ said: 'EMFILE' })).toEqual([{ contractfiles: expect.any(Number) }])
+    expect(guess({ said: 'EMFILE', refused: 0, failed: 0 })).toEqual([])
+  })
+
+  it('change the port only for a sign that it is wrong, which an error of the application is not', () => {
+    const survey = { beside: [], ports: [2000, 3000], usedPort: 2000 }
+    expect(guess({ survey })).toEqual([])
+    expect(guess({ survey, isMisdirected: true })).toEqual([{ port: 3000 }])
+    expect(guess({ survey: { ...survey, likelyPorts: [3000] } })).toEqual([{ port: 3000 }])
+    expect(guess({ survey: { ...survey, likelyPorts: [2000] }, isMisdirected: true })).toEqual([])
+  })
+
+  it('expose no private file, whatever the program prints', () => {
+    const said = 'cannot open /etc/shadow, /root/.ssh, /proc/self, /etc/../home or /etc/absent-file'
+    expect(guess({ said })).toEqual([])
+  })
+})
+
+it('a check posts the hidden fields of the form for that path, unless the input has them', () => {
+  const fields = new HiddenFields()
+  const own = '<FORM method=POST><input type=hidden name=token value="a+&#x2F;&amp;"><input name=user value=x></form>'
+  const other = `<form action='/out' method="post"><input name="token" value="b" type="hidden"/></form>`
+  fields.take('/in?next=1', parseResponse(Buffer.from(`HTTP 200\ncontent-type: text/html\n\n${own}${other}`)))
+  const bodyOf = (input: string) => fields.addTo(parseRequest(Buffer.from(input))).body.toString()
+  const inputs = ['POST /in a=1', 'POST /out a=1', 'POST /in token=own', 'POST /in {}', 'POST /else a=1']
+  expect(inputs.map(bodyOf)).toEqual(['a=1&token=a%2B%2F%26', 'a=1&token=b', 'token=own', '{}', 'a=1'])
+})
