@@ -1,5 +1,5 @@
 import { execSync } from 'node:child_process'
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { callCli, callJson } from '../helpers/call-cli.js'
@@ -12,9 +12,11 @@ const sandboxLack = await findSandboxLack()
 const cluster = await Cluster.start({ contract: 'echo.sh', nodes: 2 })
 const { dir } = cluster.node(0)
 const mark = join(cluster.dir, 'mark')
+const built = join(cluster.dir, 'built')
 const project = await writeTree(join(cluster.dir, 'project'), {
   'contract.json': JSON.stringify({ binary: '/bin/sh', binargs: ['bin/run'] }),
   'bin/run': `touch '${mark}' 2>/dev/null\nexit 0\n`,
+  'bin/contract.json': JSON.stringify({ binary: '/bin/true', build: ['touch', built] }),
   'bin/added': '\0\x1b[2Jhidden\n'
 })
 const { hash } = await callJson<{ hash: string }>(['deploy', dir, project, '--dry-run', '--no-try'])
@@ -47,6 +49,29 @@ describe("a dry run of another party's program", { timeout: 120_000 }, () => {
     const tried = await dryRun({ sandbox: 'off' }, hash, '--unconfined')
     expect(tried).toMatchObject({ code: 0, stderr: expect.stringContaining('ran without a sandbox') })
     expect(existsSync(mark)).toBe(true)
+  })
+
+  it('approves nothing if `--dry-run` is forgotten', async () => {
+    expect(await callCli(['deploy', dir, hash, '--no-try'])).toMatchObject({ code: 2 })
+    expect((await callCli(['deploy', dir, '--list'])).stdout).not.toMatch(
+      new RegExp(`from ledger.*${hash.slice(0, 8)}`)
+    )
+  })
+
+  it("never builds or runs the fetched files as the operator's own", async () => {
+    await dryRun({}, hash, '--no-try')
+    const fetched = join(dir, 'hist/programs', hash, 'bin')
+    const link = join(cluster.dir, 'link')
+    symlinkSync(fetched, link)
+    const installed = await writeTree(join(dir, 'bin/inner'), {
+      'contract.json': readFileSync(join(fetched, 'contract.json'), 'utf8')
+    })
+    const refusal = { code: 1, stderr: expect.stringContaining("another party's code") }
+    for (const path of [fetched, link, join(fetched, 'run'), installed])
+      expect(await dryRun({}, path, '--no-try'), path).toMatchObject(refusal)
+    rmSync(installed, { recursive: true })
+    expect(await callCli(['check', fetched])).toMatchObject({ stderr: refusal.stderr })
+    expect(existsSync(built)).toBe(false)
   })
 
   it('names a command that shows the rest, as harmless text', async () => {

@@ -17,7 +17,9 @@ async function runDeploy(
   const named = options.list ? undefined : words.at(-1)
   if (!options.list && (named === undefined || (await isContractDir(named))))
     throw usageError('the program is missing: a file, folder or hash comes last; --list shows the deployed programs')
-  if (options.unconfined && !options.dryRun) throw usageError('--unconfined goes only with --dry-run')
+  // Whoever gives these means to look at the program, and must not approve it by an oversight.
+  if ((options.unconfined || options.try === false) && !options.dryRun)
+    throw usageError('--no-try and --unconfined go only with --dry-run: nothing is approved')
   const given = named === undefined ? words : words.slice(0, -1)
   const dirs = given.length > 0 ? given : [defaultDir(command)]
   for (const dir of dirs) await requireContractDir(dir)
@@ -29,6 +31,7 @@ const ABOUT = `
 <program> is a file, a folder, the hash of a program that a peer has, "previous" or "original". It replaces bin/ on every
 node once a quorum of validators has approved it. The state stays. To withdraw an approval, deploy the current program.
 If its first execution fails, the network goes back to the program before it.
+A folder's build runs outside the sandbox, also in a dry run. Name another party's program by its hash.
 --wait succeeds only once the program has been executed without a failure, and the validators have agreed on the result.
 
 Example:

@@ -25,7 +25,7 @@ export interface DryRunTarget {
 }
 
 const NOT_HERE =
-  'the program is not tried, because this node does not have its files: name its folder instead of its hash, or restart the node with this release, which fetches them'
+  'the program is not tried, because this node does not have its files: restart the node with this release, which fetches them'
 
 /** Finds a program's files. Those from a folder are stored below `workDir`, because a dry run adds none to the node. */
 async function locate(config: NodeConfig, { hash, store }: DryRunTarget, workDir: string) {

@@ -37,6 +37,7 @@ import {
 } from './advice.js'
 import { buildProject, EXAMPLES, MissingToolError } from './build.js'
 import { CONTRACT_JSON, type ContractJson, nameOfFile, readContractJson } from './contract-json.js'
+import { refuseFetched } from './fetched.js'
 import { type FirstState, listFirstState, writeFirstState } from './first-state.js'
 import { findFirstStateFaults, holdsStoreLibrary } from './first-state-faults.js'
 import { adviseOnOldPage, withPage } from './public-folder.js'
@@ -94,6 +95,7 @@ export interface PrepareOptions extends CommandOptions {
 /** Builds, lists and checks a program. Whatever would keep a node from taking it is refused here, with an error in words. */
 export async function prepareProgram(named: string, options: PrepareOptions): Promise<Program> {
   const path = resolve(named)
+  await refuseFetched(path)
   const isSingle = await isFile(path)
   if (isAdapter(options.adapter) && options.binary === undefined && (await statOrNull(path))?.isDirectory() !== true)
     return await prepareLone(named, options.adapter, options)
