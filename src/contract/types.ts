@@ -89,6 +89,8 @@ export interface Execution {
   /** The order in which to serve the users with input, as their places among the sorted keys. Without it, the keys decide. */
   order?: number[] | undefined
   stopped?: StoppedRequests[] | undefined
+  /** This ledger and the last one have no inputs, and the last one's execution was discarded. */
+  idleFailed?: true | undefined
   undone?: UndoneRequest[]
   /** Requests may exceed their budget, because the network has already kept this execution. */
   isUntimed?: boolean

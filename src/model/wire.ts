@@ -42,6 +42,7 @@ export const WIRE = {
   privateEvents: 8,
   patientGroups: 8,
   startByTime: 8,
+  idleFailures: 8,
   logicalClock: 8
 } as const
 

@@ -124,6 +124,22 @@ for (const library of LIBRARIES) {
       expect([await runAt(1699), await runAt(1700)]).toEqual([[], ['d 1100']])
     })
 
+    it('that fail ledgers without requests are run alone, and only then blamed', async () => {
+      const { contract, runAt } = start(library, await makeProject())
+      const afterFailure = async (): Promise<void> => {
+        contract.facts = { idleFailed: 1 }
+        expect(await runAt(1100)).toEqual([])
+        contract.facts = {}
+      }
+      await runAt(1000, schedule('ring/alone', 1100))
+      await afterFailure()
+      expect(await runAt(1100, ...[...'abc'].map((id) => schedule(`ring/${id}`, 1100)))).toEqual(['alone 1100'])
+      await afterFailure()
+      await afterFailure()
+      expect([await runAt(1100), await runAt(1100)]).toEqual([['b 1100'], ['c 1100']])
+      expect([await runAt(1699), await runAt(1700)]).toEqual([[], ['a 1100']])
+    })
+
     it('are refused with a bad name, time or interval, and in a read', async () => {
       const { contract } = start(library, await makeProject())
       const cases: [unknown, string][] = [

@@ -68,6 +68,24 @@ serve(({ text }, ledger) => {
   expect(readFileSync(join(dir, 'state/hp-jobs/root'), 'utf8')).toContain('failed/crash\t600\n')
 })
 
+it('a job that crashes the program on an idle network holds up no other job for good', async () => {
+  await cluster.node(0).start()
+  await waitUntil('the node', async () => (await callCli(['status', dir])).stdout.includes('the job bad has failed'))
+  const source = `import { serve } from './hp-contract.mjs'
+serve((_, ledger) => {
+  for (const name of ['bad', 'crash']) ledger.unschedule(name)
+  for (const name of ['crash/idle', 'note']) ledger.schedule(name, { at: 0 })
+}, { jobs: { crash: () => process.exit(3), note: (_, { state }) => state.set('idle', 'noted') } })`
+  writeFileSync(join(project, 'bin/contract.mjs'), source)
+  expect(await deploy()).toMatchObject({ code: 0 })
+  const client = await HotPocketClient.connect(cluster.node(0).userUrl)
+  await client.request('plan').finally(() => client.close())
+  const hasNoted = async () => (await callCli(['query', dir, '--keys', '--prefix', 'idle'])).stdout.includes('noted')
+  await waitUntil('the other job', hasNoted)
+  await waitUntil('the warning', async () => /job crash\/idle has failed/.test((await callCli(['status', dir])).stdout))
+  await cluster.node(0).stop()
+})
+
 it('`dev --once` fails if onLedger throws an error', async () => {
   writeContract("onLedger() { throw new Error('no bell') }")
   const { code, stderr } = await runCli(['dev', project, '--once', '--nodes', '1'], undefined, 'a\n')

@@ -28,6 +28,7 @@ export function encodeFdList(
     budget: budgeted?.budget,
     events,
     hotpocket: 0.1,
+    idleFailed: execution.idleFailed && 1,
     lcl: execution.lcl,
     marks: budgeted?.marks,
     mver: 1,

@@ -30,6 +30,7 @@ export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead:
   const facts = {
     events: takesEvents(execution, isRead) || undefined,
     undone: budgeted && !isRead ? (execution.undone ?? []) : undefined,
+    idleFailed: execution.idleFailed && 1,
     lcl,
     order: execution.order,
     privateEvents: takesPrivateEvents(execution, isRead) ? 1 : undefined,

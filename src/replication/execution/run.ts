@@ -17,6 +17,7 @@ import type {
   LedgerHeader,
   UserOutput
 } from '../../model/index.js'
+import { WIRE, wireOf } from '../../model/wire.js'
 import { orderOf, recordAnswers, stoppedIn, usersOf } from './ledger-requests.js'
 
 /** A ledger's outcome on this node. The next ledger says whether the network agrees. */
@@ -134,5 +135,16 @@ export function executionOf(ledger: Ledger, config: ConsensusConfig): Execution 
   const order = orderOf(ledger, config)
   const secret = ledgerSecretOf(ledger.header)
   const users = usersOf(ledger, config)
-  return { seq, lcl: ledger.hash, secret, timeMs, unl: config.unl, users, config, stopped, order }
+  const idleFailed = followsIdleFailure(ledger, config) || undefined
+  return { seq, lcl: ledger.hash, secret, timeMs, unl: config.unl, users, config, stopped, order, idleFailed }
+}
+
+/**
+ * A discarded execution leaves no trace in the state, so without this hint a scheduled job that crashes would fail every
+ * idle ledger. The previous ledger had no inputs either, or this one would be skipped. A ledger with a new config does
+ * not count, because the failure may have been that of another program.
+ */
+function followsIdleFailure({ header, config: newConfig }: Ledger, config: ConsensusConfig): boolean {
+  const isDiscarded = header.result.status === 'failed' || header.result.status === 'void'
+  return isDiscarded && !hasWork(header) && newConfig === null && wireOf(config) >= WIRE.idleFailures
 }

@@ -91,7 +91,9 @@ type marks struct {
 		User, Reason string
 		First, Last  int64
 	}
-	last []byte // Nil outside of the requests.
+	// 1 if this ledger and the last one have no inputs, and the last one's execution was discarded.
+	IdleFailed int
+	last       []byte // Nil outside of the requests.
 }
 
 const markRequest, markWait, markEnd = 1, 2, 3

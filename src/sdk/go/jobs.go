@@ -131,6 +131,15 @@ func (j *jobs) runDue(l *Ledger, senders []int) {
 		}
 		return
 	}
+	if l.Party.marks.IdleFailed == 1 {
+		// No mark says that the jobs were the cause, so none is blamed before it has been tried alone.
+		if most == 1 {
+			j.slowDown(most, number)
+		} else {
+			j.setPace(1, number)
+		}
+		return
+	}
 	if len(senders) > 0 {
 		l.Party.marks.jobs(senders[0], number)
 	}

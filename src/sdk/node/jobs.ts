@@ -8,7 +8,7 @@
  * Jobs that hang or crash the program fail the whole execution, which leaves no trace in the state. So the due jobs are
  * marked together, like one request (marks.ts). When the nodes have stopped that mark, the retry runs the users'
  * requests without any job. Later ledgers run 1, 2, 4 and so on, which spreads jobs that were only too many. A job that
- * is stopped alone has failed.
+ * is stopped alone has failed. A ledger without requests has no retry, so the node tells the next one that it has failed.
  *
  * Invariants: each `job/` key has exactly one `due/` key, and a `failed/` key only while its last try has failed. The
  * libraries for Python and Go write the same bytes.
@@ -107,6 +107,12 @@ export class Jobs {
     if (stoppedJobs !== undefined) {
       // Another number stems from before an execution that has dealt with the jobs since.
       if (stoppedJobs === number) this.#slowDown(most, number, onFailure)
+      return
+    }
+    if (marks.facts.idleFailed === 1) {
+      // No mark says that the jobs were the cause, so none is blamed before it has been tried alone.
+      if (most === 1) this.#slowDown(most, number, onFailure)
+      else this.#setPace(1, number)
       return
     }
     if (sender !== undefined) marks.jobs(sender, number)

@@ -18,6 +18,8 @@ export interface BudgetFacts {
   marks?: number
   /** The messages from `first` to `last` of these users must be refused. */
   stopped?: { user: string; first: number; last: number; reason: string }[]
+  /** Present if this ledger and the last one have no inputs, and the last one's execution was discarded. */
+  idleFailed?: 1
   /** Present if the node takes the frame `undo`: the notes of this execution's earlier runs, in base64. */
   undone?: { user: string; index: number; note: string }[]
 }

@@ -81,6 +81,13 @@ class _Jobs:
             if stopped == number:
                 self._slow_down(most, number, log)
             return
+        if marks.has_idle_failed:
+            # No mark says that the jobs were the cause, so none is blamed before it has been tried alone.
+            if most == 1:
+                self._slow_down(most, number, log)
+            else:
+                self._set_pace(1, number)
+            return
         if sender is not None:
             marks.jobs(sender, number)
 

@@ -17,6 +17,8 @@ class _Marks:
     def __init__(self, facts: dict) -> None:
         self._fd, self._stopped = facts.get("marks"), facts.get("stopped", ())
         self.budget_seconds: float = facts.get("budget", 0) / 1000
+        # True if this ledger and the last one have no inputs, and the last one's execution was discarded.
+        self.has_idle_failed: bool = facts.get("idleFailed") == 1
         self._jobs_ms: int = facts.get("budget", 0) // 4
         self._request: bytes | None = None
 
