@@ -2,12 +2,12 @@
  * The dry run with which `hp-p2p deploy` tests a new program on this machine before the validator approves it. It
  * catches a program that fails, or is not deterministic, on the network's current state.
  */
-import { randomBytes, randomUUID } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { restoreBackup } from '../backup/index.js'
 import { compareResults, describeComparison } from '../compare/compare.js'
-import { contractPaths, type NodeConfig } from '../config/index.js'
+import { contractPaths, type NodeConfig, newScratchPath } from '../config/index.js'
 import { ORIGINAL_PROGRAM } from '../consensus/approvals.js'
 import { ContractError } from '../contract/index.js'
 import type { FoundProgram } from '../governance/deploy/store.js'
@@ -113,11 +113,10 @@ function requireConfined(unconfined: string | null, { contract }: NodeConfig): v
 
 /** A busy node changes its snapshot faster than it can be copied. A backup is slower, but holds one state. */
 async function copyState(copy: DirectoryCopy, node: TriedNode, workDir: string): Promise<Hash> {
-  const { snapshot, hist } = contractPaths(node.config.dir)
+  const { snapshot } = contractPaths(node.config.dir)
   const root = await node.committedRoot()
   if (await copy.restore(join(snapshot, 'snapshot'), root)) return root
-  // A node that runs as a service may be unable to write anywhere else.
-  const path = join(hist, `dry-run-${randomUUID()}`)
+  const path = newScratchPath(node.config.dir, 'dry-run')
   const { dir, stateRoot } = await node
     .backUp(path)
     .then(() => restoreBackup(path, join(workDir, 'restored'), { signal: copy.signal }))

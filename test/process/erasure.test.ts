@@ -1,5 +1,5 @@
-import { randomBytes } from 'node:crypto'
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { randomBytes, randomUUID } from 'node:crypto'
+import { readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { expect, it } from 'vitest'
 import { adminRequest } from '../../src/admin/index.js'
@@ -78,6 +78,14 @@ it('what the program has deleted leaves all files, and reaches no backup and no 
   for (const place of ['hist/ledgers/', 'hist/state/replicas/', 'state/db.sqlite', 'state/kv.tree/'])
     expect(places).toContain(place)
   expect(await network.request(invited, 'delete')).toBe('nothing')
+  // Commands that were killed an hour ago have left these. Another one is still at work.
+  const anHourAgo = new Date(Date.now() - 3_600_000)
+  for (const name of [`replay-${randomUUID()}`, `dry-run-${randomUUID()}.0123456789ab.part`]) {
+    writeFileSync(join(founder.dir, 'hist', name), secret)
+    utimesSync(join(founder.dir, 'hist', name), anHourAgo, anHourAgo)
+  }
+  const inUse = join(founder.dir, 'hist', `replay-${randomUUID()}`)
+  writeFileSync(inUse, 'in use')
 
   // A node keeps 192 ledgers however old they are.
   const setPace = (ms: number) =>
@@ -92,6 +100,9 @@ it('what the program has deleted leaves all files, and reaches no backup and no 
     everyMs: 1000,
     describe: () => `${left()}`
   })
+
+  expect(readFileSync(inUse, 'utf8')).toBe('in use')
+  expect((await succeed('invite', founder.dir, '--observer')).stderr).toContain(`<line> --history ${HISTORY}`)
 
   const [backup, restored] = [join(network.dir, 'new.backup'), join(network.dir, 'restored')]
   await succeed('backup', founder.dir, backup)

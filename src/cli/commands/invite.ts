@@ -7,9 +7,9 @@
 import { randomBytes } from 'node:crypto'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { adminPost, adminRequest, type NodeStatus } from '../../admin/index.js'
-import { DAY_MS, durationMs } from '../../base/duration.js'
+import { DAY_MS, durationMs, isDuration } from '../../base/duration.js'
 import { formatCount } from '../../base/format.js'
-import { readRecoveries } from '../../config/index.js'
+import { loadConfig, readRecoveries } from '../../config/index.js'
 import { parseNetworkId } from '../../model/network-id.js'
 import { WIRE, wireOf } from '../../model/wire.js'
 import { ipOf, isLoopback, parseAddress } from '../../network/addresses/addresses.js'
@@ -83,6 +83,7 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
   // Operators of an older release must be able to read the line, as long as they can be in the network.
   const { agreed } = await adminRequest(dirs[0] as string, '/v1/config')
   const validators = (wireOf(agreed) >= WIRE.fullInvitations && parseNetworkId(fullNetworkId)?.named) || undefined
+  const { history } = await loadConfig(dirs[0] as string, { checkFiles: false })
   const seed = randomBytes(SEED_BYTES)
   const invitation = { networkId, inviter, addresses, seed, expiresMs, validators, isForObserver }
   await approveOn(dirs, invitation, isForObserver ? 'observer' : status.isClosed ? 'validator' : undefined)
@@ -108,7 +109,12 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
     )
   // The invitation names no recovery, because the new operator must accept each one knowingly.
   const flags = (await readRecoveries(dirs[0] as string)).map((hash) => ` --recovery ${hash}`).join('')
-  printNote(`On the new machine: hp-p2p join <new dir> <line>${flags}`)
+  const limit = isDuration(history) ? ` --history ${history}` : ''
+  printNote(`On the new machine: hp-p2p join <new dir> <line>${flags}${limit}`)
+  if (limit !== '')
+    printNote(
+      'The line does not carry your limit on the history. Without that option, the new node keeps what yours erases.'
+    )
   if (approvalsMissing > 0)
     printNote(
       `On ${formatCount(approvalsMissing, 'more validator')}, before or after the join: hp-p2p unl add <dir> <line> --wait`

@@ -2,13 +2,11 @@
  * Supplies the ledgers for `hp-p2p replay`. The agreed result of a ledger's execution is recorded in the next ledger,
  * so this file reads one ledger ahead, and yields each ledger together with its result.
  */
-import { randomUUID } from 'node:crypto'
 import { rm } from 'node:fs/promises'
-import { join } from 'node:path'
 import { ArchiveReader } from '../../backup/archive.js'
 import { FrameQueue, LedgerFrames, ledgerFrameBytes } from '../../backup/ledger-frames.js'
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
-import { contractPaths, readRecoveries } from '../../config/index.js'
+import { newScratchPath, readRecoveries } from '../../config/index.js'
 import type { AgreedResult, ConsensusConfig, Hash, Ledger, LedgerHeader, UserOutput } from '../../model/index.js'
 import { isSkipped } from '../../replication/execution/run.js'
 
@@ -43,8 +41,7 @@ export async function* readAgreed(
   source: LedgerSource,
   { dir, from, to, signal }: { dir: string; from: number; to: number; signal: AbortSignal }
 ): AsyncGenerator<AgreedLedger> {
-  // A node that runs as a service may be unable to write anywhere else.
-  const path = join(contractPaths(dir).hist, `replay-${randomUUID()}`)
+  const path = newScratchPath(dir, 'replay')
   const archive = await source
     .export(path, { from, to: to + 1 })
     .then(() => ArchiveReader.open(path, 'ledgers', signal))

@@ -27,14 +27,20 @@ type Keeper = Pick<PeerInfo, 'publicKey' | 'inUnl' | 'connected' | 'fullHistory'
  * Warns if fewer than two nodes keep the full history. It reports nothing if that is unknown, because an absent
  * validator or a peer of an older release may keep it.
  *
- * @param isLimitMeant this operator has chosen a time. If no node keeps more, the network is meant to forget.
+ * @param isLimitMeant this operator has chosen a time. The network is then meant to forget, and the warning is
+ * about the nodes that do not.
  */
 export function examineHistory(isOwnFull: boolean, peers: Keeper[], isLimitMeant = false): DoctorCheck[] {
   const others = peers.filter(({ connected, inUnl }) => connected || inUnl)
-  if (others.length === 0 || others.some(({ fullHistory }) => fullHistory === null)) return []
   const keepers = others.filter(({ fullHistory }) => fullHistory).map(({ publicKey }) => abbreviate(publicKey))
+  if (isLimitMeant) {
+    const found = `this node erases old data, but the full history stays on ${keepers.join(', ')}`
+    const advice = 'deleted data is gone only if every operator sets `history` in hp.cfg to a time'
+    return keepers.length === 0 ? [] : [check('history', 'warning', found, advice)]
+  }
+  if (others.length === 0 || others.some(({ fullHistory }) => fullHistory === null)) return []
   if (isOwnFull) keepers.push('this node')
-  if (keepers.length > 1 || (keepers.length === 0 && isLimitMeant)) return []
+  if (keepers.length > 1) return []
   const [only] = keepers
   const found = `of the connected nodes, ${only === undefined ? 'none' : `only ${only}`} keeps the full history`
   const advice =

@@ -15,7 +15,7 @@
 import type { Logger } from 'pino'
 import { durationMs } from '../../base/duration.js'
 import type { SetAside } from '../../base/set-aside.js'
-import { contractPaths, type NodeConfig } from '../../config/index.js'
+import { contractPaths, type NodeConfig, removeAbandonedScratch } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import { expireLogs } from '../../logs/index.js'
 import type { StateStore } from '../../state/index.js'
@@ -82,6 +82,7 @@ export class Eraser implements LedgerListener {
       'the journal of votes': () => journal.eraseSoon(),
       'the replicas for reads': () => reads.removeStaleReplicas(),
       'the journal of the state': () => state.eraseEarlierStates(),
+      'what killed commands have left': () => removeAbandonedScratch(config.dir),
       'the checkpoints': () => checkpoints.removePruned(),
       'the files of the ledger store': () => ledgers.erasePruned(signal)
     }

@@ -91,6 +91,13 @@ describe('the warning about the history', () => {
     expect(examineHistory(false, [peer(false)], true)).toEqual([])
   })
 
+  it('names the nodes that keep what this one erases, however many they are', () => {
+    for (const peers of [[peer(true)], [peer(true), peer(true), peer(null)]])
+      expect(examineHistory(false, peers, true)).toMatchObject([
+        { found: expect.stringMatching(/erases.*stays on abab/) }
+      ])
+  })
+
   it('counts no node that lacks old ledgers or will delete them', () => {
     expect(keepsFullHistory({ history: 'full' }, { first: () => 1 })).toBe(true)
     expect(keepsFullHistory({ history: 'full' }, { first: () => 2 })).toBe(false)
