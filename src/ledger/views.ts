@@ -33,12 +33,16 @@ export interface ContentView {
   encoding: 'text' | 'hex'
   /** The first bytes. */
   preview: string
+  /** Present if the preview leaves out the end. */
+  isCut?: true
 }
 
 export interface InputView extends ContentView {
   id: Hash
   /** Present for a batch of signed requests. The content is then its first request. The expiry is in ISO 8601. */
   batch?: { requests: number; expiry: string }
+  /** The requests after the first, if the input has several. */
+  later?: { listed: ContentView[]; notListed: number }
 }
 
 /** `ledger show`; plain JSON of bounded size, whatever the ledger holds. */
@@ -57,6 +61,8 @@ export interface LedgerView extends Omit<LedgerSummary, 'certificate'> {
     users: number
     bytes: number
     firstOutputs: (ContentView & { user: PublicKey })[]
+    /** Present if firstOutputs leaves out some. */
+    hasMore?: true
     /** The next ledger agreed on the state of the execution, and not on its outputs. */
     areDropped?: true
   } | null
@@ -64,6 +70,8 @@ export interface LedgerView extends Omit<LedgerSummary, 'certificate'> {
 
 const USERS_LISTED = 100
 const INPUTS_LISTED = 10
+/** For each user, over all inputs. */
+const LATER_REQUESTS_LISTED = 100
 const OUTPUTS_LISTED = 100
 /** Text is shown at a length that holds a usual request or answer. Nobody reads that much hex. */
 const PREVIEW_BYTES = { text: 1024, hex: 64 }
@@ -148,19 +156,23 @@ function listUsers({ users, inputs }: Ledger, unwrap: Unwrap): LedgerView['userL
     key,
     inputs: own.length,
     inputBytes: sumBytes(own),
-    firstInputs: own.slice(0, INPUTS_LISTED).map((input) => viewInput(input, unwrap))
+    firstInputs: viewInputs(own.slice(0, INPUTS_LISTED), unwrap)
   }))
 }
 
-function viewInput(input: LedgerInput, unwrap: Unwrap): InputView {
-  if (input.kind !== 'batch') {
-    const whole = inputMessageOf(input)
-    const [only = whole, second] = unwrap(whole)
-    return { id: input.id, ...viewContent(second === undefined ? only : whole) }
-  }
-  const { id, content, batch } = input
-  const first = decodeRequestBatch(content).messages[0] as Uint8Array
-  return { id, ...viewContent(first), batch: { requests: batch.requests, expiry: isoTime(batch.expiryMs) } }
+function viewInputs(inputs: LedgerInput[], unwrap: Unwrap): InputView[] {
+  let room = LATER_REQUESTS_LISTED
+  return inputs.map((input) => {
+    const requests = input.kind === 'batch' ? decodeRequestBatch(input.content).messages : unwrap(inputMessageOf(input))
+    const view: InputView = { id: input.id, ...viewContent(requests[0] ?? inputMessageOf(input)) }
+    if (input.kind === 'batch') view.batch = { requests: input.batch.requests, expiry: isoTime(input.batch.expiryMs) }
+    if (requests.length > 1) {
+      const listed = requests.slice(1, 1 + room).map(viewContent)
+      room -= listed.length
+      view.later = { listed, notListed: requests.length - 1 - listed.length }
+    }
+    return view
+  })
 }
 
 async function viewOutputs(store: LedgerStore, seq: number, unwrap: Unwrap): Promise<LedgerView['outputs']> {
@@ -172,17 +184,18 @@ async function viewOutputs(store: LedgerStore, seq: number, unwrap: Unwrap): Pro
   const outputs = isNone ? [] : kept && usersOutputsOf(kept)
   if (outputs === null) return null
   const config = store.getGenesis()?.config ?? {}
-  const firstOutputs = outputs
-    .slice(0, OUTPUTS_LISTED)
-    .flatMap(({ user, content }) =>
-      splitOutput(content, config)
-        .slice(0, INPUTS_LISTED)
-        .flatMap((output) => (output.length === 0 ? [output] : unwrap(output)))
-        .slice(0, INPUTS_LISTED)
-        .map((message) => ({ user, ...viewContent(message) }))
-    )
-    .slice(0, OUTPUTS_LISTED)
-  return { users: outputs.length, bytes: sumBytes(outputs), firstOutputs }
+  let hasMore = false
+  const firstOf = <Item>(items: readonly Item[], count: number): Item[] => {
+    hasMore ||= items.length > count
+    return items.slice(0, count)
+  }
+  const listed = firstOf(outputs, OUTPUTS_LISTED).flatMap(({ user, content }) => {
+    const parts = firstOf(splitOutput(content, config), INPUTS_LISTED)
+    const messages = parts.flatMap((output) => (output.length === 0 ? [output] : unwrap(output)))
+    return firstOf(messages, INPUTS_LISTED).map((message) => ({ user, ...viewContent(message) }))
+  })
+  const firstOutputs = firstOf(listed, OUTPUTS_LISTED)
+  return { users: outputs.length, bytes: sumBytes(outputs), firstOutputs, ...(hasMore ? { hasMore: true } : {}) }
 }
 
 function sumBytes(contents: readonly { content: Uint8Array }[]): number {
@@ -196,6 +209,7 @@ function viewContent(content: Uint8Array): ContentView {
   const text = new TextDecoder('utf-8', { ignoreBOM: true })
     .decode(head, { stream: content.length > PREVIEW_BYTES.text })
     .replace(/[\r\n\t]+$/, '')
-  if (!NO_TEXT.test(text)) return { bytes: content.length, encoding: 'text', preview: text }
-  return { bytes: content.length, encoding: 'hex', preview: head.toString('hex', 0, PREVIEW_BYTES.hex) }
+  const encoding = NO_TEXT.test(text) ? 'hex' : 'text'
+  const preview = encoding === 'text' ? text : head.toString('hex', 0, PREVIEW_BYTES.hex)
+  return { bytes: content.length, encoding, preview, ...(content.length > PREVIEW_BYTES[encoding] && { isCut: true }) }
 }

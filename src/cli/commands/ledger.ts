@@ -123,21 +123,36 @@ function formatIso(time: string): string {
 }
 
 function formatContent(content: ContentView): string {
-  const cut = content.bytes > Buffer.byteLength(content.preview) / (content.encoding === 'hex' ? 2 : 1) + 2 ? '…' : ''
+  // A node of release 0.4 does not say whether it has cut the content.
+  const isShorter = content.bytes > Buffer.byteLength(content.preview) / (content.encoding === 'hex' ? 2 : 1) + 2
+  const cut = content.isCut || isShorter ? '…' : ''
   const shown = content.encoding === 'hex' ? `0x${content.preview}` : JSON.stringify(content.preview)
   return `${content.bytes} bytes  ${shown}${cut}`
 }
 
-function formatBatch({ batch }: LedgerView['userList'][number]['firstInputs'][number]): string {
+type InputView = LedgerView['userList'][number]['firstInputs'][number]
+
+function formatBatch({ batch }: InputView): string {
   if (batch === undefined) return ''
   const place = batch.requests === 1 ? 'a signed request' : `the first of ${batch.requests} signed requests`
   return `  ${place}, valid until ${formatIso(batch.expiry)}`
 }
 
+const formatRest = (count: number, what: string): string[] =>
+  count > 0 ? [`and ${formatCount(count, `more ${what}`)}, not shown`] : []
+
+function formatInput(input: InputView): string[] {
+  const { listed = [], notListed = 0 } = input.later ?? {}
+  const later = [...listed.map(formatContent), ...formatRest(notListed, 'request')]
+  return [formatContent(input) + formatBatch(input), ...later.map((line) => `  ${line}`)]
+}
+
 function formatUsers(ledger: LedgerView): string[] {
   const lines = ledger.userList.flatMap((user) => [
     `${user.key}  ${formatCount(user.inputs, 'input')}, ${user.inputBytes} bytes`,
-    ...user.firstInputs.map((input) => `  ${formatContent(input)}${formatBatch(input)}`)
+    ...[...user.firstInputs.flatMap(formatInput), ...formatRest(user.inputs - user.firstInputs.length, 'input')].map(
+      (line) => `  ${line}`
+    )
   ])
   return ledger.usersNotListed === 0 ? lines : [...lines, `and ${ledger.usersNotListed} more`]
 }
@@ -145,7 +160,8 @@ function formatUsers(ledger: LedgerView): string[] {
 function formatOutputs(outputs: LedgerView['outputs']): string[] {
   if (outputs === null) return ['not stored']
   if (outputs.areDropped) return ['dropped: the inputs took effect, but the nodes did not agree on the outputs']
-  return outputs.firstOutputs.map((output) => `${output.user}  ${formatContent(output)}`)
+  const lines = outputs.firstOutputs.map((output) => `${output.user}  ${formatContent(output)}`)
+  return outputs.hasMore ? [...lines, 'and more, not shown'] : lines
 }
 
 function formatLedger(ledger: LedgerView): string {

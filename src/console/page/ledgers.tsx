@@ -70,6 +70,11 @@ function LedgerContent({ name, isSettled, nameOf }: { name: string; isSettled: b
   if (ledger instanceof Error) return <Notice tone="bad" text={ledger.message} />
   const { hash, time, certificate, result, userList, outputs } = ledger
   const inputs = userList.flatMap(({ key, firstInputs }) => firstInputs.map((input) => ({ ...input, user: key })))
+  const requests = inputs.flatMap((input) => [
+    input,
+    ...(input.later?.listed ?? []).map((each) => ({ ...each, user: input.user }))
+  ])
+  const notListed = inputs.reduce((sum, { later }) => sum + (later?.notListed ?? 0), 0)
   return (
     <>
       <Facts
@@ -78,10 +83,12 @@ function LedgerContent({ name, isSettled, nameOf }: { name: string; isSettled: b
           'Agreed time': time,
           'Signed by': certificate?.signers.map(nameOf).join(', '),
           'Hash of the state before': result.stateRoot,
-          Inputs: inputs.length < ledger.inputs ? `${ledger.inputs}, of which ${inputs.length} are shown` : null
+          Inputs: inputs.length < ledger.inputs ? `${ledger.inputs}, of which ${inputs.length} are shown` : null,
+          'Requests not shown': notListed > 0 ? String(notListed) : null,
+          Outputs: outputs?.hasMore ? 'only the first are shown' : null
         }}
       />
-      <Messages title="Input" rows={inputs} empty="No inputs." />
+      <Messages title="Input" rows={requests} empty="No inputs." />
       <Messages title="Output" rows={outputs?.firstOutputs ?? []} empty={explainNoOutputs(outputs)} />
     </>
   )

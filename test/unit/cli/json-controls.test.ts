@@ -26,13 +26,19 @@ beforeAll(async () => {
   await mkdir(join(dir, 'log'), { recursive: true })
   await writeFile(join(dir, 'log', 'contract.stdout.log'), `${FOREIGN}\n`)
   const input = { id: HASH, bytes: 6, encoding: 'text' as const, preview: FOREIGN }
+  const later = {
+    listed: [{ bytes: 7, encoding: 'text' as const, preview: 'pay 1', isCut: true as const }],
+    notListed: 2
+  }
+  const userList = [{ key: KEY, inputs: 4, inputBytes: 6, firstInputs: [{ ...input, later }] }]
+  const outputs = { users: 1, bytes: 6, firstOutputs: [{ ...input, user: KEY }], hasMore: true as const }
   const source = createFakeSource({
     status: () => ({ ...STATUS, contractId: FOREIGN }),
     peers: () => {
       onPeers()
       return [{ ...ABSENT_PEER, agent: FOREIGN }]
     },
-    ledger: async () => ({ ...viewOf(1), userList: [{ key: KEY, inputs: 1, inputBytes: 6, firstInputs: [input] }] })
+    ledger: async () => ({ ...viewOf(1), userList, outputs })
   })
   server = await createAdminServer({ dir, source, log: pino({ level: 'silent' }) })
 })
@@ -63,6 +69,13 @@ it.each([
   ["a founder's contract id", ['status'], []]
 ])('--json shows %s without control characters', async (_what, command, args) => {
   expectHarmless((await callCli([...command, dir, ...args, '--json'])).stdout)
+})
+
+it('ledger show marks all that it leaves out', async () => {
+  const { stdout } = await callCli(['ledger', 'show', dir, '1'])
+  expect(stdout).toMatch(
+    /"pay 1"…\s+and 2 more requests, not shown\s+and 3 more inputs, not shown.*and more, not shown/s
+  )
 })
 
 it('peers --watch --json prints its lines without control characters', async () => {

@@ -68,6 +68,16 @@ it('a view of a ledger shows a batch by its first request', async () => {
   expect((await view(store, 1))?.userList[0]?.firstInputs).toMatchObject([{ id: first.id, preview: 'pay 1', batch }])
 })
 
+it('a view of a ledger lists the later requests of a batch, and says what it leaves out', async () => {
+  const { store, sign, append } = await open()
+  const many = Array.from({ length: 103 }, (_, index) => `pay ${index}`)
+  await append([sign({ nonce: 6, messages: many }), sign({ nonce: 7, messages: [`${'x'.repeat(1024)}00`, 'last'] })])
+  const [first, second] = (await view(store, 2))?.userList[0]?.firstInputs ?? []
+  expect(first?.later?.listed.map(({ preview }) => preview)).toEqual(many.slice(1, 101))
+  expect([first?.later?.notListed, first?.isCut]).toEqual([2, undefined])
+  expect(second).toMatchObject({ isCut: true, later: { listed: [], notListed: 1 } })
+})
+
 describe('verification', () => {
   it('passes what a user has signed', async () => {
     const { store, sign, append } = await open()
