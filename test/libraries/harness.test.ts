@@ -41,6 +41,13 @@ describe('the test harness for Node.js', () => {
     expect([alice.messages, bob.messages, network.events, process.cwd()]).toEqual([[], ['hello'], [], cwd])
   })
 
+  it('lets a test act as a key that it has chosen before the start', async () => {
+    const admin = 'ad'.repeat(32)
+    const source = `import { serve } from './hp-contract.mjs'\nserve(({ user }, { state }) => user === state.get('admin'))`
+    const network = await startNetwork(write('bin/admin.mjs', source), { state: { admin } })
+    expect([await network.user(admin).request(''), await network.user('admin').request('')]).toEqual([true, false])
+  })
+
   it('moves the clock only when told', async () => {
     const network = await startNetwork(CONTRACT, { time: 1000 })
     await network.user('alice').request(['alarm', 60])

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 from collections.abc import Callable
 from pathlib import Path
 
@@ -101,8 +102,11 @@ class Network:
         self.advance()
 
     def user(self, name: str) -> User:
-        """Returns the user with this name, whom `ledger.send` can reach from now on. A name always gives the same key."""
-        key = _hash_of(f"user {name}")
+        """Returns the user with this name, whom `ledger.send` can reach from now on. A name always gives the same key.
+
+        A public key stands for itself, so a test can act as a user whom the program or its first state names.
+        """
+        key = name if re.fullmatch("[0-9a-f]{64}", str(name)) else _hash_of(f"user {name}")
         return self._users.setdefault(key, User(self, key))
 
     def advance(self, seconds: int = 0) -> None:

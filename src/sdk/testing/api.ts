@@ -27,7 +27,10 @@ export interface TestNetwork {
   readonly validators: TestValidator[]
   /** The index of the validator whose contract is running. With it, a mock can answer each validator differently. */
   readonly running: number
-  /** Returns the user with this name, whom `ledger.send` can reach from now on. A name always gives the same key. */
+  /**
+   * Returns the user with this name, whom `ledger.send` can reach from now on. A name always gives the same key. A public
+   * key stands for itself, so a test can act as a user whom the program or its first state names.
+   */
   user(name: string): TestUser
   /** Moves the clock forward, and runs a ledger without requests. Rejects if a job fails, or if `onLedger` throws anything but a `Refusal`. */
   advance(seconds?: number): Promise<void>

@@ -92,7 +92,7 @@ export class SimulatedNetwork implements TestNetwork {
   }
 
   user(name: string): TestUser {
-    const key = hashOf(`user ${name}`)
+    const key = /^[0-9a-f]{64}$/.test(name) ? name : hashOf(`user ${name}`)
     const user: TestUser = this.#users.get(key) ?? {
       key,
       messages: [],
