@@ -11,22 +11,52 @@ export interface Usage {
   rssBytes: number
 }
 
-/** A process that has just ended counts nothing: its time passes to its parent. */
-function ticksOf(pid: number): number {
+/** CPU ticks of a process itself, and of the children that it has waited for. */
+interface Ticks {
+  own: number
+  children: number
+}
+
+/** A process that has just ended counts nothing. */
+function ticksOf(pid: number): Ticks {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
     // utime, stime, cutime and cstime; the name before them may hold spaces, and ends with the last bracket.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-    return fields.slice(11, 15).reduce((sum, field) => sum + Number(field), 0)
+    return { own: Number(fields[11]) + Number(fields[12]), children: Number(fields[13]) + Number(fields[14]) }
   } catch {
-    return 0
+    return { own: 0, children: 0 }
+  }
+}
+
+/** The time of contracts gathers in their launchers, which are among the node's descendants. */
+const ticksOfTree = (pid: number): [number, Ticks][] =>
+  listDescendants(pid, Number.POSITIVE_INFINITY).map((member) => [member, ticksOf(member)])
+
+/**
+ * Starts counting the CPU time of some processes and their descendants. The returned function tells it, in ms.
+ *
+ * A process that ends passes its whole time to a parent that waits for it, but takes it along if its sandbox is killed.
+ * A plain difference of two totals would then lose time from before the start, and could be negative.
+ */
+export function startCpuClock(pids: readonly number[]): () => number {
+  const before = new Map(pids.flatMap(ticksOfTree))
+  return () => {
+    const after = new Map(pids.flatMap(ticksOfTree))
+    let own = 0
+    let children = 0
+    for (const [pid, ticks] of after) {
+      own += Math.max(0, ticks.own - (before.get(pid)?.own ?? 0))
+      children += ticks.children - (before.get(pid)?.children ?? 0)
+    }
+    for (const [pid, ticks] of before) if (!after.has(pid)) children -= ticks.own + ticks.children
+    return (1000 * (own + Math.max(0, children))) / TICKS_PER_SECOND
   }
 }
 
 /** Reads the resource usage of a process from /proc. */
 export function usageOf(pid: number): Usage {
-  // The time of contracts gathers in the launcher, which lives as long as the node.
-  const ticks = listDescendants(pid, Number.POSITIVE_INFINITY).reduce((sum, member) => sum + ticksOf(member), 0)
+  const ticks = ticksOfTree(pid).reduce((sum, [, { own, children }]) => sum + own + children, 0)
   const rssKib = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? '0'
   return { cpuS: ticks / TICKS_PER_SECOND, rssBytes: Number(rssKib) * 1024 }
 }

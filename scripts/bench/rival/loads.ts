@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { type Latency, latencyOf } from '../measures.js'
-import { measureLoad, usageOf } from '../processes.js'
+import { measureLoad, startCpuClock, usageOf } from '../processes.js'
 import type { Cluster, User } from './cluster.js'
 
 export const CROWD = 50
@@ -31,11 +31,6 @@ export class Loads {
   async #wait(ms: number): Promise<void> {
     await delay(ms)
     this.#signal.throwIfAborted()
-  }
-
-  /** Includes the nodes' launchers and contracts. */
-  #cpuMs(): number {
-    return this.#cluster.pids().reduce((sum, pid) => sum + 1000 * usageOf(pid).cpuS, 0)
   }
 
   /** Starts all nodes. @returns the seconds until each has answered a user of its own */
@@ -86,7 +81,7 @@ export class Loads {
     pauseMs = 0
   ): Promise<Latency & { count: number; meanMs: number; cpuMs: number }> {
     const times: number[] = []
-    const cpuBeforeMs = this.#cpuMs()
+    const readCpuMs = startCpuClock(this.#cluster.pids())
     const endMs = performance.now() + ms
     do {
       if (pauseMs > 0) await this.#wait(pauseMs)
@@ -95,7 +90,7 @@ export class Loads {
       times.push(performance.now() - sentMs)
     } while (performance.now() < endMs)
     const meanMs = times.reduce((sum, time) => sum + time) / times.length
-    return { ...latencyOf(times), count: times.length, meanMs, cpuMs: (this.#cpuMs() - cpuBeforeMs) / times.length }
+    return { ...latencyOf(times), count: times.length, meanMs, cpuMs: readCpuMs() / times.length }
   }
 
   /**
@@ -136,7 +131,7 @@ export class Loads {
     window = this.#cluster.window
   ): Promise<{ count: number; seconds: number; cpuMs: number }> {
     const startMs = performance.now()
-    const cpuBeforeMs = this.#cpuMs()
+    const readCpuMs = startCpuClock(this.#cluster.pids())
     let count = 0
     const keepBusy = (user: User): Promise<void> =>
       new Promise((resolve) => {
@@ -154,7 +149,7 @@ export class Loads {
         send(window)
       })
     await Promise.all(users.map(keepBusy))
-    return { count, seconds: (performance.now() - startMs) / 1000, cpuMs: this.#cpuMs() - cpuBeforeMs }
+    return { count, seconds: (performance.now() - startMs) / 1000, cpuMs: readCpuMs() }
   }
 
   /** Sends at a fixed rate. A latency counts from when its input was due, so that a late sender hides no stall. */
