@@ -10,6 +10,8 @@ import { NODES } from './tour.js'
 const PORTS_PER_NODE = 10
 const WAIT_MS = 180_000
 const DIFFERED = /is not the agreed one|is void|are dropped/
+const RESTORED = /^the state is not the agreed one: restoring it/
+const STARTED = /^the node runs as /
 const COPIED = /^the state was copied from peers/
 
 /** How often, over all nodes, a result was not agreed and a state was copied. */
@@ -124,7 +126,9 @@ export class GalleryNetwork implements Site {
   countUnrest(): Unrest {
     const messages = this.nodes.flatMap((node) => node.log()).map(({ msg }) => String(msg))
     const count = (words: RegExp) => messages.filter((message) => words.test(message)).length
-    return { differences: count(DIFFERED), copies: count(COPIED) }
+    // A node that was killed in an execution undoes it at its next start, which is no difference between results.
+    const undone = Math.min(count(RESTORED), Math.max(0, count(STARTED) - this.nodes.length))
+    return { differences: count(DIFFERED) - undone, copies: count(COPIED) }
   }
 
   async hasOneState(): Promise<boolean> {
