@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import ts from 'typescript'
 import { arrange, blocks, fenced, type Groups, table } from './markdown.js'
@@ -46,6 +47,32 @@ const commentOf = (node: ts.Node): string =>
   node.getSourceFile().text.slice(node.getStart(undefined, true), node.getStart())
 
 const docOf = (...nodes: ts.Node[]): string => blocks(...nodes.map((node) => proseOf(commentOf(node))))
+
+/**
+ * Returns the doc comments of the properties of an interface or object in `src`, in their order. A property without a
+ * comment is left out.
+ */
+export function readPropertyDocs(source: string, owner: string): Map<string, string> {
+  const text = readFileSync(new URL(`../../src/${source}`, import.meta.url), 'utf8')
+  const docs = new Map<string, string>()
+  const visit = (node: ts.Node, isInside: boolean): void => {
+    if (isInside && (ts.isPropertySignature(node) || ts.isPropertyAssignment(node))) {
+      if (docOf(node) !== '') docs.set(node.name.getText(), docOf(node))
+      return
+    }
+    const isOwner = (ts.isInterfaceDeclaration(node) || ts.isVariableDeclaration(node)) && node.name.getText() === owner
+    node.forEachChild((child) => visit(child, isInside || isOwner))
+  }
+  visit(ts.createSourceFile(source, text, ts.ScriptTarget.Latest, true), false)
+  return docs
+}
+
+/** Throws for a name without a description, so that a new key cannot be forgotten. */
+export function requireDoc(docs: ReadonlyMap<string, string>, name: string): string {
+  const doc = docs.get(name)
+  if (doc === undefined) throw new Error(`${name} needs a doc comment for the reference`)
+  return doc
+}
 
 /** The compiler spreads each object type over several lines, which only long ones need. */
 function codeOf(...nodes: ts.Node[]): string {

@@ -26,3 +26,15 @@ export function arrange(entries: ReadonlyMap<string, string>, groups: Groups): s
   )
   return `${blocks(...sections)}\n`
 }
+
+const MIB = 2 ** 20
+
+/** Shows a setting's default. A setting without one is required. */
+export function showDefault(value: unknown): string {
+  if (value === undefined) return 'required'
+  if (value === null) return 'off'
+  if (typeof value === 'number' && value >= MIB) {
+    return `\`${value}\` (${value >= 1024 * MIB ? `${value / 1024 / MIB} GiB` : `${value / MIB} MiB`})`
+  }
+  return `\`${typeof value === 'object' ? JSON.stringify(value) : String(value)}\``
+}

@@ -13,28 +13,42 @@ export type AdapterName = (typeof ADAPTER_NAMES)[number]
 /** Where the adapter lies in a program. */
 export const ADAPTER_FILE = 'bin/hp-adapter.mjs'
 
+/** The comments become docs/reference/contract-json.md. */
 export interface AdapterOptions {
-  /** The seconds that one request may take. */
+  /**
+   * The seconds that one request may take. A server gets three times as long to start. One and a half times as much,
+   * plus 0.5 s, must be below the network's `exectimeout`, so by default 19 is the most.
+   */
   timeout: number
-  /** The most requests in one ledger. */
+  /**
+   * The most requests in one ledger. The last quarter is kept for users who have had no request in it. Nodes keep their
+   * proposals within the other three quarters, so further requests wait. One that still does not fit gets `not run`
+   * (status 503 from `http`, a `contract_error` from `stdio`), and can be sent again.
+   */
   requests: number
-  /** stdio: standard error is part of answers and refusals. */
+  /** Adds the first 4 KiB of standard error to the answer or the error. That text must be the same on all nodes. */
   stderr: boolean
-  /** http: the read server restarts whenever the state changes, even if only SQLite databases have changed, and after each read that writes. */
+  /**
+   * Restarts the servers for reads whenever the state changes, even if only SQLite databases have changed, and after
+   * each read that writes.
+   */
   restart: boolean
   /** The milliseconds to wait for a program that saves by a timer. Without it, the adapter guesses. */
   linger?: number
-  /** http: the server is shut down gracefully after each ledger that had requests. */
+  /** With `true`, the server is shut down gracefully after each ledger that had requests. */
   shutdown?: boolean
-  /** With false, the program sees each machine's own clock and random bytes. */
+  /** With `false`, the program sees each machine's own clock and random bytes, in place of the agreed ones. */
   world?: boolean
-  /** http: the server's port for requests, if it opens several. */
+  /**
+   * The port at which the server takes requests, if it opens several. `PORT` then has this value. Without it, the
+   * adapter takes the port in `PORT`, else one that the command names, else the lowest.
+   */
   port?: number
-  /** http: the paths at which the safe methods go through a ledger too. */
+  /** The paths at which GET and the other safe methods go through a ledger too, as in `["/logout", "/confirm/*"]`. */
   writes?: string[]
-  /** http: with false, the commands do not compile a Python server's modules. The adapter does not read it. */
+  /** With `false`, the commands do not compile a Python server's modules, so the server does that at each start. */
   bytecode?: boolean
-  /** http: the files and folders that are not replicated. */
+  /** The files and folders that are not replicated, as in `["bin/log/", "state/server.pid"]`. */
   local?: string[]
   /** The key `data` of contract.json. */
   data?: string[]
@@ -53,7 +67,7 @@ export const budgetMsOf = (timeout: number): number => 1500 * timeout + 500
  */
 export const openRequestsOf = (requests: number): number => requests - Math.floor(requests / 4)
 
-const RANGES = new Map([
+export const OPTION_RANGES = new Map([
   ['timeout', [1, 3600]],
   ['requests', [1, 65_536]],
   ['linger', [0, 20_000]],
@@ -61,9 +75,9 @@ const RANGES = new Map([
 ])
 const SWITCHES = ['stderr', 'restart', 'shutdown', 'world', 'bytecode']
 /** The keys of `adapteroptions` in contract.json. */
-export const OPTION_NAMES = [...RANGES.keys(), ...SWITCHES, 'writes', 'local']
+export const OPTION_NAMES = [...OPTION_RANGES.keys(), ...SWITCHES, 'writes', 'local']
 /** The options that only one adapter reads. */
-const READ_ONLY_BY: Partial<Record<string, AdapterName>> = {
+export const READ_ONLY_BY: Partial<Record<string, AdapterName>> = {
   stderr: 'stdio',
   restart: 'http',
   shutdown: 'http',
@@ -95,7 +109,7 @@ export function checkOption(key: string, value: unknown): string | null {
       ? null
       : `local must list up to ${LOCAL_PATHS_MAX} files or folders without patterns, such as ["state/server.pid", "bin/log/"]`
   }
-  const [lowest, highest = 0] = RANGES.get(key) ?? []
+  const [lowest, highest = 0] = OPTION_RANGES.get(key) ?? []
   if (lowest === undefined) return `it takes only ${OPTION_NAMES.join(', ')}`
   const isRight = typeof value === 'number' && Number.isInteger(value) && value >= lowest && value <= highest
   return isRight ? null : `${key} must be a whole number from ${lowest} to ${highest}`

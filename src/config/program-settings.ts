@@ -31,18 +31,24 @@ export const NEED_KEYS = Object.keys(NEEDS) as (keyof typeof NEEDS)[]
 /** Every key that becomes a setting. A key that is no need says how the program is run, and nobody has to grant it. */
 export const SETTING_KEYS: ReadonlyMap<string, KeySpec<unknown>> = new Map<string, KeySpec<unknown>>([
   ...NEED_KEYS.map((key) => [key, contractKeys[key]] as const),
-  ['resident', switchKey({ fallback: false, doc: 'The program stays alive from ledger to ledger.' })],
+  ['resident', switchKey({ fallback: false, doc: 'With `true`, the program keeps running between ledgers.' })],
   [
     'frames',
     // It has no default, so that `false` is a setting too.
     {
-      ...switchKey({ fallback: false, doc: 'The program reads frames, as a contract library does.' }),
+      ...switchKey({
+        fallback: false,
+        doc: '`true` if the program uses a contract library, and `false` if it has none or uses it in raw mode. Without the key, a node tries it out.'
+      }),
       fallback: undefined
     }
   ],
   [
     'onetimeusers',
-    switchKey({ fallback: false, doc: 'Serve unsigned HTTP requests also where inputs must be signed.' })
+    switchKey({
+      fallback: false,
+      doc: 'With `true`, a node signs each unsigned HTTP request with a one-time key, so that plain `curl` works where inputs must be signed.'
+    })
   ],
   [
     'budget',
@@ -53,12 +59,19 @@ export const SETTING_KEYS: ReadonlyMap<string, KeySpec<unknown>> = new Map<strin
         max: 3_600_000,
         unit: 'milliseconds',
         fallback: 100,
-        doc: 'The time that one request may take.'
+        doc: 'The milliseconds that one request may take, from 100 to below the network’s `exectimeout`. Without it, only the limit of the whole execution applies.'
       }),
       fallback: undefined
     }
   ],
-  ['adapter', wordKey({ words: ['none', 'stdio', 'http'], fallback: 'none', doc: 'The adapter around the program.' })]
+  [
+    'adapter',
+    wordKey({
+      words: ['none', 'stdio', 'http'],
+      fallback: 'none',
+      doc: 'The adapter that runs an unmodified program: `stdio`, `http` or `none`.'
+    })
+  ]
 ])
 
 /** Values of hp.cfg, by the keys of the needs. */

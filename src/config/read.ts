@@ -112,7 +112,8 @@ function reportUnknownKeys(value: Record<string, unknown>, report: Report): void
   const unknown = Object.keys(value).filter((name) => name !== '$schema' && !Object.hasOwn(CONFIG_KEYS, name))
   for (const name of unknown.slice(0, UNKNOWN_KEYS_SHOWN)) {
     const near = nearestWord(name, CONFIG_KEY_NAMES)
-    const remedy = near === null ? 'remove it (docs/configuration.md lists the keys)' : `did you mean "${near}"?`
+    const remedy =
+      near === null ? 'remove it (docs/reference/configuration.md lists the keys)' : `did you mean "${near}"?`
     report('unknown-key', name, `unknown key ${showValue(name)}: ${remedy}`)
   }
 }

@@ -2,33 +2,42 @@
  * The limits that protect a node from its users, with their defaults: on connections, on queued inputs and on reads.
  */
 
-/** What users may ask of one node. Every number is whole, from 1 to 2^31 - 1 (`totalBufferedBytes`: to 2^53 - 1). */
+/**
+ * What users may ask of one node. Every number is whole, from 1 to 2^31 - 1 (`totalBufferedBytes`: to 2^53 - 1). The
+ * comments become docs/reference/user-limits.md.
+ */
 export interface UserLimits {
-  /** Bytes of one input (`pubmaxsize`). */
+  /** Bytes of one message. */
   messageBytes: number
-  /** Inputs of one user in a minute (`pubmaxcpm`). They may come in one burst, and refill evenly. */
+  /**
+   * Inputs of one user in a minute, over all connections. They may come in one burst. Beyond the limit, the node takes
+   * the input, and pauses reading until the rate is kept again.
+   */
   messagesPerMinute: number
   /** Connections in all, those in their handshake included. */
   connections: number
   /** Connections from one IPv4 address or one IPv6 /64 network. */
   connectionsPerAddress: number
-  /** New connections in a second, in all; a burst of `connections`, so that all users may reconnect together. */
+  /** New connections in a second. A burst may reach the limit on connections, so that all users can reconnect together. */
   connectionsPerSecond: number
-  /** New connections in a second from one address, as above; a burst of `connectionsPerAddress`. */
+  /** New connections in a second from one address. A burst may reach the limit on its connections. */
   addressConnectionsPerSecond: number
-  /** Connections of one user key. */
+  /** Connections with one user's key. */
   connectionsPerUser: number
   /** Connections that have not answered the challenge. A further connection evicts the oldest. */
   pendingHandshakes: number
-  /** Time to answer the challenge, ms; also for the HTTP upgrade and for the TLS handshake. */
+  /** Milliseconds to answer the challenge, and also for the HTTP upgrade and for the TLS handshake. */
   handshakeMs: number
-  /** Bytes that may wait for a slow reader; one message larger than this still goes out when nothing else waits. */
+  /** Bytes that may wait for a slow reader. One larger message still goes out when nothing else waits. */
   bufferedBytes: number
-  /** Unsent bytes and incomplete messages of all connections. Beyond this limit, the largest holders are closed. */
+  /**
+   * Unsent bytes and incomplete messages of all connections. Beyond the limit, the node closes the largest holders at
+   * the address that holds most.
+   */
   totalBufferedBytes: number
-  /** Time between two pings, ms; a connection that is silent for two of them is dead. */
+  /** Milliseconds between two pings. A connection that is silent for two of them is dead. */
   pingMs: number
-  /** Timeout of the closing handshake, after which the socket is destroyed. */
+  /** Milliseconds for the closing handshake. The node then cuts the connection, and the client sees the code 1006. */
   closeMs: number
 }
 

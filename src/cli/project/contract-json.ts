@@ -22,20 +22,39 @@ const FILE_BYTES_MAX = 1024 * 1024
 const UNKNOWN_KEYS_SHOWN = 20
 const NAME = /^[a-z0-9][a-z0-9-]{0,63}$/
 
-/** The checked keys. Those of `SETTING_KEYS` are there only if the file has them. */
+/**
+ * The checked keys. Those of `SETTING_KEYS` are there only if the file has them. The comments become
+ * docs/reference/contract-json.md.
+ */
 export interface ContractJson extends Record<string, unknown> {
-  name: string
-  description: string
+  /** The command that starts the contract. Name your own files as `bin/...`. */
   binary: string
+  /** The arguments of `binary`. */
   binargs: string[]
-  sample: string[]
+  /** A command that fills `bin/`, such as `["make"]`. It runs in the project's folder. */
   build?: string[]
-  fallback?: string
+  /** The project's folder that holds the first state. The default is `state`. */
   state?: string
-  /** For hp.cfg of a network that `new` founds. */
+  /** The messages that `check` and `--once` send. The default is `hello`, or `GET /` under the `http` adapter. */
+  sample: string[]
+  /**
+   * The project's name: up to 64 lower-case letters, digits and hyphens. The default is the folder's name. If you set
+   * it, `new` makes it the network's `contractid`, which the console and receipts show.
+   */
+  name: string
+  /** One sentence about the contract. */
+  description: string
+  /** An example that `devnet`, `check` and `new` use instead if the build's tool is not installed. */
+  fallback?: string
+  /** With `off`, `new` starts a network that takes only signed inputs. A later deploy does not change that. */
   unsignedinputs?: 'auto' | 'on' | 'off'
   adapter?: AdapterChoice
+  /** An object with the adapter's options. */
   adapteroptions?: Partial<AdapterOptions>
+  /**
+   * The files and folders below `bin/` that an adapted program writes, as in `["bin/db.sqlite3", "bin/uploads/"]`. They
+   * are kept in the state.
+   */
   data?: string[]
 }
 
@@ -79,6 +98,8 @@ const KEYS = new Map<string, Read>([
   ...[...SETTING_KEYS].map(([key, { read }]): [string, Read] => [key, read])
 ])
 
+export const CONTRACT_JSON_KEYS = [...KEYS.keys()]
+
 /** A file's or folder's name, reduced to what `name` allows. */
 export function nameOfFile(path: string): string {
   const name = basename(path).toLowerCase()
@@ -89,8 +110,8 @@ function adviseOnUnknown(key: string): string {
   if (OPTION_NAMES.includes(key)) return 'it is an option of the adapters: move it into "adapteroptions"'
   if (Object.hasOwn(CONFIG_KEYS, key)) return 'it is a key of hp.cfg that only an operator sets: remove it'
   const near =
-    nearestWord(key, [...KEYS.keys()]) ?? [...KEYS.keys()].find((name) => key.length > 3 && name.endsWith(key))
-  return near === undefined ? 'remove it (docs/contracts.md lists the keys)' : `did you mean "${near}"?`
+    nearestWord(key, CONTRACT_JSON_KEYS) ?? CONTRACT_JSON_KEYS.find((name) => key.length > 3 && name.endsWith(key))
+  return near === undefined ? 'remove it (docs/reference/contract-json.md lists the keys)' : `did you mean "${near}"?`
 }
 
 function fail(code: ConfigErrorCode, message: string): never {

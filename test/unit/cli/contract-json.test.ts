@@ -35,7 +35,10 @@ it.each<[string | Buffer, string]>([
   ['{}', 'binary is missing: put in what to start'],
   ['{"binary": "a", "Samples": []}', 'unknown key "Samples": did you mean "sample"?'],
   ['{"binary": "a", "network": true}', 'did you mean "sandboxnetwork"?'],
-  ['{"binary": "a", "version": "1"}', 'unknown key "version": remove it (docs/contracts.md lists the keys)'],
+  [
+    '{"binary": "a", "version": "1"}',
+    'unknown key "version": remove it (docs/reference/contract-json.md lists the keys)'
+  ],
   ['{"binary": "a", "sandbox": "off"}', 'a key of hp.cfg that only an operator sets'],
   ['{"binary": "a", "sandboxnetwork": true}', 'sandboxnetwork must be one of none, host; it is true'],
   ['{"binary": "a", "build": "make"}', 'build must be a command as an array of texts, such as ["make"]'],

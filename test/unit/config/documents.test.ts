@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, describe, expect, it } from 'vitest'
-import { withConfigTables } from '../../../scripts/config-tables.js'
 import { withFolderTables } from '../../../scripts/folder-tables.js'
 import { CONFIG_KEY_NAMES, createConfigSchema, loadConfig, replaceKey } from '../../../src/config/index.js'
 
@@ -21,9 +20,8 @@ describe('documents in step with the code', () => {
     expect(stored).toEqual(JSON.parse(JSON.stringify(createConfigSchema())))
   })
 
-  it('has the tables of the code in docs/configuration.md', async () => {
-    const page = await readFile(join(DOCS, 'configuration.md'), 'utf8')
-    expect(page, 'run `npm run generate:docs`').toBe(withConfigTables(page))
+  it('has every key in docs/reference/configuration.md', async () => {
+    const page = await readFile(join(DOCS, 'reference/configuration.md'), 'utf8')
     const rows = [...page.matchAll(/^\| `(\w+)` \|/gm)].map(([, name]) => name)
     expect(rows.sort()).toEqual([...CONFIG_KEY_NAMES].sort())
   })

@@ -1,0 +1,60 @@
+import { contractKeys } from '../../src/config/contract-keys.js'
+import { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey } from '../../src/config/keys.js'
+import { readKeys } from '../../src/config/read-keys.js'
+import { blocks, showDefault, table } from './markdown.js'
+
+const SECTIONS = ['Agreed by the network', 'Node and peers', 'Users', 'Contract'] as const
+const CONTRACT_KEYS = Object.keys({ ...contractKeys, ...readKeys })
+
+function sectionOf(name: ConfigKey): (typeof SECTIONS)[number] {
+  if (CONFIG_KEYS[name].scope === 'network') return 'Agreed by the network'
+  if (/^(bin|contract|sandbox)/.test(name) || CONTRACT_KEYS.includes(name)) return 'Contract'
+  return /^(pub|hpport)/.test(name) && name !== 'pubkey' ? 'Users' : 'Node and peers'
+}
+
+function describeSection(section: string): string {
+  const rows = CONFIG_KEY_NAMES.filter((name) => sectionOf(name) === section).map((name) => [
+    `\`${name}\``,
+    showDefault(CONFIG_KEYS[name].fallback),
+    CONFIG_KEYS[name].doc
+  ])
+  return blocks(`## ${section}`, table(['Key', 'Default', 'Meaning'], rows))
+}
+
+export function describeConfiguration(): string {
+  return `# hp.cfg
+
+A node's settings are in \`cfg/hp.cfg\` in its directory, a JSON file that \`new\` and \`join\` write. To change one, edit the file and [restart the node](../operation.md#restart-or-move-a-node).
+
+For the settings that are agreed by the network, the file holds only the first values. In a running network, operators change the numbers with
+[\`config set\`](../operation.md#change-an-agreed-setting), and the validators with [\`unl\`](../operation.md#add-and-remove-validators).
+
+\`hp-p2p config ls mynode\` lists the values of a running node, and \`hp-p2p doctor mynode\` checks the file of a stopped one.
+[cfg/](../../cfg) has a JSON schema for your editor, and sample files, whose keys \`hp-p2p rekey\` fills in.
+
+${blocks(...SECTIONS.map(describeSection))}
+
+## Addresses
+
+\`peers\`, \`announce\` and \`relays\` take addresses in these forms:
+
+| Address | Leads to |
+|---|---|
+| \`example.org:22860\` | A node's WebSocket port (\`peerport\`) |
+| \`/ip4/10.0.0.2/tcp/22861\` | A node's TCP port (\`tcpport\`) |
+| \`/dns4/example.org/tcp/443/wss\` | A node behind a TLS proxy |
+| \`/dnsaddr/example.org\` | The addresses in that name's DNS records |
+| \`/ip4/10.0.0.2/tcp/22861/p2p/ID\` | Only the node with this peer id, which \`hp-p2p id\` prints |
+| \`/ip4/10.0.0.2/tcp/22861/p2p/RELAY/p2p-circuit/p2p/ID\` | The node ID, through the relay at this address |
+
+## Proxies
+
+\`pubproxies\` applies to \`pubport\` and \`hpport\`, and not to the port for peers. The node reads neither \`Forwarded\` nor the PROXY protocol.
+
+With \`pubproxies\`, the node keeps an idle connection for 16 minutes, and otherwise for 130 s. A proxy that pools its connections must close them sooner, as the usual defaults do.
+
+## Open files
+
+Each connection needs open files, so a low \`ulimit -n\` lowers the limits above. With 1,024 files, a node takes only 205 connections of users and 64 of peers.
+`
+}

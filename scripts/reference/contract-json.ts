@@ -1,0 +1,50 @@
+import { DEFAULT_OPTIONS, OPTION_NAMES, OPTION_RANGES, READ_ONLY_BY } from '../../src/adapters/options.js'
+import { CONTRACT_JSON_KEYS } from '../../src/cli/project/contract-json.js'
+import { isNeed, NEED_KEYS, SETTING_KEYS } from '../../src/config/program-settings.js'
+import { readPropertyDocs, requireDoc } from './exports.js'
+import { showDefault, table } from './markdown.js'
+
+function describeKeys(): string {
+  const docs = readPropertyDocs('cli/project/contract-json.ts', 'ContractJson')
+  for (const [key, { doc }] of SETTING_KEYS) docs.set(key, doc)
+  const keys = new Set([...docs.keys(), ...CONTRACT_JSON_KEYS].filter((key) => !isNeed(key)))
+  const rows = [...keys].map((key) => [`\`${key}\``, requireDoc(docs, key)])
+  return table(['Key', 'Meaning'], rows)
+}
+
+function describeAdapterOptions(): string {
+  const docs = readPropertyDocs('adapters/options.ts', 'AdapterOptions')
+  const defaults = new Map(Object.entries(DEFAULT_OPTIONS))
+  const rows = OPTION_NAMES.map((name) => [
+    `\`${name}\``,
+    READ_ONLY_BY[name] ?? 'both',
+    defaults.has(name) ? showDefault(defaults.get(name)) : '',
+    OPTION_RANGES.get(name)?.join(' to ') ?? '',
+    requireDoc(docs, name)
+  ])
+  return table(['Option', 'Adapter', 'Default', 'Range', 'Meaning'], rows)
+}
+
+export function describeContractJson(): string {
+  return `# contract.json
+
+This file tells \`dev\`, \`devnet\`, \`check\`, \`new\` and \`deploy\` how to build and start [a project](../contracts.md). Only \`binary\` is required.
+
+## Keys
+
+${describeKeys()}
+
+## What a program may ask for
+
+These keys ask for network access, for paths, or for higher limits. They mean the same as [in hp.cfg](../reference/configuration.md#contract).
+\`dev\`, \`devnet\` and \`check\` grant everything. In a real network, [each operator decides](../operation.md#grant-what-a-program-asks-for).
+
+${NEED_KEYS.map((key) => `- \`${key}\``).join('\n')}
+
+## Adapter options
+
+Set the options of [an adapter](../adapters.md) as in \`"adapteroptions": { "timeout": 2 }\`. The commands warn of an option that the project's adapter ignores.
+
+${describeAdapterOptions()}
+`
+}

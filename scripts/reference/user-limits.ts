@@ -1,0 +1,50 @@
+import type { ConfigKey } from '../../src/config/keys.js'
+import { CloseCode } from '../../src/users/close-codes.js'
+import { DEFAULT_USER_LIMITS, NEW_MESSAGE_BYTES, type UserLimits } from '../../src/users/limits.js'
+import { readPropertyDocs, requireDoc } from './exports.js'
+import { showDefault, table } from './markdown.js'
+
+/** For each limit, the key of hp.cfg that sets it, and the code that closes a connection which exceeds it. */
+const LIMITS: Record<keyof UserLimits, { key?: ConfigKey; code?: CloseCode }> = {
+  messageBytes: { key: 'pubmaxsize', code: CloseCode.messageTooBig },
+  messagesPerMinute: { key: 'pubmaxcpm' },
+  connections: { key: 'pubmaxconns', code: CloseCode.tooManyConnections },
+  connectionsPerAddress: { key: 'pubmaxaddrconns', code: CloseCode.tooManyFromAddress },
+  connectionsPerSecond: { key: 'pubmaxconnrate', code: CloseCode.tooManyNew },
+  addressConnectionsPerSecond: { key: 'pubmaxaddrconnrate', code: CloseCode.tooManyNew },
+  connectionsPerUser: { key: 'pubmaxuserconns', code: CloseCode.tooManyOfUser },
+  pendingHandshakes: { key: 'pubmaxhandshakes', code: CloseCode.tooManyHandshakes },
+  handshakeMs: { code: CloseCode.handshakeTimeout },
+  bufferedBytes: { key: 'pubmaxbuffer', code: CloseCode.slowReader },
+  totalBufferedBytes: { key: 'pubmaxallbuffers', code: CloseCode.outOfMemory },
+  pingMs: { code: CloseCode.noAnswer },
+  closeMs: {}
+}
+
+export function describeUserLimits(): string {
+  const limitDocs = readPropertyDocs('users/limits.ts', 'UserLimits')
+  const defaults = new Map(Object.entries(DEFAULT_USER_LIMITS))
+  const limits = Object.entries(LIMITS).map(([name, { key, code }]) => [
+    requireDoc(limitDocs, name),
+    showDefault(defaults.get(name)),
+    key === undefined ? '' : `\`${key}\``,
+    String(code ?? '')
+  ])
+  const codeDocs = readPropertyDocs('users/close-codes.ts', 'CloseCode')
+  const codes = Object.entries(CloseCode).map(([name, code]) => [String(code), requireDoc(codeDocs, name)])
+  return `# Users' limits and close codes
+
+## Limits
+
+Each node applies these limits to its own users. Its operator sets them in [hp.cfg](../reference/configuration.md#users). A new hp.cfg sets \`pubmaxsize\` to ${showDefault(NEW_MESSAGE_BYTES)}.
+The [user protocol](../../protocols/users.md#limits) has the fixed limits, such as those on inputs that wait for a ledger.
+
+${table(['Limit', 'Default', 'Key', 'Close code'], limits)}
+
+## Close codes
+
+A node closes a user's WebSocket with one of these codes, and gives the reason in words.
+
+${table(['Code', 'Meaning'], codes)}
+`
+}
