@@ -2,7 +2,7 @@
  * `npm run bench attack [-- --connections 1000 --seconds 4 --users 10000 --on users|peers --only REGEXP --out FILE]`
  *
  * Measures what each attack on a node costs two honest users. The attacker shares the machine, so the baseline runs beside
- * a process that uses as much CPU. See docs/development/attacks.md, "Method".
+ * a process that uses as much CPU. See docs/development/benchmarks.md, "Attacks".
  */
 import { writeFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
