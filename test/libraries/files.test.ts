@@ -241,7 +241,8 @@ for (const [language, fence, file] of [
   ['python', 'python', 'sample.py']
 ] as const) {
   it(`the manual's contract for ${language} keeps a file for its owner`, needsLanguage(language), async () => {
-    const [, code = ''] = readFileSync(join(PACKAGE_DIR, 'docs/files.md'), 'utf8').split(`\`\`\`${fence}\n`)
+    const [, section = ''] = readFileSync(join(PACKAGE_DIR, 'docs/data.md'), 'utf8').split('\n## Files\n')
+    const [, code = ''] = section.split(`\`\`\`${fence}\n`)
     const program = join(project, 'bin', file)
     writeFileSync(program, code.slice(0, code.indexOf('```')))
     const { writer, send } = await start(language, program)
