@@ -1,6 +1,6 @@
 /**
  * Writes parts of a state file on behalf of a resident program (protocols/resident.md). Since the node makes the writes
- * itself, it knows which blocks have changed, and the next scan hashes only those (state/scan/own-writes.ts).
+ * itself, it knows which pages have changed, and the next scan hashes only those (state/scan/own-writes.ts).
  */
 
 import fs, { type BigIntStats } from 'node:fs'
@@ -11,12 +11,18 @@ const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = fs.constants
 /** This many writes take about a millisecond. */
 const WRITES_PER_TURN = 256
 
+/** Bytes for a place in a file. */
+export interface Part {
+  offset: number
+  bytes: Uint8Array
+}
+
 /** The parts are written in turn, and the file then gets its size. */
 export interface FileWrites {
   /** A single name, without a slash. */
   name: string
   size: number
-  parts: { offset: number; bytes: Uint8Array }[]
+  parts: Part[]
 }
 
 /** Between the two stat data, only the file's size and these parts were written. */
@@ -24,7 +30,7 @@ export interface WrittenFile {
   name: string
   before: BigIntStats
   after: BigIntStats
-  parts: FileWrites['parts']
+  parts: Part[]
 }
 
 /** Changes a regular file that exists in `dir`. Throws a system error, or returns null if the name is no such file. */

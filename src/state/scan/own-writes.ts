@@ -8,18 +8,13 @@
 
 import fs, { type BigIntStats } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { WrittenFile } from '../../system/file-writes.js'
+import type { Part, WrittenFile } from '../../system/file-writes.js'
 import type { TreeNode } from '../tree/tree.js'
+import type { PageHashes } from './page-hashes.js'
 import { hasSameStat, isTrusted, type TrackedFile } from './tracked.js'
 
 /** Timestamps come from a clock that ticks at least every 10 ms. */
 const TICK_MS_MAX = 12
-
-/** The bytes from `start` up to `end`. */
-export interface ByteRange {
-  start: number
-  end: number
-}
 
 /** The file differs from `base` only in its size and its parts, for as long as it has the stat data `after`. */
 export interface KnownChange {
@@ -31,31 +26,33 @@ export interface KnownChange {
 export class OwnWrites {
   /** The files that the scan has found mostly unchanged, in however many blocks their changes lie. */
   readonly mostlyUnchanged = new Map<string, KnownChange>()
+  readonly pageHashes: PageHashes
   readonly #files: ReadonlyMap<string, WrittenFile>
   /** Any change from now on gets at least this ctime. */
   readonly #nowNs: bigint
 
-  private constructor(files: readonly WrittenFile[], nowNs: bigint) {
+  private constructor(files: readonly WrittenFile[], nowNs: bigint, pageHashes: PageHashes) {
+    this.pageHashes = pageHashes
     this.#files = new Map(files.map((file) => [file.name, file]))
     this.#nowNs = nowNs
   }
 
   /** @param scratchDir a directory of the node on the files' file system */
-  static async of(files: readonly WrittenFile[], scratchDir: string): Promise<OwnWrites> {
+  static async of(files: readonly WrittenFile[], scratchDir: string, pageHashes: PageHashes): Promise<OwnWrites> {
     let latestNs = 0n
     for (const { after } of files) if (after.ctimeNs > latestNs) latestNs = after.ctimeNs
-    return new OwnWrites(files, await awaitTimeAfter(latestNs, scratchDir))
+    return new OwnWrites(files, await awaitTimeAfter(latestNs, scratchDir), pageHashes)
   }
 
-  /** Returns where the file may differ from `last`, or undefined if somebody else may have changed it. */
-  rangesOf(path: string, stat: BigIntStats, last: TrackedFile | undefined): ByteRange[] | undefined {
+  /** Returns what has been written to the file since `last`, or undefined if somebody else may have changed it. */
+  partsOf(path: string, stat: BigIntStats, last: TrackedFile | undefined): Part[] | undefined {
     const file = this.#files.get(path)
     if (file === undefined || last === undefined || !isTrusted(last)) return undefined
     if (!(hasSameStat(last, file.before) && isSameStat(file.after, stat))) return undefined
     const bytes = file.parts.reduce((sum, part) => sum + part.bytes.length, 0)
     if (2 * bytes < stat.size && stat.size < 2n * file.before.size)
       this.mostlyUnchanged.set(path, { base: last.node, file })
-    return file.parts.map((part) => ({ start: part.offset, end: part.offset + part.bytes.length }))
+    return file.parts
   }
 
   /** True if every later change of the file will show in its ctime, however soon it comes. */
