@@ -146,7 +146,6 @@ async function hashWritten(
       runs.push({ first, hashes: updateEntry(entry, pages) })
     } else reads.push({ first, end: Math.min(size, (first + 1) * BLOCK_BYTES), entry })
   }
-  reads.sort((a, b) => a.first - b.first)
   for (let first = resizedFrom; first < count; first += CHUNK_BYTES / BLOCK_BYTES) {
     reads.push({ first, end: Math.min(size, first * BLOCK_BYTES + CHUNK_BYTES) })
   }

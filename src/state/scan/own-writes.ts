@@ -16,10 +16,10 @@ import { hasSameStat, isTrusted, type TrackedFile } from './tracked.js'
 /** Timestamps come from a clock that ticks at least every 10 ms. */
 const TICK_MS_MAX = 12
 
-/** The file differs from `base` only in its size and its parts, for as long as it has the stat data `after`. */
+/** The file differs from `base` only in its size and these parts, which are in order and do not overlap. */
 export interface KnownChange {
   base: TreeNode
-  file: WrittenFile
+  parts: readonly Part[]
 }
 
 /** What one scan knows about the files that were written just before it. */
@@ -44,21 +44,47 @@ export class OwnWrites {
     return new OwnWrites(files, await awaitTimeAfter(latestNs, scratchDir), pageHashes)
   }
 
-  /** Returns what has been written to the file since `last`, or undefined if somebody else may have changed it. */
+  /** Returns what has been written to the file since `last`, in order, or undefined if somebody else may have changed it. */
   partsOf(path: string, stat: BigIntStats, last: TrackedFile | undefined): Part[] | undefined {
     const file = this.#files.get(path)
     if (file === undefined || last === undefined || !isTrusted(last)) return undefined
     if (!(hasSameStat(last, file.before) && isSameStat(file.after, stat))) return undefined
-    const bytes = file.parts.reduce((sum, part) => sum + part.bytes.length, 0)
+    const parts = mergeOverlaps(file.parts)
+    const bytes = parts.reduce((sum, part) => sum + part.bytes.length, 0)
     if (2 * bytes < stat.size && stat.size < 2n * file.before.size)
-      this.mostlyUnchanged.set(path, { base: last.node, file })
-    return file.parts
+      this.mostlyUnchanged.set(path, { base: last.node, parts })
+    return parts
   }
 
   /** True if every later change of the file will show in its ctime, however soon it comes. */
   isSettled(path: string, stat: BigIntStats): boolean {
     return this.#files.has(path) && stat.ctimeNs < this.#nowNs
   }
+}
+
+/**
+ * Sorts the parts, and replaces those that overlap by what writing them in turn leaves. The libraries stamp a database's
+ * header after its pages, so that happens whenever the database grows.
+ */
+function mergeOverlaps(parts: readonly Part[]): Part[] {
+  const turns = parts.map((_, turn) => turn).sort((a, b) => parts[a]!.offset - parts[b]!.offset)
+  const endOf = ({ offset, bytes }: Part): number => offset + bytes.length
+  const merged: Part[] = []
+  for (let from = 0, to = 1; from < turns.length; from = to++) {
+    const first = parts[turns[from]!]!
+    let end = endOf(first)
+    while (to < turns.length && parts[turns[to]!]!.offset < end) end = Math.max(end, endOf(parts[turns[to++]!]!))
+    if (to === from + 1) {
+      merged.push(first)
+      continue
+    }
+    const bytes = Buffer.alloc(end - first.offset)
+    for (const turn of turns.slice(from, to).sort((a, b) => a - b)) {
+      bytes.set(parts[turn]!.bytes, parts[turn]!.offset - first.offset)
+    }
+    merged.push({ offset: first.offset, bytes })
+  }
+  return merged
 }
 
 export function isSameStat(a: BigIntStats, b: BigIntStats): boolean {

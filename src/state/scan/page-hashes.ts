@@ -69,7 +69,7 @@ export function isEntryOf(entry: Buffer, block: Hash): boolean {
   return entry.toString('hex', 0, HASH_BYTES) === block
 }
 
-/** Puts whole pages into a block's entry, in turn, and returns the block's new hash, which is part of the entry. */
+/** Puts whole pages into a block's entry, and returns the block's new hash, which is part of the entry. */
 export function updateEntry(entry: Buffer, pages: readonly Part[]): Uint8Array {
   const values = entry.subarray(HASH_BYTES)
   for (const { offset, bytes } of pages) hasher!.hashPage(bytes, (offset % BLOCK_BYTES) / PAGE_BYTES, values)
@@ -88,7 +88,7 @@ export function cutIntoPages({ offset, bytes }: Part): Part[] {
   return pages
 }
 
-/** Sorts the written pages by their block's index. Within a block they stay in the order of writing. */
+/** Returns the written pages by their block's index, in the order of the parts. */
 export function groupByBlock(parts: readonly Part[]): Map<number, Part[]> {
   const blocks = new Map<number, Part[]>()
   for (const part of parts) {

@@ -4,7 +4,7 @@
  * and only the differing runs are recorded.
  */
 
-import type { FileWrites } from '../../system/file-writes.js'
+import type { Part } from '../../system/file-writes.js'
 import { toStateError } from '../disk/errors.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
 import { Pacer } from '../disk/pacer.js'
@@ -20,9 +20,12 @@ import { GROUPS_WEIGHT_MAX, type Group } from './recent-groups.js'
 const GAP_BYTES = 256
 const WORD_BYTES = 4
 const OLD_BLOCK = Buffer.allocUnsafeSlow(BLOCK_BYTES)
-const OLD_WORDS = new DataView(OLD_BLOCK.buffer)
+const OLD_WORDS = new Int32Array(OLD_BLOCK.buffer)
+/** The new bytes are copied here, because words can be compared quickly only at aligned addresses. */
+const NEW_BLOCK = Buffer.allocUnsafeSlow(BLOCK_BYTES)
+const NEW_WORDS = new Int32Array(NEW_BLOCK.buffer)
 
-type Parts = FileWrites['parts']
+type Parts = readonly Part[]
 type Block = Extract<Operation, { kind: 'block' }>
 
 /** Fills `bytes` with the committed content of a file at `position`, within one block. Returns false if it cannot. */
@@ -45,10 +48,8 @@ export function findOwnParts(changes: readonly Change[], known?: ReadonlyMap<str
   const found = new Map<string, Parts>()
   for (const change of changes) {
     const own = known?.get(change.path)
-    if (change.kind !== 'file' || own === undefined || !sameNode(own.base, change.base)) continue
-    const parts = own.file.parts.toSorted((a, b) => a.offset - b.offset)
-    const overlaps = parts.some(({ offset, bytes }, at) => offset + bytes.length > (parts[at + 1]?.offset ?? Infinity))
-    if (!overlaps) found.set(change.path, parts)
+    if (change.kind === 'file' && own !== undefined && sameNode(own.base, change.base))
+      found.set(change.path, own.parts)
   }
   return found
 }
@@ -102,7 +103,7 @@ function* operationsOfParts(
 ): Generator<Operation> {
   yield { kind: 'file', path, executable: node.executable, size: node.size, base: 'patch' }
   // Each part is compared with the snapshot's copy of it, which in a large database is seldom in memory.
-  const prefetch = ({ offset, bytes }: Parts[number]) => prefetchOld(path, offset, bytes.length)
+  const prefetch = ({ offset, bytes }: Part) => prefetchOld(path, offset, bytes.length)
   for (const { offset: start, bytes } of prefetching(parts, prefetch)) {
     for (let at = start, end = Math.min(start + bytes.length, node.size); at < end; ) {
       const offset = at % BLOCK_BYTES
@@ -135,12 +136,19 @@ function findRuns(data: Uint8Array, oldBytes: number): { start: number; end: num
     if (last !== undefined && start - last.end < GAP_BYTES) last.end = end
     else runs.push({ start, end })
   }
-  const words = new DataView(data.buffer, data.byteOffset, data.length)
-  let at = 0
-  for (; at + WORD_BYTES <= oldBytes; at += WORD_BYTES) {
-    if (words.getInt32(at, true) !== OLD_WORDS.getInt32(at, true)) add(at, at + WORD_BYTES)
+  NEW_BLOCK.set(data)
+  const words = Math.floor(oldBytes / WORD_BYTES)
+  for (let word = findDifference(0, words); word < words; word = findDifference(word + 1, words)) {
+    add(word * WORD_BYTES, (word + 1) * WORD_BYTES)
   }
-  for (; at < oldBytes; at++) if (data[at] !== OLD_BLOCK[at]) add(at, at + 1)
+  for (let at = words * WORD_BYTES; at < oldBytes; at++) if (data[at] !== OLD_BLOCK[at]) add(at, at + 1)
   if (oldBytes < data.length) add(oldBytes, data.length)
   return runs
+}
+
+/** Returns the first word from `start` on in which the two blocks differ, or `end`. */
+function findDifference(start: number, end: number): number {
+  let word = start
+  while (word < end && NEW_WORDS[word] === OLD_WORDS[word]) word++
+  return word
 }

@@ -78,7 +78,7 @@ describe("a scan after the node's own writes", NEEDS_LINUX, () => {
     const [{ before, after }] = written as [WrittenFile]
     const last = trackFile(makeFile(false, FILE_BYTES, new Uint8Array(17 * HASH_BYTES)), before, 0)
     const writes = await OwnWrites.of(written, box.metaDir, new PageHashes())
-    expect(writes.partsOf('db', after, { ...last, trust: 'always' })).toBe(written[0]?.parts)
+    expect(writes.partsOf('db', after, { ...last, trust: 'always' })).toEqual(written[0]?.parts)
     expect(writes.partsOf('db', after, { ...last, trust: 'never' })).toBeUndefined()
     expect(writes.isSettled('db', after)).toBe(true)
     // The file system's clock stands still, as a coarse one does.
@@ -128,13 +128,13 @@ describe('a commit of a large file', () => {
     expect(fs.readFileSync(path.join(reopened.snapshotDir, 'db')).equals(fs.readFileSync(box.path('db')))).toBe(true)
   })
 
-  it('does not copy it when the node has written a little into every block', NEEDS_LINUX, async () => {
+  it('does not copy it after small writes into every block, even if some overlap', NEEDS_LINUX, async () => {
     const { store, write } = await open()
     const blocks = 160
     await store.commit((await store.scan(await write([], blocks * BLOCK_BYTES))).root)
     const inodeOf = () => fs.statSync(path.join(store.snapshotDir, 'db')).ino
     const before = inodeOf()
-    const written = await write(Array.from({ length: blocks }, (_, index) => index * BLOCK_BYTES))
+    const written = await write([40, ...Array.from({ length: blocks }, (_, index) => index * BLOCK_BYTES), 24, 100])
     await store.commit((await store.scan(written)).root)
     expect([inodeOf(), (await hashState(store.snapshotDir)).root]).toEqual([before, store.committedRoot])
     expect(fs.readdirSync(path.join(store.metaDir, 'scratch'))).toEqual([])
