@@ -63,7 +63,7 @@ export async function hashFile(
       if (!stat.isFile()) continue
       const size = Number(stat.size)
       const parts = writes?.partsOf(rel, stat, last)
-      const entryOf = (index: number) => writes?.pageHashes.entryOf(rel, index)
+      const entryOf = (index: number) => writes?.pageHashes?.entryOf(rel, index)
       let hashed =
         parts && last?.node.kind === 'file' ? await hashWritten(fd, size, last.node, parts, entryOf, pacer) : undefined
       hashed ??= size <= CHUNK_BYTES ? hashSmall(fd, size) : await hashLarge(file, stat, last)

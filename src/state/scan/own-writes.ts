@@ -22,32 +22,43 @@ export interface KnownChange {
   parts: readonly Part[]
 }
 
+/** See `noteRestored`. */
+const restored = new WeakSet<TrackedFile>()
+
+/**
+ * Lets the node's next writes build on files that it has just patched itself, in a rollback. Their ctimes are too
+ * recent to be relied on otherwise, so this waits until any further change would get a later one.
+ */
+export async function noteRestored(files: readonly TrackedFile[], scratchDir: string): Promise<void> {
+  const nowNs = await awaitTimeAfter(files, scratchDir)
+  for (const file of files) if (file.ctimeNs < nowNs) restored.add(file)
+}
+
 /** What one scan knows about the files that were written just before it. */
 export class OwnWrites {
   /** The files that the scan has found mostly unchanged, in however many blocks their changes lie. */
   readonly mostlyUnchanged = new Map<string, KnownChange>()
-  readonly pageHashes: PageHashes
+  readonly pageHashes: PageHashes | undefined
   readonly #files: ReadonlyMap<string, WrittenFile>
   /** Any change from now on gets at least this ctime. */
   readonly #nowNs: bigint
 
-  private constructor(files: readonly WrittenFile[], nowNs: bigint, pageHashes: PageHashes) {
+  private constructor(files: readonly WrittenFile[], nowNs: bigint, pageHashes: PageHashes | undefined) {
     this.pageHashes = pageHashes
     this.#files = new Map(files.map((file) => [file.name, file]))
     this.#nowNs = nowNs
   }
 
   /** @param scratchDir a directory of the node on the files' file system */
-  static async of(files: readonly WrittenFile[], scratchDir: string, pageHashes: PageHashes): Promise<OwnWrites> {
-    let latestNs = 0n
-    for (const { after } of files) if (after.ctimeNs > latestNs) latestNs = after.ctimeNs
-    return new OwnWrites(files, await awaitTimeAfter(latestNs, scratchDir), pageHashes)
+  static async of(files: readonly WrittenFile[], scratchDir: string, pageHashes?: PageHashes): Promise<OwnWrites> {
+    const written = files.map(({ after }) => after)
+    return new OwnWrites(files, await awaitTimeAfter(written, scratchDir), pageHashes)
   }
 
   /** Returns what has been written to the file since `last`, in order, or undefined if somebody else may have changed it. */
   partsOf(path: string, stat: BigIntStats, last: TrackedFile | undefined): Part[] | undefined {
     const file = this.#files.get(path)
-    if (file === undefined || last === undefined || !isTrusted(last)) return undefined
+    if (file === undefined || last === undefined || !(isTrusted(last) || restored.has(last))) return undefined
     if (!(hasSameStat(last, file.before) && isSameStat(file.after, stat))) return undefined
     const parts = mergeOverlaps(file.parts)
     const bytes = parts.reduce((sum, part) => sum + part.bytes.length, 0)
@@ -87,12 +98,14 @@ function mergeOverlaps(parts: readonly Part[]): Part[] {
   return merged
 }
 
-export function isSameStat(a: BigIntStats, b: BigIntStats): boolean {
+function isSameStat(a: BigIntStats, b: BigIntStats): boolean {
   return a.ino === b.ino && a.size === b.size && a.mtimeNs === b.mtimeNs && a.ctimeNs === b.ctimeNs
 }
 
-/** Waits briefly for the file system's clock to pass `timeNs`, and returns its time. */
-async function awaitTimeAfter(timeNs: bigint, dir: string): Promise<bigint> {
+/** Waits briefly for the file system's clock to pass the files' ctimes, and returns its time. */
+async function awaitTimeAfter(files: readonly { ctimeNs: bigint }[], dir: string): Promise<bigint> {
+  let timeNs = 0n
+  for (const { ctimeNs } of files) if (ctimeNs > timeNs) timeNs = ctimeNs
   const readClock = (): bigint => {
     fs.utimesSync(dir, new Date(), new Date())
     return fs.lstatSync(dir, { bigint: true }).ctimeNs

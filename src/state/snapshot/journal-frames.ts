@@ -83,8 +83,17 @@ export function sumOfFrame(salt: Buffer, position: number, payload: Uint8Array):
   return checksumOf(salt, place, payload)
 }
 
-/** Yields the frames in order, until one is incomplete or damaged. */
-export async function* readFrames(fd: number, salt: Buffer, start: number, readAt = readAtSync): AsyncGenerator<Frame> {
+/**
+ * Yields the frames in order, until one is incomplete or damaged.
+ *
+ * @param withRuns false leaves out the block operations, which are most of the work
+ */
+export async function* readFrames(
+  fd: number,
+  salt: Buffer,
+  start: number,
+  { readAt = readAtSync, withRuns = true } = {}
+): AsyncGenerator<Frame> {
   const read = readAhead(fd, readAt)
   const pacer = new Pacer()
   for (let at = start; ; ) {
@@ -97,7 +106,7 @@ export async function* readFrames(fd: number, salt: Buffer, start: number, readA
     if (!sumOfFrame(salt, at, payload).equals(head.subarray(4))) return
     at += FRAME_HEAD_BYTES + length
     if (pacer.due(4)) await pacer.pause()
-    yield { entries: decodeFrame(payload), end: at }
+    yield { entries: decodeFrame(payload, withRuns), end: at }
   }
 }
 
@@ -133,14 +142,14 @@ export function encodeRun({ index, offset = 0, data }: Block, into: Buffer, at: 
 }
 
 /** The payload is not validated, because its checksum shows that the journal wrote it. */
-function decodeFrame(payload: Buffer): Entry[] {
+function decodeFrame(payload: Buffer, withRuns: boolean): Entry[] {
   const headEnd = 2 + payload.readUInt16BE(0)
   const head = JSON.parse(payload.toString('utf8', 2, headEnd)) as Entry | typeof RUNS
   // Storage formats 1 to 3 have a frame for each block.
   if (head.kind === 'block') return [{ ...head, data: payload.subarray(headEnd) }]
   if (head.kind !== 'runs') return [head]
   const runs: Block[] = []
-  for (let at = headEnd; at < payload.length; ) {
+  for (let at = headEnd; withRuns && at < payload.length; ) {
     const end = at + RUN_HEAD_BYTES + payload.readUInt32BE(at + 6)
     const data = payload.subarray(at + RUN_HEAD_BYTES, end)
     runs.push({ kind: 'block', index: payload.readUInt32BE(at), offset: payload.readUInt16BE(at + 4), data })

@@ -210,7 +210,7 @@ class DamagedJournal {
   }
 
   #frames(start: number) {
-    return readFrames(this.#fd, this.#header.salt, start, readAroundErrors)
+    return readFrames(this.#fd, this.#header.salt, start, { readAt: readAroundErrors })
   }
 
   #read(at: number, length: number): Buffer {

@@ -227,9 +227,9 @@ export class SnapshotJournal {
   }
 
   /** The operations between two ends of groups. By default, those of all committed groups. */
-  async *operations(start = HEADER_BYTES, until = this.#end): AsyncGenerator<Operation> {
+  async *operations(start = HEADER_BYTES, until = this.#end, withRuns = true): AsyncGenerator<Operation> {
     if (start >= until) return
-    for await (const { entries, end } of this.#frames(start)) {
+    for await (const { entries, end } of this.#frames(start, withRuns)) {
       for (const entry of entries) if (entry.kind !== 'commit' && entry.kind !== 'result') yield entry
       if (end >= until) return
     }
@@ -238,10 +238,15 @@ export class SnapshotJournal {
   /** The end of the last group that was committed with this root, if any. */
   async findCommit(root: Hash): Promise<number | undefined> {
     let found: number | undefined
-    for await (const { entries, end } of this.#frames(HEADER_BYTES)) {
+    for await (const { entries, end } of this.#frames(HEADER_BYTES, false)) {
       if (entries[0]?.kind === 'commit' && entries[0].root === root) found = end
     }
     return found
+  }
+
+  /** The committed operations that name a path. */
+  pathOperations(): AsyncGenerator<Operation> {
+    return this.operations(HEADER_BYTES, this.#end, false)
   }
 
   preservedOperations(): AsyncGenerator<Operation> {
@@ -367,8 +372,8 @@ export class SnapshotJournal {
     this.#at += bytes.length
   }
 
-  #frames(start: number): AsyncGenerator<Frame> {
-    return readFrames(this.#fd, this.#salt, start)
+  #frames(start: number, withRuns = true): AsyncGenerator<Frame> {
+    return readFrames(this.#fd, this.#salt, start, { withRuns })
   }
 }
 

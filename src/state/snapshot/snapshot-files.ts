@@ -13,10 +13,12 @@ import { readAtSync } from '../disk/file-io.js'
 import { OPEN_READ, removeTree, syncPaths } from '../disk/files.js'
 import { NO_LIMITS } from '../disk/limits.js'
 import { adoptTree } from '../scan/adopt.js'
+import { OwnWrites } from '../scan/own-writes.js'
 import { Scanner } from '../scan/scanner.js'
 import { countBytes, findTracked, hasSameStat, type TrackedDir, visitWritten } from '../scan/tracked.js'
 import type { Operation } from '../tree/changes.js'
 import type { DirNode } from '../tree/tree.js'
+import { Patches } from './patches.js'
 import { stagingDir } from './staging.js'
 import { replacesEntry, UnreadableFiles } from './unreadable-files.js'
 import { TreeWriter } from './writer.js'
@@ -52,7 +54,7 @@ export class SnapshotFiles {
     fs.mkdirSync(this.scratchDir, { recursive: true })
   }
 
-  async scan(last: TrackedDir | undefined): Promise<void> {
+  async scan(last: TrackedDir | undefined, writes?: OwnWrites): Promise<void> {
     const { dir, scratchDir } = this
     this.close()
     this.tracked = await new Scanner({
@@ -60,6 +62,7 @@ export class SnapshotFiles {
       scratchDir,
       limits: NO_LIMITS,
       last,
+      writes,
       unsupported: 'remove',
       onUnreadable: this.#unreadable.beginScan(),
       normalise: 'modes'
@@ -115,6 +118,14 @@ export class SnapshotFiles {
       this.writeSequence++
       writer.close()
     }
+  }
+
+  /** Replays operations into files that have just been scanned. Of large files, it then hashes only the written blocks. */
+  async replayAndScan(operations: AsyncIterable<Operation>): Promise<void> {
+    const patches = new Patches(this.dir, this.tracked)
+    await this.write(patches.follow(operations), true)
+    const written = patches.finish()
+    await this.scan(this.tracked, written.length > 0 ? await OwnWrites.of(written, this.scratchDir) : undefined)
   }
 
   /** Records that the writes have made the files equal to `tree`. */

@@ -362,9 +362,9 @@ export class Snapshot {
     this.#damaged = this.root !== this.#journal.root
   }
 
-  async #replay(start?: number): Promise<void> {
+  async #replay(): Promise<void> {
     await this.#journal.sync()
-    await this.#files.write(this.#journal.operations(start), true)
+    await this.#files.write(this.#journal.operations(), true)
   }
 
   /** Crash recovery: brings the files to the last committed root, and checks the preserved group. */
@@ -377,14 +377,13 @@ export class Snapshot {
     } else journal.abort()
     if (!isNew && this.root !== journal.root) {
       // After a kill, the files mostly lag by a few commits only.
-      await this.#replay(await journal.findCommit(this.root))
-      await this.#files.scan(this.written)
+      await this.#files.replayAndScan(journal.operations(await journal.findCommit(this.root)))
     }
     if (this.root !== journal.root) {
       this.#damaged = true
       return this.#warnOfDamage(isNew ? null : journal.root)
     }
-    for await (const operation of journal.operations()) this.#files.touch(operation)
+    for await (const operation of journal.pathOperations()) this.#files.touch(operation)
     const prepared = new Set<string>()
     for await (const each of journal.preservedOperations()) {
       if (each.kind === 'file' && each.staged !== undefined) prepared.add(each.staged)

@@ -13,12 +13,12 @@ import { NO_LIMITS, type StateLimits } from '../disk/limits.js'
 import { adoptTree } from '../scan/adopt.js'
 import type { IndexCache } from '../scan/index-cache.js'
 import type { ScanIndex } from '../scan/index-file.js'
-import { OwnWrites } from '../scan/own-writes.js'
+import { noteRestored, OwnWrites } from '../scan/own-writes.js'
 import { PageHashes } from '../scan/page-hashes.js'
 import { Scanner, type ScanOptions, type ScanStats } from '../scan/scanner.js'
-import { distrust, type TrackedDir } from '../scan/tracked.js'
+import { distrust, findTracked, type TrackedDir } from '../scan/tracked.js'
 import type { Watcher } from '../scan/watcher.js'
-import { planChanges } from '../tree/changes.js'
+import { isLargePatch, planChanges } from '../tree/changes.js'
 import { type DirNode, rootOf } from '../tree/tree.js'
 import type { Scanned } from './next-state.js'
 import { cutGrownFiles, restoreChanges, restorePreserved } from './restore.js'
@@ -189,7 +189,10 @@ export class StateDirectory {
     const changes = await planChanges(found.node, tree)
     if (!unreadable.isEmpty) for (const change of changes) await unreadable.setAside(change.path)
     await restoreChanges(this.#snapshot, this.#dir, changes, { dir: duplicatesDir(this.#options.metaDir), files })
-    this.#tracked = await adoptTree(this.#dir, tree, found, nowMs)
+    const tracked = await adoptTree(this.#dir, tree, found, nowMs)
+    const patched = changes.flatMap((each) => (isLargePatch(each) && findTracked(tracked, each.path)) || [])
+    if (patched.length > 0) await noteRestored(patched, this.#snapshot.scratchDir)
+    this.#tracked = tracked
     this.#scannedRoot = rootOf(tree)
   }
 

@@ -93,6 +93,13 @@ const INLINE_BYTES_MAX = 8 * 1024 * 1024
 
 export type FileChange = Extract<Change, { kind: 'file' }>
 
+/** A smaller file is hashed whole in less time than it takes to keep track of its changes. */
+export const LARGE_FILE_BYTES = 1024 * 1024
+
+export function isLargePatch(change: Change): boolean {
+  return change.kind === 'file' && change.base !== undefined && change.node.size >= LARGE_FILE_BYTES
+}
+
 /** Returns the changes that are too large for the journal. Their files are prepared whole and moved into place. */
 export function largeChanges(changes: readonly Change[]): FileChange[] {
   let inlineBytes = 0

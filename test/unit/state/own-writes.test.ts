@@ -4,7 +4,6 @@ import fc from 'fast-check'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { BLOCK_BYTES, hashState } from '../../../src/state/index.js'
 import { OwnWrites } from '../../../src/state/scan/own-writes.js'
-import { PageHashes } from '../../../src/state/scan/page-hashes.js'
 import { trackFile } from '../../../src/state/scan/tracked.js'
 import { largeChanges } from '../../../src/state/tree/changes.js'
 import { blockCount, HASH_BYTES, makeFile } from '../../../src/state/tree/tree.js'
@@ -61,7 +60,7 @@ describe("a scan after the node's own writes", NEEDS_LINUX, () => {
     await scan(await write([0]))
     const written = await write([0])
     // Within the same tick, this would be a write amid the node's own.
-    await OwnWrites.of(written, box.metaDir, new PageHashes())
+    await OwnWrites.of(written, box.metaDir)
     writeOutside(6 * BLOCK_BYTES)
     await scan(written)
   })
@@ -77,13 +76,13 @@ describe("a scan after the node's own writes", NEEDS_LINUX, () => {
     const written = await write([0])
     const [{ before, after }] = written as [WrittenFile]
     const last = trackFile(makeFile(false, FILE_BYTES, new Uint8Array(17 * HASH_BYTES)), before, 0)
-    const writes = await OwnWrites.of(written, box.metaDir, new PageHashes())
+    const writes = await OwnWrites.of(written, box.metaDir)
     expect(writes.partsOf('db', after, { ...last, trust: 'always' })).toEqual(written[0]?.parts)
     expect(writes.partsOf('db', after, { ...last, trust: 'never' })).toBeUndefined()
     expect(writes.isSettled('db', after)).toBe(true)
     // The file system's clock stands still, as a coarse one does.
     vi.spyOn(fs, 'lstatSync').mockReturnValue(after)
-    expect((await OwnWrites.of(written, box.metaDir, new PageHashes())).isSettled('db', after)).toBe(false)
+    expect((await OwnWrites.of(written, box.metaDir)).isSettled('db', after)).toBe(false)
   })
 
   it('mends a write that came amid them, once the state is in doubt', async () => {

@@ -1,0 +1,99 @@
+import fs from 'node:fs'
+import { setTimeout as delay } from 'node:timers/promises'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { BLOCK_BYTES } from '../../../src/state/index.js'
+import { Scanner } from '../../../src/state/scan/scanner.js'
+import { trustAt } from '../../../src/state/scan/tracked.js'
+import { type WrittenFile, writeParts } from '../../../src/system/file-writes.js'
+import { NEEDS_LINUX } from '../../helpers/needs.js'
+import { DISK_DIR, makeBytes, Sandbox } from './helpers.js'
+import { naiveRoot } from './naive-root.js'
+
+const BLOCKS = 40
+const FILE_BYTES = BLOCKS * BLOCK_BYTES
+
+async function open() {
+  const box = new Sandbox(DISK_DIR)
+  onTestFinished(() => box.destroy())
+  onTestFinished(() => void vi.restoreAllMocks())
+  const first = await box.open()
+  box.write('db', makeBytes(FILE_BYTES, 0))
+  await first.commit((await first.scan()).root)
+  await first.close()
+  const store = await box.open()
+  const copy = `${store.snapshotDir}/db`
+  let seed = 0
+  const write = async (blocks: number[], size = FILE_BYTES) => {
+    const parts = blocks.map((block) => ({ offset: block * BLOCK_BYTES + 100, bytes: makeBytes(64, ++seed) }))
+    return [(await writeParts(box.stateDir, { name: 'db', size, parts })) as WrittenFile]
+  }
+  const commit = async (written: WrittenFile[] = []) => {
+    const { root } = await store.scan(written)
+    await store.preserve()
+    await store.commit(root)
+  }
+  /** Opens the files again while the snapshot has this content, as after a kill. Counts the blocks that are hashed. */
+  const restart = async (content: Buffer) => {
+    await store.writeBack()
+    fs.writeFileSync(copy, content)
+    while (trustAt(Date.now(), fs.statSync(copy, { bigint: true }).ctimeNs) !== 'always') await delay(10)
+    const scans = vi.spyOn(Scanner.prototype, 'run')
+    const next = await box.open()
+    const outcome = await next.recover(store.committedRoot)
+    expect([naiveRoot(box.stateDir), naiveRoot(next.snapshotDir)]).toEqual([store.committedRoot, store.committedRoot])
+    const bytes = (scans.mock.contexts as Scanner[]).reduce((sum, { stats }) => sum + stats.hashedBytes, 0)
+    return { next, outcome, blocks: bytes / BLOCK_BYTES }
+  }
+  return { box, store, write, commit, restart, old: makeBytes(FILE_BYTES, 0) }
+}
+
+describe('a start after a kill', NEEDS_LINUX, () => {
+  it('reads each copy of a large file once, and then only the replayed blocks', async () => {
+    const { write, commit, restart, old } = await open()
+    await commit(await write([3, 9]))
+    await commit(await write([9, BLOCKS], FILE_BYTES + BLOCK_BYTES))
+    expect(await restart(old)).toMatchObject({ outcome: 'clean', blocks: BLOCKS + 3 + (BLOCKS + 1) })
+  })
+
+  it('notices that a replay has cut a file and let it grow again', async () => {
+    const { write, commit, restart, old } = await open()
+    await commit(await write([], FILE_BYTES / 2))
+    await commit(await write([3]))
+    expect((await restart(old)).outcome).toBe('clean')
+  })
+
+  it('notices that a replay has made a file anew', async () => {
+    const { box, write, commit, restart, old } = await open()
+    fs.rmSync(box.path('db'))
+    await commit()
+    box.write('db', '')
+    await commit(await write([3]))
+    expect((await restart(old)).outcome).toBe('clean')
+  })
+
+  it('finds and mends damage outside the replayed blocks', async () => {
+    const { write, commit, restart, old } = await open()
+    await commit(await write([3]))
+    expect((await restart(old.fill(1, 20 * BLOCK_BYTES, 20 * BLOCK_BYTES + 8))).outcome).toBe('restored')
+  })
+})
+
+describe('the scan after a rollback', NEEDS_LINUX, () => {
+  it('reads only the blocks that the node has written since', async () => {
+    const { box, store, write } = await open()
+    await store.scan(await write([3]))
+    await store.rollback()
+    expect(await store.scan(await write([5]))).toMatchObject({
+      hashedBytes: BLOCK_BYTES,
+      root: naiveRoot(box.stateDir)
+    })
+  })
+
+  it('finds what anybody else has written immediately after the rollback', async () => {
+    const { box, store, write } = await open()
+    await store.scan(await write([3]))
+    await store.rollback()
+    await write([7])
+    expect((await store.scan(await write([5]))).root).toBe(naiveRoot(box.stateDir))
+  })
+})
