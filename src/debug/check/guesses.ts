@@ -2,7 +2,7 @@
  * The settings that `hp-p2p check` tries when an adapted program fails. A failure rarely names its cause, so each of these
  * is a guess from a symptom. A guess is proposed only if a second survey shows that it helps.
  */
-import { statSync } from 'node:fs'
+import { lstatSync, readdirSync, realpathSync } from 'node:fs'
 import { basename, dirname, normalize } from 'node:path'
 import { type AdaptedCommand, DEFAULT_OPTIONS } from '../../adapters/options.js'
 import { DEFAULT_GRANTS } from '../../config/index.js'
@@ -105,13 +105,27 @@ function guessEmptyFolders({ command, emptyFolders, before }: Situation): Guess[
   return [{ needs: needs.map((need) => ({ ...need, problem })), helps: (after) => isBetter(before, after) }]
 }
 
-/** True if every account of this machine may read the path, so that it holds no secret of one. */
-function isPublic(path: string, access = 0o004): boolean {
+/**
+ * True if every account of this machine may read the path and all that is in it. The sandbox has the rights of the account
+ * that runs the check, so a program could otherwise name a folder such as /etc/ssl, and be shown its private keys.
+ */
+export function isPublic(path: string): boolean {
   try {
-    return (statSync(path).mode & access) !== 0 && (path === '/' || isPublic(dirname(path), 0o001))
+    const real = realpathSync(path)
+    return mayAllReach(real) && mayAllRead(real)
   } catch {
     return false
   }
+}
+
+const mayAllReach = (path: string): boolean =>
+  path === '/' || ((lstatSync(dirname(path)).mode & 0o001) !== 0 && mayAllReach(dirname(path)))
+
+/** A link in a folder shows only what the sandbox has at its target. */
+function mayAllRead(path: string): boolean {
+  const stats = lstatSync(path)
+  if (!stats.isDirectory()) return stats.isSymbolicLink() || (stats.mode & 0o004) !== 0
+  return (stats.mode & 0o005) === 0o005 && readdirSync(path).every((name) => mayAllRead(`${path}/${name}`))
 }
 
 /** A program names the file that it misses, or silently runs without its settings, which by convention lie in /etc/NAME. */

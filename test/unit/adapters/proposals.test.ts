@@ -1,8 +1,9 @@
-import { describe, expect, it } from 'vitest'
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { HiddenFields } from '../../../src/adapters/http/hidden-fields.js'
 import { parseRequest, parseResponse } from '../../../src/adapters/http/message.js'
 import type { AdapterOptions } from '../../../src/adapters/options.js'
-import { listGuesses } from '../../../src/debug/check/guesses.js'
+import { isPublic, listGuesses } from '../../../src/debug/check/guesses.js'
 import { type Need, needOf, proposeLocal, settingsFor } from '../../../src/debug/check/needs.js'
 import { patternOf } from '../../../src/debug/check/server-reads.js'
 import { judgeSurvey, type Surveyed } from '../../../src/debug/check/survey.js'
@@ -68,6 +69,22 @@ describe('the settings that check proposes', () => {
   it('expose no private file, whatever the program prints', () => {
     const said = 'cannot open /etc/shadow, /root/.ssh, /proc/self, /etc/../home or /etc/absent-file'
     expect(guess({ said })).toEqual([])
+  })
+
+  it('expose no folder with a private file in it, and no link into a private folder', () => {
+    // Unlike TMPDIR, /tmp is open to all accounts.
+    const dir = mkdtempSync('/tmp/hp-public-')
+    onTestFinished(() => rmSync(dir, { recursive: true }))
+    mkdirSync(`${dir}/app/keys`, { recursive: true })
+    writeFileSync(`${dir}/app/keys/key`, '')
+    symlinkSync('app/keys/key', `${dir}/link`)
+    const setModes = (modes: Record<string, number>) => {
+      for (const [path, mode] of Object.entries(modes)) chmodSync(`${dir}/${path}`, mode)
+      return [isPublic(`${dir}/app`), isPublic(`${dir}/link`)]
+    }
+    expect(setModes({ '': 0o755, app: 0o755, 'app/keys': 0o755, 'app/keys/key': 0o644 })).toEqual([true, true])
+    expect(setModes({ 'app/keys/key': 0o600 })).toEqual([false, false])
+    expect(setModes({ 'app/keys/key': 0o644, 'app/keys': 0o700 })).toEqual([false, false])
   })
 })
 
