@@ -15,11 +15,15 @@ const programs = await installLibrarySuite()
 /** A request is a list of statements, and its answer has their first values. The first argument is the migration. */
 const PROGRAMS = {
   python: `
-import sys
+import sqlite3, sys
 from hp_contract import Refusal, serve
 def step(sql, ledger):
     if sql == "refuse":
         raise Refusal("no")
+    if sql == "vacuum":
+        other = sqlite3.connect("state/db.sqlite")
+        other.execute(sql)
+        return other.close()
     return [row[0] for row in ledger.db.execute(sql)]
 serve(lambda request, ledger: [step(sql, ledger) for sql in request.json()], migrations=[sys.argv[1]])
 `,
@@ -103,6 +107,18 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS) {
       const [resident, oneShot] = [await start(migration, true), await start(migration, false)]
       for (const requests of ledgersOf(8)) {
         const [ours, theirs] = await Promise.all([resident(requests), oneShot(requests)])
+        expect(ours.file.equals(theirs.file)).toBe(true)
+      }
+    })
+
+    if (language !== 'python') return
+    it('leave the same file in both ways after a `VACUUM`, which sets WAL mode in the header', async () => {
+      const migration = DATABASES[1][1]
+      const requests = [[['select 1']], [['select 1', 'vacuum'], ...ledgersOf(4).flat()]]
+      const [resident, oneShot] = [await start(migration, true), await start(migration, false)]
+      for (const ledger of requests) {
+        const [ours, theirs] = await Promise.all([resident(ledger), oneShot(ledger)])
+        expect(ours.answers.join()).not.toContain('the contract failed')
         expect(ours.file.equals(theirs.file)).toBe(true)
       }
     })

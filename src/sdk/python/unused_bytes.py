@@ -82,8 +82,9 @@ class _UnusedBytes:
         """Clears the pages with these numbers, or all pages."""
         with open(path, "r+b", buffering=0) as file:
             fd, header = file.fileno(), file.read(100)
-            # In WAL mode, the contract's own connection has a log that may hold newer pages.
-            if len(header) < 100 or header[18] == 2:
+            # In WAL mode, the contract's own connection has a log that may hold newer pages. The library's log has just
+            # been emptied, whatever the header says.
+            if len(header) < 100 or (changed is None and header[18] == 2):
                 return
             page_bytes = cls._page_bytes_of(header)
 
