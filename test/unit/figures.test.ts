@@ -7,11 +7,9 @@ const read = (path: string): string => readFileSync(new URL(`../../${path}`, imp
 const FIGURE = /\b\d[\d,]*(?:\.\d+)? (?:ms|MB|MiB|GB|%)|\b\d+\.\d+(?= times)|\b\d{1,3}(?:,\d{3})+/g
 
 describe('the figures', () => {
-  it('of the README all stand on their page', () => {
-    const page = new Set([...read('docs/figures.md').matchAll(/\d[\d,]*(?:\.\d+)?(?: (?:ms|MB|MiB|GB|%))?/g)].flat())
-    const quoted = read('README.md').match(FIGURE) ?? []
-    expect(quoted.length).toBeGreaterThan(3)
-    expect(quoted.filter((figure) => !page.has(figure))).toEqual([])
+  it('stand on their page, and not in the README', () => {
+    expect(read('docs/figures.md').match(FIGURE)?.length).toBeGreaterThan(3)
+    expect(read('README.md').match(FIGURE)).toBeNull()
   })
 
   it('of the chart are those of the saved results', () => {
