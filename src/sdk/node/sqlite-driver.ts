@@ -39,6 +39,17 @@ function tryLoading<T>(load: () => T): T | undefined {
   }
 }
 
+/** Node.js 22 and 24 warn that the module is experimental. Every start of a contract would repeat that in its log. */
+function loadBuiltinDriver(): { DatabaseSync: Driver } {
+  const { emitWarning } = process
+  process.emitWarning = () => {}
+  try {
+    return loadBuiltin('node:sqlite') as { DatabaseSync: Driver }
+  } finally {
+    process.emitWarning = emitWarning
+  }
+}
+
 /** The project's own package comes first, because it gives all nodes the same SQLite. */
 export function connect(use: 'write' | 'read'): Connection {
   const isEmpty = use === 'read' && !isThere(FILE)
@@ -56,7 +67,7 @@ export function connect(use: 'write' | 'read'): Connection {
       return new Package(fs.readFileSync(FILE).fill(1, 18, 20), { readonly: true })
     }
   }
-  const builtin = tryLoading(() => loadBuiltin('node:sqlite') as { DatabaseSync: Driver })
+  const builtin = tryLoading(loadBuiltinDriver)
   if (builtin === undefined) {
     throw new Error('ledger.db needs Node.js 22.15 or later, or the package better-sqlite3 (version 12 on Node.js 20)')
   }
