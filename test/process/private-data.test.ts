@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
 import { PACKAGE_DIR } from '../../src/base/package.js'
-import { HotPocketClient, type KeyPair, loadOrCreateKeyFile } from '../../src/client/node.js'
+import { HotPocketClient, type KeyPair, loadOrCreateKeyFile, toRecoveryPhrase } from '../../src/client/node.js'
 import { seal, unseal } from '../../src/client/seal.js'
 import { HAS_BROWSER, openPage } from '../helpers/browser.js'
 import { runCli } from '../helpers/cli.js'
@@ -76,6 +76,17 @@ it('a sealed value and file reach their reader, and their text is in no file of 
   expect(await (await unseal(await download.blob(), bobKeys)).text()).toBe(texts.file)
   const printed = await runCli(['unseal', '--key', join(keys, 'bob')], undefined, terms)
   expect(printed).toMatchObject({ code: 0, stdout: `{"note":"${texts.value}"}` })
+
+  // A browser's user has only the recovery phrase.
+  const [phrase, sealed] = [join(keys, 'bob.phrase'), join(keys, 'file.age')]
+  await writeFile(phrase, toRecoveryPhrase(bobKeys))
+  const asBob = ['client', cluster.node(1).userUrl, '--phrase', phrase]
+  const { stdout: link } = await runCli([...asBob, '--link', JSON.stringify({ file: id })])
+  expect(link).toContain(`user=${bob.publicKey}`)
+  await writeFile(sealed, Buffer.from(await (await fetch(link)).arrayBuffer()))
+  expect(await runCli(['unseal', sealed, '--phrase', phrase])).toMatchObject({ code: 0, stdout: texts.file })
+  const both = await runCli([...asBob, '--key', join(keys, 'ada'), '--link', 'a'])
+  expect(both).toMatchObject({ code: 2, stderr: expect.stringContaining('exclude each other') })
 
   for (const { dir } of cluster.nodes) {
     expect([...(await filesWith(dir, texts.value)), ...(await filesWith(dir, texts.file))]).toEqual([])

@@ -1,6 +1,6 @@
 /**
  * `hp-p2p client` acts as a user of a contract. It has three kinds of mode: lines from a prompt, from stdin or from
- * `--send`; single calls (`--request`, `--read`, `--outcome`); and a subscription to events.
+ * `--send`; single calls (`--request`, `--read`, `--link`, `--outcome`); and a subscription to events.
  *
  * Scripts rely on the exit code of a signed request: 1 means that the request had no effect and may be repeated, and 3
  * that it may have run. In that case its ticket, which holds the signed bytes, lets `--outcome` find out without
@@ -12,6 +12,7 @@ import type { Command } from 'commander'
 import { PACKAGE_DIR } from '../../base/package.js'
 import { errorCodeOf, messageOf } from '../../base/thrown.js'
 import type { Message } from '../../client/frames.js'
+import type { KeyPair } from '../../client/keys.js'
 import {
   type HotPocketClient,
   HotPocketClientError,
@@ -28,18 +29,19 @@ import { openInteractiveSession, sendLines, sendOneByOne, showPlain } from '../t
 import { formatJson, printable, printLine, printNote } from '../terminal/output.js'
 import { readNetworkId, readUrl } from '../terminal/pasted.js'
 import { connectUser } from '../user/connect.js'
+import { phraseOption, readPhraseFile, type UserOptions } from '../user/key-pair.js'
 import { ReceiptFile } from '../user/receipt-file.js'
 import { type Answer, answerOf, SESSION_NOTICES, type Signing, UserSession } from '../user/session.js'
 import { checkSubscribeFlags, printEvents, type SubscribeFlags } from '../user/subscribe.js'
 import { adviseOn, readTickets, TicketFile } from '../user/tickets.js'
 
-interface ClientOptions extends RecoveryOption, SubscribeFlags {
-  key?: string
+interface ClientOptions extends RecoveryOption, SubscribeFlags, UserOptions {
   send?: string[]
   request?: string[]
   ticket?: string
   outcome?: string
   read?: string[]
+  link?: string
   after?: number
   lines?: boolean
   network?: string
@@ -54,6 +56,7 @@ Example:
   hp-p2p client ws://localhost:8080 --key user.key --send hello
   hp-p2p client ws://localhost:8080 --network ID --request 'add 5' --receipt receipt.json
   hp-p2p client ws://localhost:8080 --network ID --outcome TICKET
+  curl -fo offer.age "$(hp-p2p client ws://localhost:8080 --key user.key --link 'download 7')"
   hp-p2p client --python > hp_client.py`
 
 /** After these errors, a request has certainly had no effect. */
@@ -63,13 +66,16 @@ const MAY_HAVE_RUN = new Set(['timeout', 'closed', 'unknown_outcome', 'answer_dr
 
 const signingOf = ({ network }: ClientOptions): Signing => (network === undefined ? 'if-needed' : 'always')
 
-async function connect(
-  url: string,
-  { key: keyFile, recovery, network }: ClientOptions,
-  reconnect: boolean
-): Promise<HotPocketClient> {
+async function loadKeyPair({ key, phrase }: UserOptions): Promise<KeyPair | undefined> {
+  if (phrase === undefined) return key === undefined ? undefined : await loadOrCreateKeyFile(key)
+  if (key !== undefined) throw usageError('--key and --phrase exclude each other')
+  return await readPhraseFile(phrase)
+}
+
+async function connect(url: string, options: ClientOptions, reconnect: boolean): Promise<HotPocketClient> {
   if (!/^wss?:\/\/./.test(url) || !URL.canParse(url)) throw usageError(`"${url}" is not a ws:// or wss:// URL`)
-  const keyPair = keyFile === undefined ? undefined : await loadOrCreateKeyFile(keyFile)
+  const { recovery, network } = options
+  const keyPair = await loadKeyPair(options)
   try {
     return await connectUser(url, { reconnect, notices: SESSION_NOTICES, keyPair, recoveries: recovery, network })
   } catch (error) {
@@ -179,6 +185,12 @@ async function runOutcome(url: string, given: string, options: ClientOptions): P
   })
 }
 
+async function runLink(url: string, message: string, options: ClientOptions): Promise<void> {
+  const client = await connect(url, options, false)
+  const link = await client.link(message, { timeoutMs: options.timeout * 1000 }).finally(() => void client.close())
+  printLine(options.json ? formatJson({ link }) : link)
+}
+
 async function runInteractive(url: string, options: ClientOptions): Promise<void> {
   const client = await connect(url, options, true)
   printNote(`connected to ${url} as ${client.publicKey}; type a line to send it, Ctrl-D ends`)
@@ -212,7 +224,8 @@ async function runClient(url: string | undefined, options: ClientOptions): Promi
   if (options.ticket !== undefined && options.request === undefined) throw usageError('--ticket needs --request')
   if (options.after !== undefined && (options.read === undefined || options.subscribe !== undefined))
     throw usageError('--after needs --read, without --subscribe')
-  const modes = ['send', 'lines', 'request', 'outcome', options.subscribe === undefined ? 'read' : 'subscribe'] as const
+  const reading = options.subscribe === undefined ? 'read' : 'subscribe'
+  const modes = ['send', 'lines', 'request', 'outcome', 'link', reading] as const
   const [one, other] = modes.filter((name) => options[name] !== undefined)
   if (other !== undefined) throw usageError(`--${one} and --${other} exclude each other`)
   checkSubscribeFlags(options)
@@ -220,6 +233,7 @@ async function runClient(url: string | undefined, options: ClientOptions): Promi
   if (options.request !== undefined) return runCalls(url, 'request', options.request, options)
   if (options.outcome !== undefined) return runOutcome(url, options.outcome, options)
   if (options.read !== undefined) return runCalls(url, 'read', options.read, options)
+  if (options.link !== undefined) return runLink(url, options.link, options)
   const scripted = options.send !== undefined || options.lines || process.stdin.isTTY !== true
   if (scripted) await runScripted(url, options)
   else await runInteractive(url, options)
@@ -231,6 +245,7 @@ export function addClientCommand(program: Command): void {
     .argument('[url]', '', readUrl)
     .description('Connect as a user, send lines to a contract, and print its outputs.')
     .option('--key <file>', 'the user\u2019s key file, created with mode 0600 if missing (default: a new user)')
+    .addOption(phraseOption())
     .option('--send <text>', 'send this and wait until it is executed; repeatable', collect)
     .option(
       '--request <text>',
@@ -243,6 +258,7 @@ export function addClientCommand(program: Command): void {
       'print the answer to the request of a ticket, or of each in a file; exits with 1 only if none had an effect'
     )
     .option('--read <text>', 'ask this node alone, without a ledger; the state cannot change', collect)
+    .option('--link <text>', 'print an address that runs this read as the user for an hour, such as to download a file')
     .option(
       '--after <seq>',
       'with --read: the state must include this ledger; --json prints it as `seq` with each answer',

@@ -5,13 +5,11 @@ import type { Command } from 'commander'
 import { errorCodeOf } from '../../base/thrown.js'
 import { readKeyFile } from '../../client/key-file.js'
 import type { KeyPair } from '../../client/keys.js'
-import { fromRecoveryPhrase } from '../../client/recovery-phrase.js'
 import { CliError, usageError } from '../errors.js'
 import { printableLines, printLine } from '../terminal/output.js'
+import { phraseOption, readPhraseFile, type UserOptions } from '../user/key-pair.js'
 
-interface UnsealOptions {
-  key?: string
-  phrase?: string
+interface UnsealOptions extends UserOptions {
   output?: string
 }
 
@@ -21,7 +19,7 @@ Example:
   hp-p2p client ws://localhost:8080 --key user.key --read note | hp-p2p unseal --key user.key`
 
 async function loadKeyPair({ key, phrase }: UnsealOptions): Promise<KeyPair> {
-  if (phrase !== undefined && key === undefined) return fromRecoveryPhrase(await readFile(phrase, 'utf8'))
+  if (phrase !== undefined && key === undefined) return await readPhraseFile(phrase)
   if (phrase !== undefined || key === undefined) throw usageError('give either --key or --phrase')
   const keyPair = await readKeyFile(key)
   if (keyPair === null) throw new CliError(`there is no key file ${key}: name the one that this user connects with`)
@@ -52,7 +50,7 @@ export function addUnsealCommand(program: Command): void {
     .argument('[file]', 'the sealed file or text (default: stdin)')
     .description('Open a file that is sealed for a user, or print a sealed value as JSON.')
     .option('--key <file>', 'the user\u2019s key file')
-    .option('--phrase <file>', 'a file with the user\u2019s recovery phrase, in place of --key')
+    .addOption(phraseOption())
     .option('--output <file>', 'write to this new file, with mode 0600 (default: stdout)')
     .addHelpText('after', HELP)
     .action(runUnseal)
