@@ -182,6 +182,11 @@ async function invite(page: Page, key: string, name: string, role: string): Prom
   await waitUntil('the invitation', async () => (await page.getByLabel('Key').inputValue()) === '')
 }
 
+async function attach(page: Page, buffer: Buffer): Promise<void> {
+  await page.getByLabel(bold('Terms')).setInputFiles({ name: 'a.pdf', mimeType: 'application/pdf', buffer })
+  await button(page, 'Attach').click()
+}
+
 async function download(page: Page, name: string): Promise<Buffer> {
   const [saved] = await Promise.all([page.waitForEvent('download'), button(page, name).click()])
   return readFileSync(await saved.path())
@@ -275,10 +280,13 @@ describe('the page "Build a web application"', NEEDS_REGISTRY, () => {
     await reloadUntil(north, 'Orders of north')
     await reloadUntil(south, 'Orders of south')
 
+    await order(north, ' ')
+    await north.getByText('item: this must not be blank').waitFor()
     await order(north, ITEM)
     await ordersOn(south).getByText(`1. north buys ${ITEM} from south for 19.99`).waitFor()
-    await north.getByLabel(bold('Terms')).setInputFiles({ name: 'a.pdf', mimeType: 'application/pdf', buffer: TERMS })
-    await button(north, 'Attach').click()
+    await attach(north, Buffer.alloc(25_000_001))
+    await north.getByText('a file can have at most 25 MB').waitFor()
+    await attach(north, TERMS)
     expect((await download(south, 'Open terms')).equals(TERMS)).toBe(true)
     await button(south, 'Invoice').click()
     await seeStatus(north, 'invoiced')
@@ -327,6 +335,9 @@ describe('the page "Build a web application"', NEEDS_REGISTRY, () => {
     edit('web/network.ts', /(?<=NETWORK.* = )undefined/, `'${id}'`)
     edit('web/network.ts', /(?<=OTHER_NODES.* = )\[\]/, JSON.stringify(ports.map((port) => `ws://127.0.0.1:${port}`)))
     known.hash = find(/program (\w{64})/, (await followTo(/^hp-p2p deploy/))())
+    // Another operator can read what has changed, also in the page.
+    const review = (await reader.type('hp-p2p deploy node <hash> --dry-run --no-try', '', 'south'))()
+    expect(review).toMatch(new RegExp(`^=== bin/hp-public/assets/index.js$[^]*^\\+.*${id}`, 'm'))
     await followTo(/--wait$/)
     await reloadUntil(north, 'Orders of north', id)
     await reloadUntil(south, 'Orders of south', id)
