@@ -3,10 +3,10 @@
  * and the state, so a command that works on the author's machine could otherwise fail on all of them.
  */
 import { stat } from 'node:fs/promises'
-import { basename, isAbsolute, join, normalize, relative, resolve } from 'node:path'
+import { basename, dirname, isAbsolute, join, normalize, relative, resolve } from 'node:path'
 import { isFile } from '../../base/files.js'
 import { checkShebang } from '../../contract/shebang.js'
-import { isLeftOut } from '../../programs/left-out.js'
+import { isLeftOut, isPipScriptFolder } from '../../programs/left-out.js'
 import type { Listing } from '../../programs/listing.js'
 import type { ContractFile, ProgramCommand } from '../../programs/manifest.js'
 import { CliError } from '../errors.js'
@@ -94,6 +94,14 @@ export function checkNamesProgram({ binary, args }: ProgramCommand, remedy: stri
     throw new CliError(`the command "${[binary, ...args].join(' ')}" names none of the deployed files: ${remedy}`)
 }
 
+function isInPipScriptFolder(files: ContractFile[], path: string): boolean {
+  const folder = dirname(path)
+  const parent = `${dirname(folder)}/`
+  const below = files.filter((file) => file.path.startsWith(parent))
+  const siblings = below.map((file) => file.path.slice(parent.length).split('/')[0] as string)
+  return isPipScriptFolder(basename(folder), siblings)
+}
+
 /** Throws CliError unless the program has the files that its command names, and can start. */
 export function checkCommand(
   { binary, args }: ProgramCommand,
@@ -105,6 +113,10 @@ export function checkCommand(
     if (findEntry(files, word) !== null) continue
     if (isLeftOut(normalize(word)))
       throw new CliError(`the command needs ${word}, which stays behind as a hidden or temporary file: rename it`)
+    if (isInPipScriptFolder(files, normalize(word))) {
+      const why = "the commands that pip installs stay behind, because they name this machine's Python"
+      throw new CliError(`the command needs ${word}, but ${why}: copy it to bin/start.py, and run that with python3`)
+    }
     throw new CliError(`the command needs ${word}, which is not among the program's files: ${remedy}`)
   }
   const entry = isInBin(binary) ? findEntry(files, binary) : null

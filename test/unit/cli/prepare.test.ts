@@ -184,6 +184,11 @@ describe('what belongs to a program', () => {
     [{ 'main.py': '' }, { binary: 'python3', binargs: ['main.py'] }, /names main\.py, and nodes get only/],
     [{}, { binary: 'python3 bin/run' }, /takes the program alone/],
     [{}, { binary: 'bin/missing' }, /needs bin\/missing, which is not among/],
+    [
+      { 'bin/bin/tool': '#!/usr/bin/python3\n', 'bin/tool-1.dist-info/METADATA': '' },
+      { binary: 'python3', binargs: ['bin/bin/tool'] },
+      /the commands that pip installs stay behind.*copy it to bin\/start\.py/
+    ],
     [{ 'bin/.run': '#!/bin/sh\n' }, { binary: 'bin/.run' }, /stays behind as a hidden/],
     [{ 'bin/run': 'text' }, {}, /not executable/],
     [{}, { build: ['npm run build'] }, /each word of build is a text of its own/]
