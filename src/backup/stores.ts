@@ -13,7 +13,7 @@ import { StateStore } from '../state/index.js'
  * check a recovery that `accepted` does not list.
  */
 export async function openLedgerStore(dir: string, accepted: readonly Hash[] = []): Promise<LedgerStore> {
-  const options: LedgerStoreOptions = { log: commandLog(), recoveries: accepted }
+  const options: LedgerStoreOptions = { log: commandLog(), recoveries: accepted, blockingReads: true }
   try {
     options.recoveries = [...(await readRecoveries(dir)), ...accepted]
   } catch (error) {

@@ -39,6 +39,11 @@ export interface LedgerStoreOptions {
   recoveries?: readonly Hash[] | undefined
   /** Why that list may be incomplete. It is thrown where the store would otherwise call a recovery unaccepted. */
   recoveriesError?: Error | undefined
+  /**
+   * Reads on the main thread. Waking the thread pool costs far more than a cached read, so a walk over the whole chain
+   * takes a fraction of the time. A running node must not do this, because a slow disk would hold up its votes.
+   */
+  blockingReads?: boolean
 }
 
 /** The store always keeps this many ledgers, because a validator needs them to vote. */
@@ -94,6 +99,7 @@ export class LedgerStore extends LedgerReader {
   static async open(path: string, options: LedgerStoreOptions): Promise<LedgerStore> {
     await checkFormatFile(path)
     const db = await LedgerDb.open(path, options.log)
+    db.blockingReads = options.blockingReads === true
     try {
       const store = new LedgerStore(db, options)
       const format = await readFormatMark(db, store.table)

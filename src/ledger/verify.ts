@@ -107,7 +107,9 @@ class Verification {
     const report = this.#report
     try {
       const base = await this.#checkBase()
-      this.#inputs = new InputAudit(await this.#store.taken.readLog(base.header))
+      // The scrub verifies a few ledgers at a time, and would read hundreds of these records for each batch.
+      if (this.#options.trustsInputs !== true)
+        this.#inputs = new InputAudit(await this.#store.taken.readLog(base.header))
       await this.#checkLedgers(base)
       const { recoveries } = this.#trust
       return recoveries.length === 0 ? report : { ...report, recoveries }

@@ -40,7 +40,8 @@ import {
 } from './ledger-file.js'
 
 /** Verifying a long chain can take up to an hour. */
-const VERIFY_TIMEOUT_MS = 3_600_000
+/** A busy node may need hours for a history of some years. */
+const VERIFY_TIMEOUT_MS = 7 * 24 * 3_600_000
 const SEARCH_TIMEOUT_MS = 120_000
 
 interface ListOptions {

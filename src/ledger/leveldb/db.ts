@@ -50,6 +50,8 @@ export class LedgerDb {
   /** True if files were damaged, and the database was opened without their unreadable parts. */
   readonly wasMended: boolean
   readonly aside: SetAside
+  /** See `blockingReads` of `LedgerStoreOptions`. */
+  blockingReads = false
   readonly #level: ClassicLevel<string, Uint8Array>
   readonly #datastore: LevelDatastore
   #failed: LedgerStoreError | null = null
@@ -103,6 +105,13 @@ export class LedgerDb {
   }
 
   async get(key: Key): Promise<Uint8Array | null> {
+    if (this.blockingReads) {
+      try {
+        return this.#level.getSync(key.toString()) ?? null
+      } catch {
+        // The read is repeated below, so that a command reports damage in the same words as a node.
+      }
+    }
     try {
       return await this.#datastore.get(key)
     } catch (error) {

@@ -1,10 +1,11 @@
 /**
- * Finds silent disk corruption in the ledger store. Soon after startup and then once a day, it verifies all kept
+ * Finds silent disk corruption in the ledger store. Soon after startup and then periodically, it verifies all kept
  * ledgers in small batches with pauses, and has `LedgerRepair` fetch damaged ones from peers. Ranges that cannot be
  * repaired yet are retried with a backoff, and the operator is warned.
  */
 
 import type { Logger } from 'pino'
+import { DAY_MS } from '../../base/duration.js'
 import { LIMITS } from '../../codec/index.js'
 import { type LedgerProblem, type LedgerStore, TrustChain, verifyChain } from '../../ledger/index.js'
 import type { Genesis, PublicKey } from '../../model/index.js'
@@ -14,8 +15,10 @@ import { LedgerRepair } from './ledger-repair.js'
 
 /** The scrub waits until a starting node has found its peers. */
 const START_MS = 2000
-/** The time between the starts of two full passes. */
-const PERIOD_MS = 24 * 60 * 60 * 1000
+/** Full passes start a day apart, until there are more ledgers than this. They then check this many in an average day. */
+const LEDGERS_PER_DAY = 100_000
+/** Passes are never further apart, so that damage is found while peers still have a good copy. */
+const PERIOD_DAYS_MAX = 21
 /** Repairs of the newest ledgers are retried for this long before the first full pass. */
 const LAST_MS = 60_000
 /** Ledgers that are checked without a pause. */
@@ -86,7 +89,8 @@ export class Scrub {
     // The newest ledgers come first: consensus may need them, and a full pass can take hours.
     await this.#pass(Math.max(0, seq - LIMITS.forwardLedgers), seq, performance.now() + LAST_MS)
     while (!this.#stopping.signal.aborted) {
-      const endMs = performance.now() + PERIOD_MS
+      const kept = this.#options.ledgers.tip().seq - this.#options.ledgers.first() + 1
+      const endMs = performance.now() + scrubPeriodMs(kept)
       // Ledgers that close during a pass were checked as they closed, and belong to the next pass.
       await this.#pass(0, this.#options.ledgers.tip().seq + 1, endMs)
       await pause(Math.max(0, endMs - performance.now()), this.#stopping.signal)
@@ -186,6 +190,11 @@ export class Scrub {
       )
     }
   }
+}
+
+/** The time between the starts of two full passes. Daily passes over a year's ledgers would double an idle node's work. */
+export function scrubPeriodMs(keptLedgers: number): number {
+  return DAY_MS * Math.min(Math.max(1, keptLedgers / LEDGERS_PER_DAY), PERIOD_DAYS_MAX)
 }
 
 /** Keeps a range for a retry. If the list is full, its last range is extended instead. */
