@@ -7,7 +7,7 @@
  * - The answered users are noted, so that nobody gets an answer twice.
  *
  * A sync for each of these steps would slow every ledger. Most writes therefore ride on the batch that appends the next
- * ledger, and an unsynced result is copied into the consensus journal before it is signed. docs/development/storage.md,
+ * ledger, and an unsynced result is copied into the consensus journal before it is signed. protocols/storage.md,
  * "Execution records", has the argument.
  */
 

@@ -1,6 +1,6 @@
 /**
  * Manages the contract's state, an ordinary directory that one Merkle root identifies (protocols/state.md).
- * `StateStore` is the entry point, and docs/development/storage.md explains the design.
+ * `StateStore` is the entry point, and protocols/storage.md explains the design.
  *
  * - `tree` is the immutable Merkle tree in memory, and `scan` computes it from a directory after each execution.
  * - `snapshot` keeps the last agreed state as a second directory with a write-ahead journal, for rollback and crash

@@ -1,7 +1,7 @@
 /**
  * Recovers the last execution result from the consensus journal after a power cut. To save an fsync, the ledger store
  * does not sync a result. A copy goes into the journal instead, together with the message that signs it. See "Execution
- * records" in docs/development/storage.md.
+ * records" in protocols/storage.md.
  */
 
 import { readFile } from 'node:fs/promises'

@@ -3,7 +3,7 @@
  * program can ask the node to make its writes, so the node knows the changed ranges.
  *
  * The ranges are used only if nobody else can have written: the stat data before the writes equal those of the last
- * scan, and the stat data after them equal the current ones. docs/development/storage.md has the full argument.
+ * scan, and the stat data after them equal the current ones. protocols/storage.md has the full argument.
  */
 
 import fs, { type BigIntStats } from 'node:fs'

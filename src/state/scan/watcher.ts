@@ -18,7 +18,7 @@ const WATCH_SHARE = 1 / 2
 
 /**
  * Learns from the kernel which entries of the state directory a scan may skip. In any doubt the watcher drops all its
- * watches, and the scan checks every entry. docs/development/storage.md explains why no change is missed.
+ * watches, and the scan checks every entry. protocols/storage.md explains why no change is missed.
  */
 export class Watcher {
   readonly #dir: string

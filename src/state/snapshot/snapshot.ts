@@ -53,7 +53,7 @@ export interface SnapshotObserver {
   beforeWrite(changes: readonly Change[]): Promise<void>
 }
 
-/** Calls that write must not overlap, which `StateStore` ensures. See also docs/development/storage.md. */
+/** Calls that write must not overlap, which `StateStore` ensures. See also protocols/storage.md. */
 export class Snapshot {
   readonly dir: string
   readonly scratchDir: string
