@@ -57,6 +57,8 @@ export class OwnWrites {
 
   /** Returns what has been written to the file since `last`, in order, or undefined if somebody else may have changed it. */
   partsOf(path: string, stat: BigIntStats, last: TrackedFile | undefined): Part[] | undefined {
+    // A file that has changed while it was read is asked for again, and the first answer no longer holds.
+    this.mostlyUnchanged.delete(path)
     const file = this.#files.get(path)
     if (file === undefined || last === undefined || !(isTrusted(last) || restored.has(last))) return undefined
     if (!(hasSameStat(last, file.before) && isSameStat(file.after, stat))) return undefined

@@ -149,6 +149,18 @@ describe('a commit of a large file', () => {
     await expect(store.commit(root)).rejects.toThrow('changed after the state was scanned')
   })
 
+  it('takes what somebody else has written during the scan', NEEDS_LINUX, async () => {
+    const { store, write, writeOutside, scan } = await open()
+    const written = await write([40, 0])
+    const { partsOf } = OwnWrites.prototype
+    vi.spyOn(OwnWrites.prototype, 'partsOf').mockImplementationOnce(function (this: OwnWrites, ...args) {
+      writeOutside(5 * BLOCK_BYTES)
+      return partsOf.apply(this, args)
+    })
+    await store.commit((await scan(written)).root)
+    expect((await hashState(store.snapshotDir)).root).toBe(store.committedRoot)
+  })
+
   it('copies it whole only if most of it has changed', () => {
     const size = 1000 * BLOCK_BYTES
     const withChanged = (blocks: number) =>
