@@ -2,8 +2,10 @@ import fs from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { BLOCK_BYTES } from '../../../src/state/index.js'
+import { OwnWrites } from '../../../src/state/scan/own-writes.js'
 import { Scanner } from '../../../src/state/scan/scanner.js'
 import { trustAt } from '../../../src/state/scan/tracked.js'
+import { TreeWriter } from '../../../src/state/snapshot/writer.js'
 import { type WrittenFile, writeParts } from '../../../src/system/file-writes.js'
 import { NEEDS_LINUX } from '../../helpers/needs.js'
 import { DISK_DIR, makeBytes, Sandbox } from './helpers.js'
@@ -53,6 +55,18 @@ describe('a start after a kill', NEEDS_LINUX, () => {
     await commit(await write([3, 9]))
     await commit(await write([9, BLOCKS], FILE_BYTES + BLOCK_BYTES))
     expect(await restart(old)).toMatchObject({ outcome: 'clean', blocks: BLOCKS + 3 + (BLOCKS + 1) })
+  })
+
+  it('keeps none of the replayed bytes in memory, because a journal can be larger than that', async () => {
+    const { write, commit, restart, old } = await open()
+    await commit(await write([3, 9]))
+    const noted = vi.spyOn(OwnWrites, 'of')
+    const applied = vi.spyOn(TreeWriter.prototype, 'apply')
+    await restart(old)
+    const kept = noted.mock.calls.flatMap(([files]) => files.flatMap(({ parts }) => parts))
+    const buffers = applied.mock.calls.flatMap(([each]) => (each.kind === 'block' ? each.data.buffer : []))
+    expect(kept).toHaveLength(2)
+    expect(kept.some(({ bytes }) => buffers.includes(bytes.buffer))).toBe(false)
   })
 
   it('notices that a replay has cut a file and let it grow again', async () => {
