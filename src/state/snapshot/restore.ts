@@ -4,17 +4,24 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import fs from 'node:fs'
+import fs, { type BigIntStats } from 'node:fs'
 import path from 'node:path'
 import { copyFile } from '../disk/copy-file.js'
 import { StateError } from '../disk/errors.js'
-import { type BlockReader, type Change, operationsOf, stagedFile } from '../tree/changes.js'
+import { type BlockReader, type Change, isLargePatch, operationsOf, stagedFile } from '../tree/changes.js'
 import type { Snapshot } from './snapshot.js'
 import { BlockSource } from './source.js'
 import { TreeWriter } from './writer.js'
 
 /** Files that are restored at the same time. */
 const RESTORE_PARALLEL = 3
+
+/** A large file's stat data just before and after its blocks were restored. */
+export interface PatchedFile {
+  name: string
+  before: BigIntStats
+  after: BigIntStats
+}
 
 /**
  * Applies `changes` to the state directory. Content comes from the snapshot, and every block is verified.
@@ -26,7 +33,7 @@ export async function restoreChanges(
   stateDir: string,
   changes: readonly Change[],
   prepared: { dir: string; files: ReadonlyMap<string, string> }
-): Promise<void> {
+): Promise<PatchedFile[]> {
   const writer = new TreeWriter({ dir: stateDir, scratchDir: snapshot.scratchDir, fetchedDir: prepared.dir })
   const toWrite: Change[] = []
   for (const change of changes) {
@@ -42,6 +49,7 @@ export async function restoreChanges(
   )
   const failed = results.find((result) => result.status === 'rejected')
   if (failed !== undefined) throw failed.reason
+  return results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []))
 }
 
 /** Applies the part of `changes` that shortens files. */
@@ -78,7 +86,7 @@ export async function restorePreserved(snapshot: Snapshot, stateDir: string): Pr
   }
 }
 
-async function restoreFiles(snapshot: Snapshot, stateDir: string, changes: Iterator<Change>): Promise<void> {
+async function restoreFiles(snapshot: Snapshot, stateDir: string, changes: Iterator<Change>): Promise<PatchedFile[]> {
   const { dir, scratchDir } = snapshot
   const source = new BlockSource(dir)
   const writer = new TreeWriter({ dir: stateDir, scratchDir })
@@ -89,10 +97,17 @@ async function restoreFiles(snapshot: Snapshot, stateDir: string, changes: Itera
     const message = `the last agreed state is damaged at ${JSON.stringify(file)}`
     throw new StateError('snapshot-damaged', message, { path: file })
   }
+  const patched: PatchedFile[] = []
   try {
     for (let next = changes.next(); next.done !== true; next = changes.next()) {
+      const name = next.value.path
+      const stat = () => fs.lstatSync(`${stateDir}/${name}`, { bigint: true, throwIfNoEntry: false })
+      const before = isLargePatch(next.value) ? stat() : undefined
       for await (const operation of operationsOf(next.value, readBlock, undefined)) await writer.apply(operation)
+      const after = before && stat()
+      if (before && after) patched.push({ name, before, after })
     }
+    return patched
   } finally {
     writer.close()
     source.close()

@@ -16,9 +16,9 @@ import type { ScanIndex } from '../scan/index-file.js'
 import { noteRestored, OwnWrites } from '../scan/own-writes.js'
 import { PageHashes } from '../scan/page-hashes.js'
 import { Scanner, type ScanOptions, type ScanStats } from '../scan/scanner.js'
-import { distrust, findTracked, type TrackedDir } from '../scan/tracked.js'
+import { distrust, findTracked, hasSameStat, isTrusted, type TrackedDir } from '../scan/tracked.js'
 import type { Watcher } from '../scan/watcher.js'
-import { isLargePatch, planChanges } from '../tree/changes.js'
+import { planChanges } from '../tree/changes.js'
 import { type DirNode, rootOf } from '../tree/tree.js'
 import type { Scanned } from './next-state.js'
 import { cutGrownFiles, restoreChanges, restorePreserved } from './restore.js'
@@ -188,10 +188,15 @@ export class StateDirectory {
     const nowMs = Date.now()
     const changes = await planChanges(found.node, tree)
     if (!unreadable.isEmpty) for (const change of changes) await unreadable.setAside(change.path)
-    await restoreChanges(this.#snapshot, this.#dir, changes, { dir: duplicatesDir(this.#options.metaDir), files })
+    const prepared = { dir: duplicatesDir(this.#options.metaDir), files }
+    const patched = await restoreChanges(this.#snapshot, this.#dir, changes, prepared)
     const tracked = await adoptTree(this.#dir, tree, found, nowMs)
-    const patched = changes.flatMap((each) => (isLargePatch(each) && findTracked(tracked, each.path)) || [])
-    if (patched.length > 0) await noteRestored(patched, this.#snapshot.scratchDir)
+    // As with a program's pages, the stat data must show that nobody else has written before or after the node.
+    const known = patched.flatMap(({ name, before, after }) => {
+      const [last, now] = [findTracked(found, name), findTracked(tracked, name)]
+      return last && now && isTrusted(last) && hasSameStat(last, before) && hasSameStat(now, after) ? now : []
+    })
+    if (known.length > 0) await noteRestored(known, this.#snapshot.scratchDir)
     this.#tracked = tracked
     this.#scannedRoot = rootOf(tree)
   }

@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { BLOCK_BYTES } from '../../../src/state/index.js'
 import { OwnWrites } from '../../../src/state/scan/own-writes.js'
 import { Scanner } from '../../../src/state/scan/scanner.js'
-import { trustAt } from '../../../src/state/scan/tracked.js'
+import { distrust, trustAt } from '../../../src/state/scan/tracked.js'
 import { TreeWriter } from '../../../src/state/snapshot/writer.js'
 import { type WrittenFile, writeParts } from '../../../src/system/file-writes.js'
 import { NEEDS_LINUX } from '../../helpers/needs.js'
@@ -109,5 +109,45 @@ describe('the scan after a rollback', NEEDS_LINUX, () => {
     await store.rollback()
     await write([7])
     expect((await store.scan(await write([5]))).root).toBe(naiveRoot(box.stateDir))
+  })
+
+  it.each(['before', 'after'])('finds what anybody else has written during it, %s its own writes', async (when) => {
+    const { box, store, write, old } = await open()
+    await store.scan(await write([3]))
+    const writeOutside = () => {
+      const ctimeOf = () => fs.statSync(box.path('db'), { bigint: true }).ctimeNs
+      const fd = fs.openSync(box.path('db'), 'r+')
+      // Within the same tick, this would be a write amid the node's own.
+      for (const ctimeNs = ctimeOf(); ctimeOf() === ctimeNs; ) fs.writeSync(fd, 'outside', 7 * BLOCK_BYTES)
+      fs.closeSync(fd)
+    }
+    const { run } = Scanner.prototype
+    const { close } = TreeWriter.prototype
+    vi.spyOn(Scanner.prototype, 'run').mockImplementationOnce(async function (this: Scanner) {
+      const found = await run.call(this)
+      if (when === 'before') writeOutside()
+      return found
+    })
+    vi.spyOn(TreeWriter.prototype, 'close').mockImplementation(function (this: TreeWriter) {
+      close.call(this)
+      if (when === 'after' && isRestored()) writeOutside()
+    })
+    const blockOf = (bytes: Buffer) => bytes.subarray(3 * BLOCK_BYTES, 4 * BLOCK_BYTES)
+    const isRestored = () => blockOf(fs.readFileSync(box.path('db'))).equals(blockOf(old))
+    await store.rollback()
+    vi.restoreAllMocks()
+    expect(fs.readFileSync(box.path('db')).includes('outside')).toBe(true)
+    expect((await store.scan(await write([5]))).root).toBe(naiveRoot(box.stateDir))
+  })
+
+  it('reads the file whole if the rollback read it so soon after a write that another could hide', async () => {
+    const { store, write } = await open()
+    await write([3])
+    const { run } = Scanner.prototype
+    vi.spyOn(Scanner.prototype, 'run').mockImplementationOnce(async function (this: Scanner) {
+      return await distrust(await run.call(this), ['db'])
+    })
+    await store.rollback()
+    expect((await store.scan(await write([5]))).hashedBytes).toBe(FILE_BYTES)
   })
 })
