@@ -6,9 +6,11 @@
  * it describes, and is used only for a block with that hash. A rollback or another writer therefore need not reset it.
  */
 
+import fs from 'node:fs'
 import { BLOCK_PAGES, PAGE_BYTES, PAGE_VALUES_BYTES, PageHasher } from '../../crypto/index.js'
 import type { Hash } from '../../model/index.js'
 import type { Part } from '../../system/file-writes.js'
+import { usesLinux } from '../../system/platform.js'
 import { BLOCK_BYTES } from '../disk/limits.js'
 import { blockCount, type DirNode, HASH_BYTES } from '../tree/tree.js'
 
@@ -22,10 +24,15 @@ const BLOCK_PAGES_MAX = BLOCK_PAGES / 2
 
 let hasher: PageHasher | null | undefined
 
-/** Returns null where WebAssembly is not available, as under a tight limit on address space. Blocks are then read. */
+/** V8 reserves about 10 GiB of address space for WebAssembly's memory. Under a limit, the node may need that room. */
+function hasAddressLimit(): boolean {
+  return usesLinux() && /^Max address space +\d/m.test(fs.readFileSync('/proc/self/limits', 'latin1'))
+}
+
+/** Returns null where WebAssembly is not available or affordable. Blocks are then read. */
 function loadHasher(): PageHasher | null {
   try {
-    if (hasher === undefined) hasher = new PageHasher()
+    if (hasher === undefined) hasher = hasAddressLimit() ? null : new PageHasher()
   } catch {
     hasher = null
   }

@@ -119,4 +119,13 @@ describe('the cache of page hashes', () => {
     vi.stubGlobal('WebAssembly', undefined)
     expect(new fresh.PageHashes().entryOf('a', 0)).toBeUndefined()
   })
+
+  it('gives no entry under a limit on address space, which WebAssembly could use up', NEEDS_LINUX, async () => {
+    onTestFinished(() => void vi.restoreAllMocks())
+    vi.resetModules()
+    const fresh = await import('../../../src/state/scan/page-hashes.js')
+    const limits = fs.readFileSync('/proc/self/limits', 'latin1')
+    vi.spyOn(fs, 'readFileSync').mockReturnValue(limits.replace(/(?<=address space +)unlimited/, '12288000000'))
+    expect(new fresh.PageHashes().entryOf('a', 0)).toBeUndefined()
+  })
 })
