@@ -1,34 +1,63 @@
-/** npm run gallery: public programs, unmodified, on four validators. See docs/gallery.md. */
+/**
+ * npm run gallery: public programs, unmodified, on four validators. docs/gallery.md has the results.
+ *
+ * Each program is installed, checked without its settings (test/gallery/settings.ts), and then gets this visit:
+ *
+ * 1. It logs in at node 1, writes at node 2, uploads 1.5 MB at node 3, and reads both at node 1.
+ * 2. Node 4 is killed as soon as it has acknowledged a write. Node 1 takes a write without it. Node 4 starts again, and
+ *    takes a write.
+ * 3. The server of node 2 is killed between two writes there.
+ * 4. The other writes follow, mostly at all four nodes at once.
+ * 5. Each node must show every write and the upload.
+ * 6. The page that lists the writes is timed at node 1 and at the bare program, in turns.
+ *
+ * The bare program gets the same visit first, without faults, and with one write at a time. A program works if:
+ *
+ * - Every response has the status and the media type that the bare program gave. No write is sent twice, except
+ *   after a new login at a program with sessions in memory. A read may be repeated while its server starts.
+ * - Every node shows the same records as the bare program, and the upload's bytes.
+ * - All nodes end with one state. From step 4 on, no result differs and no node copies the state.
+ *
+ * The exit code is 1 if an acknowledged write is lost, if a program fails that `check` has passed, or if a project lacks
+ * a setting that `check` proposes.
+ */
 import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { messageOf } from '../src/base/thrown.js'
-import { findMissingTools, install } from '../test/gallery/install.js'
-import { type Checked, checkProject, type Outcome, type Place, visitBare, visitNetwork } from '../test/gallery/run.js'
-import { type Timing, timeWrites } from '../test/gallery/timing.js'
-import { NODES, type Step } from '../test/gallery/tour.js'
+import { findMissingTools, install, setRequestTimeout } from '../test/gallery/install.js'
+import { type Outcome, type Place, visitBare, visitBoth } from '../test/gallery/run.js'
+import { type Checked, checkSettings } from '../test/gallery/settings.js'
+import { NODES, type Step, WRITES_MIN } from '../test/gallery/tour.js'
 import type { Visit } from '../test/gallery/visit.js'
 import { VISITS } from '../test/gallery/visits/index.js'
 import { parseOptions, readCount, refuse } from './options.js'
 
 const NAMES = VISITS.map(({ name }) => name)
-const PARTS = ['install', 'bare', 'network', 'check', 'timing']
+const PARTS = ['install', 'bare', 'check', 'network']
+/** Some programs list no more than this on one page. */
+const WRITES_MAX = 200
 const USAGE = `usage: npm run gallery -- [options] [program...]
   programs        ${NAMES.join(' ')} (default: all)
-  --only PART     ${PARTS.join(', ')} (default: network and check)
+  --only PART     ${PARTS.join(', ')} (default: check and network)
+  --writes N      of a visit, from ${WRITES_MIN} to ${WRITES_MAX} (default: ${WRITES_MAX})
   --nodes N       (default: ${NODES})
   --rounds N      of check (default: its own)
-  --pairs N       of writes that timing measures (default: 15)
+  --timeout N     for a slow or busy machine: N seconds for a request. The nodes' limits grow with it, and a
+                  write that has no answer after 30 s is asked for again, with its Idempotency-Key
+  --pairs N       how often a page is timed (default: 15)
   --cache DIR     keeps the installs (default: ~/.cache/hp-p2p-gallery)
   --keep          leave the nodes' directories, also after a success
-  --verbose       print each step`
+  --verbose       print each step, and the report of check`
 
 const { values, positionals } = parseOptions(USAGE, {
   allowPositionals: true,
   options: {
     only: { type: 'string' },
+    writes: { type: 'string', default: String(WRITES_MAX) },
     nodes: { type: 'string', default: String(NODES) },
     rounds: { type: 'string' },
+    timeout: { type: 'string' },
     pairs: { type: 'string', default: '15' },
     cache: { type: 'string', default: join(homedir(), '.cache', 'hp-p2p-gallery') },
     keep: { type: 'boolean', default: false },
@@ -36,9 +65,12 @@ const { values, positionals } = parseOptions(USAGE, {
   }
 })
 if (values.only !== undefined && !PARTS.includes(values.only)) refuse(`--only takes ${PARTS.join(', ')}`)
-const parts = values.only === undefined ? ['network', 'check'] : [values.only]
+const parts = values.only === undefined ? ['check', 'network'] : [values.only]
+const writes = readCount(values.writes, 'writes', WRITES_MIN)
+if (writes > WRITES_MAX) refuse(`--writes takes at most ${WRITES_MAX}`)
 const nodes = readCount(values.nodes, 'nodes', 1)
 const rounds = values.rounds === undefined ? undefined : readCount(values.rounds, 'rounds', 1)
+const timeout = values.timeout === undefined ? undefined : readCount(values.timeout, 'timeout', 5)
 const pairs = readCount(values.pairs, 'pairs', 1)
 const visits = (positionals.length > 0 ? positionals : NAMES).map(
   (name) => VISITS.find((visit) => visit.name === name) ?? refuse(`the programs are ${NAMES.join(' ')}`)
@@ -48,7 +80,6 @@ interface Row {
   visit: Visit
   outcome?: Outcome
   checked?: Checked
-  timing?: Timing
   /** The program could not be tried to the end. */
   error?: string
 }
@@ -59,50 +90,49 @@ const sayStep = ({ name, seen, error }: Step) =>
 
 async function tryProgram(row: Row, dir: string): Promise<void> {
   const { visit } = row
-  const missing = findMissingTools(visit)
-  if (missing.length > 0) throw new Error(`this machine lacks ${missing.join(' and ')}`)
+  const lacking = findMissingTools(visit)
+  if (lacking.length > 0) throw new Error(`this machine lacks ${lacking.join(' and ')}`)
   const project = await install(visit.name, resolve(values.cache))
-  const place: Place = { project, dir, onStep: values.verbose ? sayStep : undefined }
-  if (parts.includes('bare')) await visitBare(visit, place)
-  if (parts.includes('timing')) row.timing = await timeWrites(visit, pairs, place)
+  const place: Place = { project, dir, writes, timeout, onStep: values.verbose ? sayStep : undefined }
+  if (parts.includes('bare')) await visitBare(visit, place, async () => {})
   if (parts.includes('check')) {
-    row.checked = await checkProject(project, rounds)
-    say(`check: ${row.checked.printed}`)
+    row.checked = await checkSettings(project, dir, { rounds, timeout })
+    const { isPassed, printed, proposed, missing } = row.checked
+    if (values.verbose || !isPassed) say(printed)
+    say(`check proposes ${proposed.join(', ') || 'nothing'}`)
+    if (missing.length > 0) say(`contract.json lacks ${missing.join(', ')}`)
   }
   if (parts.includes('network')) {
-    row.outcome = await visitNetwork(visit, await visitBare(visit, { project, dir }), nodes, place)
+    if (timeout !== undefined) await setRequestTimeout(project, timeout)
+    row.outcome = await visitBoth(visit, place, nodes, pairs)
     row.outcome.faults.forEach(say)
   }
 }
 
 /** A program may fail if `check` says so beforehand. It may never lose a write. */
 function isBroken({ outcome, checked, error }: Row): boolean {
-  if (error !== undefined || (outcome !== undefined && outcome.lost?.length !== 0)) return true
-  return outcome === undefined ? checked?.isPassed === false : outcome.faults.length > 0 && checked?.isPassed !== false
+  if (error !== undefined || checked?.missing.length) return true
+  if (outcome === undefined) return checked?.isPassed === false
+  return outcome.lost?.length !== 0 || (outcome.faults.length > 0 && checked?.isPassed !== false)
 }
 
-type Columns = Record<string, (row: Row) => string | number | undefined>
-
-const VISIT_COLUMNS: Columns = {
-  Visit: ({ outcome, error }) =>
-    error !== undefined ? 'not tried to the end' : outcome && (outcome.faults.length === 0 ? 'works' : 'fails'),
-  'Writes lost': ({ outcome }) => outcome && `${outcome.lost?.length ?? 'unknown'} of ${outcome.acknowledged}`,
-  'Results that differed': ({ outcome }) => outcome?.unrest.differences,
-  'Copies of the state': ({ outcome }) => outcome?.unrest.copies,
-  '`check`': ({ checked }) => checked && (checked.isPassed ? 'passes' : 'refuses')
-}
-const TIMING_COLUMNS: Columns = {
-  'Without, ms': ({ timing }) => timing?.withoutMs.toFixed(1),
-  'With, ms': ({ timing }) => timing?.withMs.toFixed(1),
-  'Median ratio': ({ timing }) => timing?.ratio.toFixed(2)
-}
-const columns: Columns = {
+const COLUMNS: Record<string, (row: Row) => string | number | undefined> = {
   Program: ({ visit }) => visit.name,
   Runtime: ({ visit }) => visit.runtime,
-  ...(parts.includes('timing') ? TIMING_COLUMNS : VISIT_COLUMNS)
+  Visit: ({ outcome, error }) =>
+    error !== undefined ? 'not tried to the end' : outcome && (outcome.faults.length === 0 ? 'works' : 'fails'),
+  'Writes acknowledged': ({ outcome }) => outcome?.acknowledged,
+  Failed: ({ outcome }) => outcome?.failed,
+  Lost: ({ outcome }) => outcome && (outcome.lost?.length ?? 'unknown'),
+  'Results that differed': ({ outcome }) => outcome?.unrest.differences,
+  'Page, bare': ({ outcome }) => outcome?.timing && `${outcome.timing.bareMs.toFixed(1)} ms`,
+  'At a node': ({ outcome }) => outcome?.timing && `${outcome.timing.nodeMs.toFixed(1)} ms`,
+  Ratio: ({ outcome }) => outcome?.timing?.ratio.toFixed(1),
+  '`check`': ({ checked }) => checked && (checked.isPassed ? 'passes' : 'refuses'),
+  'Set by hand': ({ visit, checked }) => [visit.departure ?? [], checked?.extra ?? []].flat().join(', ')
 }
 const formatCells = (cells: unknown[]): string => `| ${cells.join(' | ')} |`
-const formatRow = (row: Row): string => formatCells(Object.values(columns).map((cellOf) => cellOf(row)))
+const formatRow = (row: Row): string => formatCells(Object.values(COLUMNS).map((cellOf) => cellOf(row)))
 
 const rows: Row[] = visits.map((visit) => ({ visit }))
 for (const row of rows) {
@@ -117,7 +147,7 @@ for (const row of rows) {
   if (values.keep || row.error !== undefined || row.outcome?.faults.length) say(`evidence: ${dir}`)
   else await rm(dir, { recursive: true, force: true })
 }
-const titles = Object.keys(columns)
+const titles = Object.keys(COLUMNS)
 console.log(`\n${formatCells(titles)}\n|${'---|'.repeat(titles.length)}`)
 for (const row of rows) console.log(formatRow(row))
 process.exit(rows.some(isBroken) ? 1 : 0)

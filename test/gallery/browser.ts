@@ -4,6 +4,9 @@ import { setTimeout as delay } from 'node:timers/promises'
 const REQUEST_TIMEOUT_MS = 120_000
 /** A read may meet a server that is still starting. */
 const READ_TRIES = 4
+const PATIENT_TRIES = 60
+/** The node's answer to a write that takes long. It names the key with which a repetition cannot run twice. */
+const CANCELLED = /^\{"error":"cancelled".*Idempotency-Key: ([\w-]+)/
 const READS = ['GET', 'PROPFIND']
 
 export interface Sent {
@@ -28,6 +31,9 @@ export class Session {
   readonly headers: Record<string, string> = {}
   /** What a visit has learned, such as the address of its upload. */
   readonly known = new Map<string, string>()
+
+  /** @param isPatient keeps asking for an answer that is slow to come, as on an overloaded machine */
+  constructor(readonly isPatient = false) {}
 }
 
 function encode({ json, form, body }: Sent): { body: RequestInit['body']; type: Record<string, string> } {
@@ -38,8 +44,8 @@ function encode({ json, form, body }: Sent): { body: RequestInit['body']; type: 
 export class Browser {
   /** The method, status and media type of each exchange. Paths are left out, because they hold random ids. */
   readonly seen: string[] = []
-  /** The time from the last request to the end of its answer. */
-  lastMs = 0
+  /** The time from each request to the end of its answer, added up. */
+  waitedMs = 0
 
   constructor(
     readonly origin: string,
@@ -49,14 +55,8 @@ export class Browser {
   /** @throws unless the answer has the expected status */
   async send(method: string, path: string, expected: number, sent: Sent = {}): Promise<Answer> {
     const startMs = performance.now()
-    let response = await this.#fetch(method, path, sent)
-    for (let tries = 1; tries < READ_TRIES && READS.includes(method) && response.status === 503; tries++) {
-      await response.body?.cancel()
-      await delay(1000)
-      response = await this.#fetch(method, path, sent)
-    }
-    const bytes = Buffer.from(await response.arrayBuffer())
-    this.lastMs = performance.now() - startMs
+    const { response, bytes } = await this.#ask(method, path, sent)
+    this.waitedMs += performance.now() - startMs
     const [{ status, headers }, text] = [response, bytes.toString()]
     for (const cookie of headers.getSetCookie()) {
       const [, name = '', value = ''] = /^([^=]*)=([^;]*)/.exec(cookie) ?? []
@@ -75,6 +75,19 @@ export class Browser {
 
   get(path: string): Promise<Answer> {
     return this.send('GET', path, 200)
+  }
+
+  async #ask(method: string, path: string, sent: Sent, tries = 1): Promise<{ response: Response; bytes: Buffer }> {
+    const { isPatient } = this.session
+    const response = await this.#fetch(method, path, sent)
+    const bytes = Buffer.from(await response.arrayBuffer())
+    const key = isPatient && response.status === 504 ? CANCELLED.exec(bytes.toString())?.[1] : undefined
+    const isStarting = READS.includes(method) && response.status === 503
+    if ((key === undefined && !isStarting) || tries === (isPatient ? PATIENT_TRIES : READ_TRIES))
+      return { response, bytes }
+    await delay(1000)
+    const headers = { ...sent.headers, ...(key !== undefined && { 'idempotency-key': key }) }
+    return await this.#ask(method, path, { ...sent, headers }, tries + 1)
   }
 
   #fetch(method: string, path: string, sent: Sent): Promise<Response> {
@@ -96,6 +109,10 @@ export class Browser {
     })
   }
 }
+
+/** Returns the value of a form's field in a page. */
+export const fieldOf = (page: Answer, name: string): string =>
+  page.find(new RegExp(`<input(?=[^>]*name="${name}")[^>]* value="([^"]*)"`))
 
 /** A form with one file. */
 export function formWith(

@@ -1,6 +1,6 @@
 /** Installs a program of examples/gallery outside the repository, once for each version of its install.sh. */
 import { execFile, spawnSync } from 'node:child_process'
-import { copyFile, mkdir, readFile, rm } from 'node:fs/promises'
+import { copyFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -26,4 +26,11 @@ export async function install(name: string, cache: string, timeoutMs = INSTALL_T
   }
   await copyFile(join(source, 'contract.json'), join(project, 'contract.json'))
   return project
+}
+
+/** Gives the requests of an installed project more time, for a slow or busy machine. */
+export async function setRequestTimeout(project: string, timeout: number): Promise<void> {
+  const path = join(project, 'contract.json')
+  const contract = JSON.parse(await readFile(path, 'utf8'))
+  await writeFile(path, JSON.stringify({ ...contract, adapteroptions: { ...contract.adapteroptions, timeout } }))
 }

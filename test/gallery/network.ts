@@ -1,5 +1,6 @@
 /** A project on real nodes, configured as `devnet` does it. */
 import { execFileSync } from 'node:child_process'
+import { prepareContract } from '../../src/cli/devnet/contract.js'
 import { openNetwork } from '../../src/cli/devnet/network.js'
 import { loadConfig } from '../../src/config/index.js'
 import { MAIN, NodeProcess } from '../helpers/node-process.js'
@@ -19,6 +20,9 @@ export interface Unrest {
   differences: number
   copies: number
 }
+
+/** An execution holds a start, which may take three times as long as a request, and then some requests. */
+const limitsFor = (timeout: number) => ({ exectimeout: 6000 * timeout, readtimeout: 1000 * timeout })
 
 /** Lists the processes that the adapters of a node have started. */
 function findServers(nodePid: number): number[] {
@@ -42,11 +46,13 @@ export class GalleryNetwork implements Site {
 
   /** Runs the project in `dir` during `use`. */
   static async with<T>(
-    { project, dir, nodes }: { project: string; dir: string; nodes: number },
+    { project, dir, nodes, timeout }: { project: string; dir: string; nodes: number; timeout?: number | undefined },
     use: (network: GalleryNetwork) => Promise<T>
   ): Promise<T> {
     const basePort = await findFreeRow(nodes * PORTS_PER_NODE)
-    const { nodeDirs } = await openNetwork({ dir, nodes, contract: project, basePort })
+    const contract = await prepareContract(project, `${dir}-build`)
+    const prepared = { ...contract, keys: { ...contract.keys, ...(timeout !== undefined && limitsFor(timeout)) } }
+    const { nodeDirs } = await openNetwork({ dir, nodes, contract: undefined, prepared, basePort })
     return await GalleryNetwork.run({ nodeDirs, basePort }, use)
   }
 

@@ -1,71 +1,69 @@
 /** Takes one installed program through the tour, bare and replicated, and judges it. */
 import { join } from 'node:path'
 import { messageOf } from '../../src/base/thrown.js'
-import { runCli } from '../helpers/cli.js'
 import { withBareProgram } from './bare.js'
+import { Browser } from './browser.js'
 import { GalleryNetwork, type Unrest } from './network.js'
-import { compareTours, type Step, type Tour, takeTour } from './tour.js'
+import type { Site } from './site.js'
+import { type Timing, timePage } from './timing.js'
+import { compareTours, type Plan, type Tour, takeTour } from './tour.js'
 import type { Visit } from './visit.js'
 
-const CHECK_TIMEOUT_MS = 900_000
-
-export interface Place {
+export interface Place extends Plan {
   project: string
   /** An empty folder for the copies and the nodes. */
   dir: string
-  onStep?: ((step: Step) => void) | undefined
 }
 
-export interface Outcome extends Pick<Tour, 'acknowledged' | 'lost'> {
+export interface Outcome extends Pick<Tour, 'acknowledged' | 'failed' | 'lost'> {
   /** Why the program does not count as working. */
   faults: string[]
   /** Over the whole visit. */
   unrest: Unrest
-  serversKilled: number
+  /** Only for a program that works. */
+  timing?: Timing
 }
 
-/** @throws if the visit fails, which is then no fault of hp-p2p */
-export async function visitBare(visit: Visit, { project, dir, onStep }: Place): Promise<Tour> {
-  const tour = await withBareProgram(project, join(dir, 'bare'), (site) => takeTour(visit, site, onStep))
-  const failed = tour.steps.find(({ error }) => error !== null)
-  if (failed !== undefined) throw new Error(`the bare program fails: ${failed.name}: ${failed.error}`)
-  if (tour.lost?.length !== 0) throw new Error(`the bare program does not show ${tour.lost?.join(', ')}`)
-  return tour
-}
-
-export function visitNetwork(
-  visit: Visit,
-  bare: Tour,
-  nodes: number,
-  { project, dir, onStep }: Place
-): Promise<Outcome> {
-  return GalleryNetwork.with({ project, dir: join(dir, 'net'), nodes }, async (network) => {
-    const tour = await takeTour(visit, network, onStep)
-    const { acknowledged, lost } = tour
-    const faults = compareTours(bare, tour)
-    if (lost !== null && lost.length > 0) faults.unshift(`acknowledged and lost: ${lost.join(', ')}`)
-    if (!(await network.hasOneState())) faults.push('the nodes end with different states')
-    const unrest = network.countUnrest()
-    const { differences, copies } = network.during ?? unrest
-    if (unrest.differences > differences || unrest.copies > copies)
-      faults.push(
-        `after the faults, ${unrest.differences - differences} results differed and ${unrest.copies - copies} states were copied`
-      )
-    if (faults.length > 0) faults.push(...(await network.describeDifferences()))
-    return { acknowledged, lost, faults, unrest, serversKilled: network.serversKilled }
+/** Keeps the program running during `use`. @throws if the visit fails, which is then no fault of hp-p2p */
+export function visitBare<T>(visit: Visit, place: Place, use: (tour: Tour, site: Site) => Promise<T>): Promise<T> {
+  return withBareProgram(place.project, join(place.dir, 'bare'), async (site) => {
+    const tour = await takeTour(visit, site, place)
+    const failed = tour.steps.find(({ error }) => error !== null)
+    if (failed !== undefined) throw new Error(`the bare program fails: ${failed.name}: ${failed.error}`)
+    if (tour.lost?.length !== 0) throw new Error(`the bare program does not show ${tour.lost?.join(', ')}`)
+    return await use(tour, site)
   })
 }
 
-export interface Checked {
-  isPassed: boolean
-  printed: string
+async function judge(bare: Tour, tour: Tour, network: GalleryNetwork): Promise<Outcome> {
+  const { acknowledged, failed, lost } = tour
+  const faults = compareTours(bare, tour)
+  if (lost !== null && lost.length > 0) faults.unshift(`acknowledged and lost: ${lost.join(', ')}`)
+  if (!(await network.hasOneState())) faults.push('the nodes end with different states')
+  const unrest = network.countUnrest()
+  const { differences, copies } = network.during ?? unrest
+  if (unrest.differences > differences || unrest.copies > copies)
+    faults.push(
+      `after the faults, ${unrest.differences - differences} results differed and ${unrest.copies - copies} states were copied`
+    )
+  if (faults.length > 0) faults.push(...(await network.describeDifferences()))
+  return { acknowledged, failed, lost, faults, unrest }
 }
 
-/** Runs `hp-p2p check` with the samples of the contract.json. */
-export async function checkProject(project: string, rounds?: number): Promise<Checked> {
-  const args = ['check', project, ...(rounds === undefined ? [] : ['--rounds', String(rounds)])]
-  const { code, stdout, stderr } = await runCli(args, CHECK_TIMEOUT_MS).catch((error: unknown) => {
-    throw new Error(`check did not end by itself: ${messageOf(error)}`)
-  })
-  return { isPassed: code === 0, printed: (stdout + stderr).trim() }
+/** @param pairs how often a page is timed at both */
+export function visitBoth(visit: Visit, place: Place, nodes: number, pairs = 0): Promise<Outcome> {
+  return visitBare(visit, { ...place, onStep: undefined }, (bare, site) =>
+    GalleryNetwork.with({ ...place, dir: join(place.dir, 'net'), nodes }, async (network) => {
+      const tour = await takeTour(visit, network, place)
+      const outcome = await judge(bare, tour, network)
+      if (outcome.faults.length > 0 || pairs === 0) return outcome
+      const atBare = new Browser(site.originOf(0), bare.session)
+      try {
+        outcome.timing = await timePage(visit, [atBare, new Browser(network.originOf(0), tour.session)], pairs)
+      } catch (error) {
+        outcome.faults.push(`the timed page: ${messageOf(error)}`)
+      }
+      return outcome
+    })
+  )
 }

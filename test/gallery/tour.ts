@@ -3,9 +3,13 @@ import { createHash } from 'node:crypto'
 import { messageOf } from '../../src/base/thrown.js'
 import { Browser, Session } from './browser.js'
 import type { Site } from './site.js'
-import type { Visit } from './visit.js'
+import { noteOf, type Visit } from './visit.js'
 
 export const NODES = 4
+/** The faults and what follows them take this many writes. */
+export const WRITES_MIN = 13
+/** A program that has failed this often is not taken through the rest of its writes, since each may take a timeout. */
+const FAILURES_MAX = 8
 const NOTE = /note-\d+/g
 /** 1.5 MB that no compression shrinks. */
 const FILE = createHash('shake256', { outputLength: 1_500_000 }).update('gallery').digest()
@@ -21,21 +25,32 @@ export interface Tour {
   steps: Step[]
   /** The writes and uploads that the program has acknowledged. */
   acknowledged: number
-  /** Those of them that a node lacks at the end. It is null if a node could not be read. */
+  /** Those that it has not acknowledged, as with the error `void`. */
+  failed: number
+  /** The acknowledged ones that a node lacks at the end. It is null if a node could not be read. */
   lost: string[] | null
+  /** Still logged in. */
+  session: Session
 }
 
-export const noteOf = (count: number): string => `note-${String(count).padStart(2, '0')}`
+export interface Plan {
+  /** Without the upload. */
+  writes: number
+  /** Seconds for a request on a slow machine. The limits of the nodes and the visitor's patience grow with it. */
+  timeout?: number | undefined
+  onStep?: ((step: Step) => void) | undefined
+}
 
 class Tourist {
   readonly steps: Step[] = []
   readonly acknowledged: string[] = []
-  readonly #session = new Session()
+  failed = 0
   #notes = 0
 
   constructor(
     private readonly visit: Visit,
     private readonly site: Site,
+    private readonly session: Session,
     private readonly onStep: (step: Step) => void
   ) {}
 
@@ -43,10 +58,18 @@ class Tourist {
   async #step(what: string, node: number, act: (browser: Browser) => Promise<unknown>): Promise<boolean> {
     const step: Step = { name: `${what} at node ${node + 1}`, seen: '', error: null }
     this.steps.push(step)
-    const browser = new Browser(this.site.originOf(node), this.#session)
-    await act(browser).catch((error: unknown) => {
-      step.error = messageOf(error)
-    })
+    const open = () => new Browser(this.site.originOf(node), this.session)
+    let browser = open()
+    await act(browser)
+      .catch(async (error: unknown) => {
+        if (!this.visit.hasSessionsInMemory || !browser.seen.at(-1)?.includes(' 401 ')) throw error
+        await this.visit.begin?.(browser)
+        browser = open()
+        await act(browser)
+      })
+      .catch((error: unknown) => {
+        step.error = messageOf(error)
+      })
     step.seen = browser.seen.join(', ')
     this.onStep(step)
     return step.error === null
@@ -62,6 +85,7 @@ class Tourist {
       const note = noteOf(++this.#notes)
       const isDone = await this.#step(`write ${note}`, node, (browser) => this.visit.write(browser, note))
       if (isDone) this.acknowledged.push(note)
+      else this.failed++
     }
     if (this.site.takesWritesAtOnce) await Promise.all(nodes.map(writeAt))
     else for (const node of nodes) await writeAt(node)
@@ -71,6 +95,7 @@ class Tourist {
     const { file } = this.visit
     if (file === undefined) return
     if (await this.#step('upload', node, (browser) => file.upload(browser, FILE))) this.acknowledged.push('the file')
+    else this.failed++
   }
 
   /** Returns what was acknowledged and is not there, or null if the node cannot be read. */
@@ -89,9 +114,11 @@ class Tourist {
   }
 }
 
-export async function takeTour(visit: Visit, site: Site, onStep: (step: Step) => void = () => {}): Promise<Tour> {
-  const tourist = new Tourist(visit, site, onStep)
-  if (!(await tourist.begin(0))) return { steps: tourist.steps, acknowledged: 0, lost: [] }
+export async function takeTour(visit: Visit, site: Site, { writes, timeout, onStep = () => {} }: Plan): Promise<Tour> {
+  const session = new Session(timeout !== undefined)
+  const tourist = new Tourist(visit, site, session, onStep)
+  const { steps } = tourist
+  if (!(await tourist.begin(0))) return { steps, session, acknowledged: 0, failed: 0, lost: [] }
   await site.settle()
   await tourist.write(1)
   await tourist.upload(2)
@@ -114,12 +141,14 @@ export async function takeTour(visit: Visit, site: Site, onStep: (step: Step) =>
   await tourist.write(0, 1, 2, 3)
   await tourist.write(3)
   await tourist.write(1)
+  for (let left = writes - WRITES_MIN; left > 0 && tourist.failed < FAILURES_MAX; left -= NODES)
+    await tourist.write(...Array(Math.min(left, NODES)).keys())
 
   await site.settle()
   const lacking: (string[] | null)[] = []
   for (let node = 0; node < NODES; node++) lacking.push(await tourist.read(node))
   const lost = lacking.every((names) => names !== null) ? [...new Set(lacking.flat())] : null
-  return { steps: tourist.steps, acknowledged: tourist.acknowledged.length, lost }
+  return { steps, session, acknowledged: tourist.acknowledged.length, failed: tourist.failed, lost }
 }
 
 /** Says where a tour has gone otherwise than at the bare program. */

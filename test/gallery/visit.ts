@@ -4,6 +4,8 @@ export const USER = 'ada'
 export const PASSWORD = 'gallery-secret'
 export const BASIC = `Basic ${Buffer.from(`${USER}:${PASSWORD}`).toString('base64')}`
 
+export const noteOf = (count: number): string => `note-${String(count).padStart(3, '0')}`
+
 /** How a person uses one program of examples/gallery. Each step throws unless the program acknowledges it. */
 export interface Visit {
   /** The folder in examples/gallery. */
@@ -11,11 +13,15 @@ export interface Visit {
   runtime: string
   /** The commands that the install and the program need. */
   tools: string[]
+  /** How the project departs from the program's own defaults, if it must. It then does not count. */
+  departure?: string
+  /** A restart of the server then logs the visitor out. After a 401, the visitor logs in again and repeats the step. */
+  hasSessionsInMemory?: true
   /** Logs in, and makes what the notes go into. */
   begin?(browser: Browser): Promise<void>
   /** Stores a record whose name or text is `note`. */
   write(browser: Browser, note: string): Promise<unknown>
-  /** Returns a text that names every stored note. */
+  /** Returns a text that names every stored note. Its time is measured. */
   list(browser: Browser): Promise<string>
   file?: {
     upload(browser: Browser, bytes: Buffer<ArrayBuffer>): Promise<unknown>

@@ -1,9 +1,9 @@
-/** Three programs of docs/gallery.md, installed from their registries. `npm run gallery` takes all twelve. */
+/** Three programs of docs/gallery.md, installed from their registries. `npm run gallery` takes all of them, with more writes. */
 import { spawnSync } from 'node:child_process'
 import { describe, expect, it } from 'vitest'
-import { findMissingTools, install } from '../gallery/install.js'
-import { visitBare, visitNetwork } from '../gallery/run.js'
-import { NODES } from '../gallery/tour.js'
+import { findMissingTools, install, setRequestTimeout } from '../gallery/install.js'
+import { visitBoth } from '../gallery/run.js'
+import { NODES, WRITES_MIN } from '../gallery/tour.js'
 import type { Visit } from '../gallery/visit.js'
 import { rclone } from '../gallery/visits/go.js'
 import { jsonServer } from '../gallery/visits/node.js'
@@ -19,11 +19,10 @@ const NEEDS_PIP = needs('pip', outputOf('python3', '-m', 'pip', '--version').sta
 const NEEDS_MICROMAMBA = needs('micromamba', findMissingTools(rclone).length === 0)
 
 async function expectToWork(visit: Visit, acknowledged: number): Promise<void> {
-  const place = {
-    project: await install(visit.name, await makeTempDir(), INSTALL_TIMEOUT_MS),
-    dir: await makeTempDir()
-  }
-  const outcome = await visitNetwork(visit, await visitBare(visit, place), NODES, place)
+  const project = await install(visit.name, await makeTempDir(), INSTALL_TIMEOUT_MS)
+  // Other tests run beside this one.
+  await setRequestTimeout(project, 9)
+  const outcome = await visitBoth(visit, { project, dir: await makeTempDir(), writes: WRITES_MIN }, NODES)
   expect(outcome).toMatchObject({ faults: [], lost: [], acknowledged })
 }
 

@@ -12,7 +12,5 @@ rm -r debian ./*.deb
 export LD_LIBRARY_PATH=bin FOSSIL_HOME="$PWD"
 bin/fossil init --admin-user ada state/project.fossil >/dev/null
 bin/fossil user password ada gallery-secret --repository state/project.fossil
-# By default, a process stays behind after a request, and notes itself in the repository.
-bin/fossil settings backoffice-disable 1 -R state/project.fossil
 
 touch .installed

@@ -7,7 +7,7 @@ mkdir -p bin state
 CGO_ENABLED=0 GOBIN="$PWD/bin" go install -trimpath -ldflags '-s -w' github.com/pocketbase/pocketbase/examples/base@v0.36.8
 mv bin/base bin/pocketbase
 
-# By default, a timer writes the log of requests, with their durations, to a database. This turns that log off.
+# By default, it logs requests to a database, under ids from Go's math/rand, which differ between nodes. This turns that off.
 mkdir state/pb_migrations
 cat >state/pb_migrations/1_no_log.js <<'END'
 migrate((app) => {

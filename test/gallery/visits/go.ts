@@ -6,6 +6,7 @@ const RECORDS = '/api/collections/notes/records'
 export const pocketbase: Visit = {
   name: 'pocketbase',
   runtime: 'Go, static',
+  departure: 'no log of requests',
   tools: ['go'],
   async begin(browser) {
     const json = { identity: `${USER}@example.org`, password: PASSWORD }
@@ -51,6 +52,7 @@ export const gitea: Visit = {
   name: 'gitea',
   runtime: 'Go',
   tools: ['micromamba', 'git'],
+  departure: 'no SSH, queues, scheduled jobs or search index',
   async begin(browser) {
     const json = { name: 'visit', scopes: ['all'] }
     const answer = await browser.send('POST', `/api/v1/users/${USER}/tokens`, 201, {
@@ -61,7 +63,12 @@ export const gitea: Visit = {
     await browser.send('POST', '/api/v1/user/repos', 201, { json: { name: 'plans' } })
   },
   write: (browser, title) => browser.send('POST', ISSUES, 201, { json: { title } }),
-  list: async (browser) => (await browser.get(`${ISSUES}?limit=50`)).text,
+  async list(browser) {
+    const pages: string[] = []
+    while (pages.at(-1)?.trim() !== '[]')
+      pages.push((await browser.get(`${ISSUES}?limit=50&page=${pages.length + 1}`)).text)
+    return pages.join()
+  },
   file: {
     async upload(browser, bytes) {
       const answer = await browser.send('POST', `${ISSUES}/1/assets`, 201, {

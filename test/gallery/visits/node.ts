@@ -54,6 +54,7 @@ export const verdaccio: Visit = {
   name: 'verdaccio',
   runtime: 'Node.js',
   tools: ['npm'],
+  departure: "no uplink to npm's registry",
   async begin(browser) {
     const json = { name: USER, password: PASSWORD }
     const answer = await browser.send('PUT', `/-/user/org.couchdb.user:${USER}`, 201, { json })
@@ -64,5 +65,35 @@ export const verdaccio: Visit = {
   file: {
     upload: (browser, bytes) => publish(browser, 'file', bytes),
     download: async (browser) => (await browser.get('/file/-/file-1.0.0.tgz')).bytes
+  }
+}
+
+export const nodeRed: Visit = {
+  name: 'node-red',
+  runtime: 'Node.js',
+  tools: ['npm'],
+  async begin(browser) {
+    const form = { client_id: 'node-red-admin', grant_type: 'password', scope: '*', username: USER, password: PASSWORD }
+    const answer = await browser.send('POST', '/auth/token', 200, { form })
+    browser.session.headers.authorization = `Bearer ${answer.find(/"access_token":"([^"]+)"/)}`
+  },
+  write: (browser, label) => browser.send('POST', '/flow', 200, { json: { label, nodes: [] } }),
+  list: async (browser) => (await browser.get('/flows')).text
+}
+
+export const express: Visit = {
+  name: 'express',
+  runtime: 'Node.js',
+  tools: ['npm'],
+  hasSessionsInMemory: true,
+  async begin(browser) {
+    await browser.send('POST', '/login', 302, { form: { name: USER, password: PASSWORD } })
+  },
+  write: (browser, text) => browser.send('POST', '/notes', 201, { form: { text } }),
+  list: async (browser) => (await browser.get('/notes')).text,
+  file: {
+    upload: (browser, body) =>
+      browser.send('PUT', '/file', 204, { body, headers: { 'content-type': 'application/octet-stream' } }),
+    download: async (browser) => (await browser.get('/file')).bytes
   }
 }

@@ -1,7 +1,5 @@
-import { type Answer, formWith } from '../browser.js'
-import { PASSWORD, USER, type Visit } from '../visit.js'
-
-const fieldOf = (page: Answer, name: string): string => page.find(new RegExp(`name="${name}" value="([^"]*)"`))
+import { type Browser, fieldOf, formWith } from '../browser.js'
+import { BASIC, noteOf, PASSWORD, USER, type Visit } from '../visit.js'
 
 export const dokuwiki: Visit = {
   name: 'dokuwiki',
@@ -30,6 +28,47 @@ export const dokuwiki: Visit = {
   }
 }
 
+async function askMediaWiki(browser: Browser, type: string): Promise<string> {
+  const answer = await browser.get(`/api.php?action=query&meta=tokens&type=${type}&format=json`)
+  return JSON.parse(answer.find(/token":("[^"]+")/))
+}
+
+export const mediawiki: Visit = {
+  name: 'mediawiki',
+  runtime: 'PHP',
+  tools: ['php', 'apt-get'],
+  async begin(browser) {
+    const path = '/index.php?title=Special:UserLogin'
+    const wpLoginToken = fieldOf(await browser.get(path), 'wpLoginToken')
+    const form = { wpName: 'Ada', wpPassword: PASSWORD, wploginattempt: '1', authAction: 'login', wpLoginToken }
+    await browser.send('POST', path, 302, { form })
+    browser.session.known.set('token', await askMediaWiki(browser, 'csrf'))
+  },
+  async write(browser, title) {
+    const token = browser.session.known.get('token') ?? ''
+    const form = { action: 'edit', format: 'json', assert: 'user', title, text: title, token }
+    const answer = await browser.send('POST', '/api.php', 200, { form })
+    answer.find(/"result":"(Success)"/)
+  },
+  // MediaWiki begins each title with a capital.
+  list: async (browser) => (await browser.get('/index.php?title=Special:AllPages')).text.toLowerCase()
+}
+
+export const rails: Visit = {
+  name: 'rails',
+  runtime: 'Ruby',
+  tools: ['ruby', 'apt-get'],
+  async begin(browser) {
+    browser.session.headers.authorization = BASIC
+    browser.session.known.set('token', fieldOf(await browser.get('/notes/new'), 'authenticity_token'))
+  },
+  write: (browser, text) =>
+    browser.send('POST', '/notes', 302, {
+      form: { 'note[text]': text, authenticity_token: browser.session.known.get('token') ?? '' }
+    }),
+  list: async (browser) => (await browser.get('/notes')).text
+}
+
 export const fossil: Visit = {
   name: 'fossil',
   runtime: 'C',
@@ -45,10 +84,10 @@ export const fossil: Visit = {
   file: {
     async upload(browser, bytes) {
       await browser.send('POST', '/attachadd', 302, {
-        body: formWith('f', 'file.bin', bytes, { page: 'note-01', ok: 'Add' })
+        body: formWith('f', 'file.bin', bytes, { page: noteOf(1), ok: 'Add' })
       })
     },
-    download: async (browser) => (await browser.get('/attachdownload?page=note-01&file=file.bin')).bytes
+    download: async (browser) => (await browser.get(`/attachdownload?page=${noteOf(1)}&file=file.bin`)).bytes
   }
 }
 

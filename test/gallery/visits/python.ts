@@ -1,4 +1,4 @@
-import type { Browser } from '../browser.js'
+import { type Browser, fieldOf, formWith } from '../browser.js'
 import { BASIC, PASSWORD, USER, type Visit } from '../visit.js'
 
 export const datasette: Visit = {
@@ -52,5 +52,48 @@ export const radicale: Visit = {
       const folded = (await browser.get('/ada/plans/file.ics')).find(/DESCRIPTION:(.*?)\r\n(?! )/s)
       return Buffer.from(folded, 'base64')
     }
+  }
+}
+
+export const fastapi: Visit = {
+  name: 'fastapi',
+  runtime: 'Python',
+  tools: ['python3'],
+  async begin(browser) {
+    await browser.send('POST', '/login', 200, { form: { name: USER, password: PASSWORD } })
+  },
+  write: (browser, text) => browser.send('POST', '/notes', 201, { json: { text } }),
+  list: async (browser) => (await browser.get('/notes')).text,
+  file: {
+    upload: (browser, bytes) => browser.send('POST', '/file', 204, { body: formWith('file', 'file.bin', bytes) }),
+    download: async (browser) => (await browser.get('/file')).bytes
+  }
+}
+
+const tokenOf = (browser: Browser) => ({ csrf_token: browser.session.known.get('token') ?? '' })
+
+export const otterwiki: Visit = {
+  name: 'otterwiki',
+  runtime: 'Python',
+  tools: ['python3', 'git'],
+  async begin(browser) {
+    browser.session.known.set('token', fieldOf(await browser.get('/-/register'), 'csrf_token'))
+    const account = { ...tokenOf(browser), email: `${USER}@example.org` }
+    const passwords = { password1: PASSWORD, password2: PASSWORD }
+    await browser.send('POST', '/-/register', 302, { form: { ...account, ...passwords, name: USER } })
+    await browser.send('POST', '/-/login', 302, { form: { ...account, password: PASSWORD } })
+  },
+  write: (browser, note) =>
+    browser.send('POST', `/${note}/save`, 302, { form: { ...tokenOf(browser), content: note, commit: 'add' } }),
+  // The page also shows a message about each save, which comes from a cookie and proves nothing.
+  list: async (browser) =>
+    (await browser.get('/-/index')).text
+      .match(/href="[^"]*"/g)
+      ?.join()
+      .toLowerCase() ?? '',
+  file: {
+    upload: (browser, bytes) =>
+      browser.send('POST', '/Home/attachments', 302, { body: formWith('file', 'file.bin', bytes, tokenOf(browser)) }),
+    download: async (browser) => (await browser.get('/Home/a/file.bin')).bytes
   }
 }

@@ -1,0 +1,61 @@
+/** Verifies that a project has the settings that `hp-p2p check` proposes for it, and no others. */
+import { execFile } from 'node:child_process'
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { runCli } from '../helpers/cli.js'
+import { setRequestTimeout } from './install.js'
+
+const CHECK_TIMEOUT_MS = 1_800_000
+/** These keys say what the program is. Every other key is a setting. */
+const PROGRAM_KEYS = ['description', 'adapter', 'build', 'binary', 'binargs', 'sample']
+
+type Contract = Record<string, unknown> & { adapteroptions?: Record<string, unknown> }
+
+interface CheckOptions {
+  rounds: number | undefined
+  timeout: number | undefined
+}
+
+export interface Checked {
+  /** True if the program passes with what is proposed. */
+  isPassed: boolean
+  proposed: string[]
+  /** The project's settings that are not proposed. */
+  extra: string[]
+  /** The proposed ones that it lacks. */
+  missing: string[]
+  /** The whole report. */
+  printed: string
+}
+
+/** Writes each setting as in contract.json, and each path of a list as a setting of its own. */
+function listSettings({ adapteroptions, ...keys }: Contract): string[] {
+  return Object.entries({ ...keys, ...adapteroptions })
+    .filter(([key]) => !PROGRAM_KEYS.includes(key))
+    .flatMap(([key, value]) => [value].flat().map((each) => `"${key}": ${JSON.stringify(each)}`))
+}
+
+/** Runs `check` with the project's samples, on a copy in `dir` that has no settings other than a given `timeout`. */
+export async function checkSettings(project: string, dir: string, { rounds, timeout }: CheckOptions): Promise<Checked> {
+  const copy = join(dir, 'unset')
+  await promisify(execFile)('cp', ['-a', project, copy])
+  const contract: Contract = JSON.parse(await readFile(join(project, 'contract.json'), 'utf8'))
+  await writeFile(join(copy, 'contract.json'), JSON.stringify(contract, PROGRAM_KEYS))
+  if (timeout !== undefined) await setRequestTimeout(copy, timeout)
+  const args = ['check', copy, '--json', ...(rounds === undefined ? [] : ['--rounds', String(rounds)])]
+  const { stdout, stderr } = await runCli(args, CHECK_TIMEOUT_MS)
+  if (stdout === '') throw new Error(`check gave no report: ${stderr}`)
+  const report: { okWithSettings: boolean; settings: Contract } = JSON.parse(stdout)
+  const given = listSettings(contract)
+  // The report repeats the options that the copy already has.
+  const proposed = listSettings(report.settings).filter((setting) => setting !== `"timeout": ${timeout}`)
+  return {
+    isPassed: report.okWithSettings,
+    proposed,
+    extra: given.filter((setting) => !proposed.includes(setting)),
+    // A slow or busy machine is told to raise the timeout of any program.
+    missing: proposed.filter((setting) => !given.includes(setting) && !setting.startsWith('"timeout"')),
+    printed: stdout + stderr
+  }
+}
