@@ -1,6 +1,6 @@
 /**
  * Writes parts of a state file on behalf of a resident program (protocols/resident.md). Since the node makes the writes
- * itself, it knows which pages have changed, and the next scan hashes only those (state/scan/own-writes.ts).
+ * itself, it knows which blocks have changed, and the next scan hashes only those (state/scan/own-writes.ts).
  */
 
 import fs, { type BigIntStats } from 'node:fs'

@@ -10,7 +10,6 @@ import fs, { type BigIntStats } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Part, WrittenFile } from '../../system/file-writes.js'
 import type { TreeNode } from '../tree/tree.js'
-import type { PageHashes } from './page-hashes.js'
 import { hasSameStat, isTrusted, type TrackedFile } from './tracked.js'
 
 /** Timestamps come from a clock that ticks at least every 10 ms. */
@@ -38,21 +37,19 @@ export async function noteRestored(files: readonly TrackedFile[], scratchDir: st
 export class OwnWrites {
   /** The files that the scan has found mostly unchanged, in however many blocks their changes lie. */
   readonly mostlyUnchanged = new Map<string, KnownChange>()
-  readonly pageHashes: PageHashes | undefined
   readonly #files: ReadonlyMap<string, WrittenFile>
   /** Any change from now on gets at least this ctime. */
   readonly #nowNs: bigint
 
-  private constructor(files: readonly WrittenFile[], nowNs: bigint, pageHashes: PageHashes | undefined) {
-    this.pageHashes = pageHashes
+  private constructor(files: readonly WrittenFile[], nowNs: bigint) {
     this.#files = new Map(files.map((file) => [file.name, file]))
     this.#nowNs = nowNs
   }
 
   /** @param scratchDir a directory of the node on the files' file system */
-  static async of(files: readonly WrittenFile[], scratchDir: string, pageHashes?: PageHashes): Promise<OwnWrites> {
+  static async of(files: readonly WrittenFile[], scratchDir: string): Promise<OwnWrites> {
     const written = files.map(({ after }) => after)
-    return new OwnWrites(files, await awaitTimeAfter(written, scratchDir), pageHashes)
+    return new OwnWrites(files, await awaitTimeAfter(written, scratchDir))
   }
 
   /** Returns what has been written to the file since `last`, in order, or undefined if somebody else may have changed it. */
