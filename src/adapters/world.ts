@@ -14,6 +14,7 @@ import { readdirSync, readlinkSync, writeSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { running } from '../sdk/node/ledger-secrets.js'
 import { runningNow } from '../sdk/node/running-clock.js'
+import { hasOwnNetwork } from './http/machine.js'
 import { deriveSeed } from './secret.js'
 
 /** The tracer takes a write at this offset, plus one of `ORDERS`, as a command. See src/native/tracer/calls.h. */
@@ -164,7 +165,7 @@ class TracedWorld {
   /** A tracer that does not offer the second edition answers as that of release 0.4 does, which does not know the order. */
   #chooseEdition(): boolean {
     try {
-      this.#order(ORDERS.chooseEdition)
+      this.#order(ORDERS.chooseEdition, Buffer.of(Number(hasOwnNetwork())))
       return true
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'EINVAL') return false

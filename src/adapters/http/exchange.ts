@@ -16,13 +16,19 @@ export interface Received extends HttpResponse {
   isCut: boolean
 }
 
+interface Hooks {
+  /** Gets each chunk of the body, and returns what is to be collected of it. */
+  filter?: (chunk: Buffer) => Buffer
+  /** Is called once the response is there, before the wait for the end of the connection. */
+  onResponse?: () => void
+}
+
 /** Sends one request on a connection of its own, so that no byte of one exchange can become part of another. */
 export async function exchange(
   address: Address,
   request: HttpRequest,
   timeoutMs: number,
-  /** Gets each chunk of the body, and returns what is to be collected of it. */
-  filter = (chunk: Buffer): Buffer => chunk
+  { filter = (chunk) => chunk, onResponse }: Hooks = {}
 ): Promise<Received | Miss> {
   const { method, target, body } = request
   const length = body.length > 0 || !['GET', 'HEAD'].includes(method) ? ['content-length', String(body.length)] : []
@@ -53,6 +59,7 @@ export async function exchange(
     sent.end(body)
   })
   cancelTimeout()
+  if (typeof result !== 'string') onResponse?.()
   await connection.release(typeof result !== 'string' && !result.isCut)
   return result
 }

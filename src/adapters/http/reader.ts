@@ -84,7 +84,7 @@ export class ReadServer {
     }
     if (this.#copy.isBehind) return await this.serve(request, version, cursor, endMs)
     const send: Send = async (asked, filter) =>
-      server.address ? await exchange(server.address, asked, timeout * 1000, filter) : 'broken'
+      server.address ? await exchange(server.address, asked, timeout * 1000, { filter }) : 'broken'
     this.#last = request
     const part = await fetchPart(send, request, cursor)
     if (part === 'changed') return ownResponse(409, 'the response has changed since its first part: ask again')

@@ -179,9 +179,11 @@ export class LedgerServer {
     const beganNs = retries.areOffered ? fileClock() : await nextFileTime()
     const beganMs = runningNow()
     const endMs = beganMs + timeout * 1000
+    // The server may close the connection late or never, and its timers must not run for that real time.
+    const hooks = { onResponse: () => world.endRequest() }
     world.beginRequest()
     const result = server.address
-      ? toMessage(await exchange(withAgreedSource(server.address), request, timeout * 1000), request)
+      ? toMessage(await exchange(withAgreedSource(server.address), request, timeout * 1000, hooks), request)
       : 'broken'
     if (typeof result === 'string') {
       // The server may have been dying of an earlier request, which a node that has just started it would not see.
@@ -189,7 +191,6 @@ export class LedgerServer {
       const [status, text] = describeMiss(result, timeout)
       return await this.#fail({ kind, status, text }, beganNs)
     }
-    world.endRequest()
     this.#seen.requestMs = Math.max(this.#seen.requestMs, runningNow() - beganMs)
     await server.settle(endMs - runningNow())
     const stray = this.#collect()

@@ -30,6 +30,14 @@ static long enter_world(struct task *task) {
   return edition;
 }
 
+static void choose_edition(struct task *task) {
+  char is_alone = 0;
+  peek(task, task->args[1], &is_alone, 1);
+  has_own_network = is_alone;
+  edition = 2;
+  forget_lead();
+}
+
 /* Handles the two orders that run timers. The adapter stays in its call until they have run. */
 static enum verdict move_time(struct task *task, long order) {
   struct {
@@ -47,7 +55,7 @@ static enum verdict obey(struct task *task) {
   if (!settings.newest_edition || task->number) result = -EPERM;
   else if (order == BEGIN_MOMENT) result = begin_moment(task);
   else if (order == ENTER_WORLD) result = enter_world(task);
-  else if (order == CHOOSE_EDITION && settings.newest_edition > 1) edition = 2, forget_lead();
+  else if (order == CHOOSE_EDITION && settings.newest_edition > 1) choose_edition(task);
   else if (edition == 1 || task->id != first_id) result = -EINVAL;
   else if (order == END_REQUEST) end_request(), let_timers_run(0);
   else if (order == RELEASE_TIMERS) keep_lead(), let_timers_run(1);

@@ -86,8 +86,14 @@ void note_thread_end(void);
 
 /* idle.c */
 
-/* @param awaits_naps whether a thread that takes one nap after another counts as busy for a while */
-int is_idle(int includes_adapter, int awaits_naps);
+/* Whether all sockets that /proc lists are the contract's. The adapter says so when it chooses the edition. */
+extern int has_own_network;
+
+/*
+ * @param awaits_naps whether a thread that takes one nap after another counts as busy for a while
+ * @param awaits_packets whether to look for packets on the loopback, which is slow
+ */
+int is_idle(int includes_adapter, int awaits_naps, int awaits_packets);
 
 /* Gives up on the threads that are running now. */
 void ignore_busy_threads(void);

@@ -129,10 +129,10 @@ static long take_step(long now_ns) {
   if (driver && now_ns >= give_up_ns) {
     ignore_busy_threads();
     stop_driving();
-  } else if (poller && (now_ns >= poller->poll_held_until_ns || is_idle(0, 0))) {
+  } else if (poller && (now_ns >= poller->poll_held_until_ns || is_idle(0, 0, 0))) {
     poller->poll_held_until_ns = 0;
     release(poller, FOLLOW);
-  } else if (!poller && is_idle(!driver, !is_overdue)) {
+  } else if (!poller && is_idle(!driver, !is_overdue, first != 0)) {
     if (first) wake(first);
     else stop_driving();
   } else {

@@ -38,7 +38,7 @@ async function open(kind: Kind, fileAt = (_: number): [Buffer, string | Date] =>
   await once(server, 'listening')
   onTestFinished(() => void server.close())
   const address = { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
-  const send: Send = (request, filter) => exchange(address, request, 600_000, filter)
+  const send: Send = (request, filter) => exchange(address, request, 600_000, { filter })
   const read = async (_: unknown, message: Buffer) => {
     const request = parseRequest(message.subarray(0, -1))
     const part = await fetchPart(send, request, headerOf(request.headers, PART))

@@ -212,6 +212,43 @@ seen = [result, left[1] // 10**6, (time.time_ns() - began) // 10**6]`
     expect(savedMs()).toBe(7000)
   })
 
+  it('runs no timer while the adapter is held up before it sends a request', async () => {
+    const words = ['node', 'bin/server.cjs']
+    const args = ['--require', './bin/stall.cjs', 'bin/hp-adapter.mjs', 'http', 'timeout=60', '--', ...words]
+    const { run } = adapt('http', words, [fixture('server.cjs'), fixture('stall.cjs')], { args })
+    const [, { now }] = await run(['POST /tick', 'POST /'])
+    expect(now - START_MS).toBe(1)
+  })
+
+  it('runs no timer while the adapter waits for the server to close the connection', async () => {
+    const [, , { now }] = await server().run(['POST /tick', 'POST /unclosed', 'POST /'])
+    expect(now - START_MS).toBe(2)
+  })
+
+  const CONNECT = `import select, socket
+listener = socket.create_server(('127.0.0.1', 0))
+sender = socket.create_connection(listener.getsockname())
+receiver = listener.accept()[0]`
+
+  it('runs no timer while bytes are on their way through the loopback', async () => {
+    // The kernel holds the second byte back until the first is acknowledged, and delays that by 40 ms of real time.
+    const script = `${CONNECT}
+receiver.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 0)
+sender.send(b'a'); sender.send(b'b')
+seen = ''
+while len(seen) < 2 and select.select([receiver], [], [], 0.001)[0]: seen += receiver.recv(2).decode()`
+    expect(await probe().run([script, script, script])).toEqual(['ab', 'ab', 'ab'])
+  })
+
+  it('runs timers while bytes wait for a receiver that does not read', async () => {
+    const script = `${CONNECT}
+sender.settimeout(0.02)
+try:
+    while True: sender.send(bytes(1 << 20))
+except socket.timeout: seen = True`
+    expect(await probe().run([script])).toEqual([true])
+  })
+
   it('gives a server the same file times wherever the ticks of the kernel fall', async () => {
     const [written, , seen] = await server().run(['POST /write', 'POST /served', 'POST /written'])
     expect(Math.floor(seen.changed)).toBe(written.now)
