@@ -22,11 +22,11 @@ import { BYTECODE, FIRST_DATA, FOLDER_MARK, findFirstContent, innerPathOf, isThe
 import { findWritten, isWritable, listEntries, listLinks, roomIn } from './files.js'
 import { IS_SANDBOXED, listHeldPaths } from './http/machine.js'
 import { isAmong, placeLocalPaths } from './local.js'
+import { bytesOf, CODE, type Entry, fitInto, type Kind, parentOf } from './mirror-plan.js'
 import type { AdapterOptions } from './options.js'
 
 /** The modification time of everything in the mirror. It is the same on all nodes, and any change of a folder shows. */
 const LONG_AGO = new Date('2000-01-01T00:00:00Z')
-const BLOCK_BYTES = 4096
 /**
  * The mirror's links have this in the place of one slash, which distinguishes them from links that the program has
  * made.
@@ -35,9 +35,6 @@ const OWN_LINK = '/./'
 const PYTHON_CACHE = '__pycache__'
 /** Programs do without these if they cannot write them. */
 const CACHE = /(^|\/)(__pycache__|\.cache)(\/|$)/
-const CODE = /\.([cm]?js|py|php|rb|pl|lua|sh|jar|class|so|node|wasm)$/
-
-const parentOf = (path: string): string => (path.includes('/') ? dirname(path) : '')
 
 /** Empty for anything but a link. A running program may replace a link at any time. */
 function readLink(place: string): string {
@@ -323,17 +320,14 @@ export class Mirror {
   }
 
   *#buildInSteps(): Generator<void> {
-    const entries = this.#listCode()
-    let bytes = entries.reduce((sum, { size }) => sum + size + BLOCK_BYTES, 0)
+    const written = [...this.#data.map(innerPathOf), ...this.#local.map((path) => path.replace(/\/$/, ''))]
+    const all = this.#listCode(written)
     // A reader keeps a copy of the state in /tmp too.
     const room = IS_SANDBOXED ? roomIn('/tmp') / 2 : 0
-    const isInTmp = bytes <= room || !isWritable(dirname(this.#ownPlace))
+    const isInTmp = bytesOf(all) <= room || !isWritable(dirname(this.#ownPlace))
     const place = isInTmp ? '/tmp/hp-program' : this.#ownPlace
-    for (const entry of isInTmp ? entries.toSorted((a, b) => b.size - a.size) : []) {
-      if (bytes <= room || entry.kind !== 'file') break
-      entry.kind = 'shared'
-      bytes -= entry.size
-    }
+    const entries = isInTmp ? fitInto(room, all, written) : all
+    if (entries !== all) console.error(`[adapter] ${describeTightFit(bytesOf(all))}`)
     fs.rmSync(place, { recursive: true, force: true })
     this.#bin = `${place}/bin`
     fs.mkdirSync(this.#bin, { recursive: true })
@@ -366,10 +360,11 @@ export class Mirror {
   /**
    * Lists what the mirror needs, each folder before its content. Installed packages are most of a program, so those
    * that hold no data are `shared`: linked to bin/ instead of copied.
+   *
+   * @param inner the data and the local paths
    */
-  #listCode(): { path: string; kind: Kind; size: number }[] {
-    const inner = [...this.#data.map(innerPathOf), ...this.#local.map((path) => path.replace(/\/$/, ''))]
-    const entries: { path: string; kind: Kind; size: number }[] = []
+  #listCode(inner: string[]): Entry[] {
+    const entries: Entry[] = []
     const folders = ['']
     for (const folder of folders) {
       const from = join(this.#source, folder)
@@ -392,13 +387,14 @@ export class Mirror {
   }
 }
 
-type Kind = 'folder' | 'file' | 'link' | 'shared'
-
 /** @param stats null for a folder on the way to a data path, which bin/ may lack */
 function kindOf(stats: fs.Stats | null): Kind {
   if (stats?.isSymbolicLink()) return 'link'
   return stats?.isFile() ? 'file' : 'folder'
 }
+
+const describeTightFit = (bytes: number): string =>
+  `Only a part of bin/ fits into /tmp. If the program does not find its data, raise "sandboxtmpbytes" by ${2 * bytes}.`
 
 export const describeStray = (path: string): string =>
   `the program wrote ${path}, which contract.json does not name in "data"`
