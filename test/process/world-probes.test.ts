@@ -70,6 +70,7 @@ describe('a probe sees the same on hosts that differ', NEEDS_TRACER, () => {
   it('in Java', needsInstalled('javac', '-version'), () => {
     const classes = makeDir()
     execFileSync('/usr/bin/javac', ['-d', classes, source('Probe.java')])
-    return expectAgreement(['java', '-Xmx64m', '-cp', '../bin', 'Probe'], join(classes, 'Probe.class'))
+    // A JVM that exits waits for a compiler thread if one happens to be at work, which is a race between threads.
+    return expectAgreement(['java', '-Xint', '-Xmx64m', '-cp', '../bin', 'Probe'], join(classes, 'Probe.class'))
   })
 })
