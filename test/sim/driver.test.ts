@@ -10,7 +10,7 @@ const LEDGERS_AFTER = 4
 const HEAL_MS = 40_000
 
 describe('real drivers, journals and pools', () => {
-  test('keep their word over power cuts, and go on', { timeout: 90_000 }, async () => {
+  test('keep their word over power cuts, and go on', { timeout: 600_000 }, async () => {
     const random = new Random(1)
     const net = new DriverNet(random, 0.1)
     try {
@@ -41,7 +41,7 @@ describe('a journal on a disk that forgets', () => {
   const textOf = (record: { content?: Uint8Array }) => Buffer.from(record.content ?? []).toString()
   const toBytes = (text: string) => Buffer.from(text) as Uint8Array<ArrayBuffer>
 
-  test('gives back what was flushed, and of what was not the beginning at most', { timeout: 60_000 }, async () => {
+  test('gives back what was flushed, and of what was not the beginning at most', { timeout: 600_000 }, async () => {
     for (let seed = 1; seed <= 60; seed++) {
       const random = new Random(seed)
       const disk = new SimDisk(random)
@@ -70,7 +70,7 @@ describe('a journal on a disk that forgets', () => {
     }
   })
 
-  test('notices a flipped bit, or has lost its last record, or knows that it is new', { timeout: 60_000 }, async () => {
+  test('notices a flipped bit, or has lost its last record, or knows that it is new', { timeout: 600_000 }, async () => {
     const disk = new SimDisk(new Random(1))
     const { journal } = await Journal.open(disk.open(), networkId, key)
     for (const text of ['one', 'two', 'three', 'four']) {

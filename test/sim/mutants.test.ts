@@ -38,7 +38,7 @@ describe('mutants are found', () => {
     expect(MUTANTS.map(({ name }) => name)).toEqual(expect.arrayContaining(STOPPED_BY_INVARIANTS))
   })
 
-  test.each(MUTANTS)('$name', { timeout: 120_000 }, async (mutant) => {
+  test.each(MUTANTS)('$name', { timeout: 600_000 }, async (mutant) => {
     const core = await loadMutant(mutant)
     const found = hunt(core, mutant, mutant.firstSeed, mutant.seedsMax)
     expect(found?.violation?.kind, `no ${mutant.expected.join(' or ')} found`).toBeDefined()

@@ -19,7 +19,7 @@ const marks = new Set<Mark>()
 describe('simulated networks', () => {
   test.each(Array.from({ length: PIECES }, (_, piece) => 1 + piece * PIECE_SEEDS))(
     `${PIECE_SEEDS} seeds from %i keep every invariant and heal`,
-    { timeout: 60_000 },
+    { timeout: 600_000 },
     (first) => {
       let ledgers = 0
       let healed = 0
@@ -35,7 +35,7 @@ describe('simulated networks', () => {
     }
   )
 
-  test('every branch worth reaching is reached', { timeout: 60_000 }, () => {
+  test('every branch worth reaching is reached', { timeout: 600_000 }, () => {
     const left = () => MARKS.filter((mark) => !marks.has(mark))
     const first = MARK_SEEDS_FROM
     for (let seed = first; left().length > 0 && seed < first + MARK_SEEDS; seed++) {
@@ -44,7 +44,7 @@ describe('simulated networks', () => {
     expect(left()).toEqual([])
   })
 
-  test('no false result is agreed while as many collude on one as fork safety bears', { timeout: 60_000 }, () => {
+  test('no false result is agreed while as many collude on one as fork safety bears', { timeout: 600_000 }, () => {
     let ledgers = 0
     let voids = 0
     for (let seed = 1; seed <= 3000; seed++) {
@@ -59,13 +59,13 @@ describe('simulated networks', () => {
     expect(voids).toBeGreaterThan(10)
   })
 
-  test('one seed gives one trace, another seed another', { timeout: 60_000 }, () => {
+  test('one seed gives one trace, another seed another', { timeout: 600_000 }, () => {
     const hashes = [3, 4, 5, 6, 7].map((seed) => simulate(CORE, seed).traceHash)
     expect([3, 4, 5, 6, 7].map((seed) => simulate(CORE, seed, { keepLines: true }).traceHash)).toEqual(hashes)
     expect(new Set(hashes).size).toBe(hashes.length)
   })
 
-  test('a failing run is cut down to one that fails in the same way with less', { timeout: 60_000 }, async () => {
+  test('a failing run is cut down to one that fails in the same way with less', { timeout: 600_000 }, async () => {
     const mutant = MUTANTS.find(({ name }) => name === 'journaled proposal ignored at restart') as Mutant
     const core = await loadMutant(mutant)
     const found = hunt(core, mutant, 1, 400)

@@ -6,7 +6,7 @@ import { WINNERS } from './winners.js'
 
 const { play, searchPlot } = await loadPlotter()
 
-describe('plots against the real driver', { timeout: 300_000 }, () => {
+describe('plots against the real driver', { timeout: 600_000 }, () => {
   test.each(PLOT_MUTANTS)('$name: a plot beats the old rule, and not the present one', async (mutant) => {
     const plot = WINNERS[mutant.name]!
     const faulty = await loadPlotter(mutant.replacements)

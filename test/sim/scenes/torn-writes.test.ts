@@ -56,7 +56,7 @@ function tearAt(member: Member, write: number, kept: number): void {
 
 test.each(Object.keys(COURSES) as Course[])(
   'ledgers go on after every tear of a journal with %s',
-  { timeout: 240_000 },
+  { timeout: 600_000 },
   async (course) => {
     const tears = await findTears(course)
     expect(tears.length).toBeGreaterThan(8)

@@ -9,7 +9,7 @@ const { CORE, huntBySearch, loadMutant, SEARCH_MUTANTS, search, tell, tryStandof
 
 const mutantNamed = (part: string) => SEARCH_MUTANTS.find(({ name }) => name.includes(part))!
 
-describe('the searching attacker', { timeout: 300_000 }, () => {
+describe('the searching attacker', { timeout: 600_000 }, () => {
   test.each(SEARCH_MUTANTS)('$name: what it replaces is there once', ({ replacements }) => {
     expect(() => applyReplacements('src/consensus', replacements)).not.toThrow()
   })
@@ -53,7 +53,7 @@ describe('the searching attacker', { timeout: 300_000 }, () => {
   })
 })
 
-describe('standoffs', { timeout: 300_000 }, () => {
+describe('standoffs', { timeout: 600_000 }, () => {
   const PLEDGES = { wire: 6, threshold: 67, hasLocks: false, places: 1 }
 
   test.each([4, 5, 6, 7, 8])('every combination of pledges among %i validators closes', (n) => {

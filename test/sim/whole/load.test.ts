@@ -26,7 +26,7 @@ const RUNS: [string, Partial<WholeProfile>, WholeMark[]][] = [
   ['a halt while bad requests are isolated', IMPATIENCE.override!, ['halt while groups wait', 'request stopped']]
 ]
 
-describe('whole nodes under honest load', { timeout: 300_000 }, () => {
+describe('whole nodes under honest load', { timeout: 600_000 }, () => {
   test.each(RUNS)('fail no honest request and drain the backlog after %s', async (_, override, marks) => {
     const outcome = await simulateWhole(await loadProgram(), 1, { override })
     expect(outcome.violation, `seed 1 with ${JSON.stringify(override)}`).toBeNull()

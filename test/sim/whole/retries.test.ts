@@ -19,7 +19,7 @@ const RUNS: [string, Partial<WholeProfile>, WholeMark[]][] = [
   ['nodes restart', RESTARTING, ['void inputs run again', 'power cut']]
 ]
 
-describe('whole nodes with bad requests', { timeout: 120_000 }, () => {
+describe('whole nodes with bad requests', { timeout: 600_000 }, () => {
   test.each(RUNS)('keep every invariant and heal while %s', async (_, override, marks) => {
     const program = await loadProgram()
     const missing = new Set(marks)

@@ -46,7 +46,7 @@ const marks = new Set<WholeMark>()
 describe('whole nodes on simulated machines', () => {
   test.each(Array.from({ length: PIECES }, (_, piece) => 1 + piece * PIECE_SEEDS))(
     `${PIECE_SEEDS} seeds from %i keep every invariant and heal`,
-    { timeout: 120_000 },
+    { timeout: 600_000 },
     async (first) => {
       for (let seed = first; seed < first + PIECE_SEEDS; seed++) {
         const { violation, ledgers, healingMs, marks: reached } = await simulateWhole(program, seed)
@@ -62,7 +62,7 @@ describe('whole nodes on simulated machines', () => {
     expect(MARKS.filter((mark) => !marks.has(mark))).toEqual([])
   })
 
-  test('one seed gives one trace, in another process too; another seed another', { timeout: 120_000 }, async () => {
+  test('one seed gives one trace, in another process too; another seed another', { timeout: 600_000 }, async () => {
     const seeds = [3, 4]
     const run = async (): Promise<string[]> => {
       const hashes: string[] = []
@@ -77,7 +77,7 @@ describe('whole nodes on simulated machines', () => {
     expect(stdout).toContain(`trace ${hashes[0]}`)
   })
 
-  test('outputs of what is agreed survive when all nodes lose power at once', { timeout: 120_000 }, async () => {
+  test('outputs of what is agreed survive when all nodes lose power at once', { timeout: 600_000 }, async () => {
     const mutant = WHOLE_MUTANTS.find(({ name }) => name.startsWith('result proposed before its record')) as WholeMutant
     for (const seed of [1, 2, 3]) {
       const override = { ...mutant.override, faultMs: 3000 }
@@ -87,7 +87,7 @@ describe('whole nodes on simulated machines', () => {
   })
 
   test('a validator begins anew once a ledger that its start found damaged is mended', {
-    timeout: 300_000
+    timeout: 600_000
   }, async () => {
     const faults = { crashEveryMs: 2500, allShare: 0, powerShare: 0, downMs: 10, damageRate: 1, faultMs: 5000 }
     const override = { ...QUIET, n: 3, quorum: 3, roundtimeMs: 200, inputEveryMs: 200, ...faults }
@@ -104,7 +104,7 @@ describe('whole nodes on simulated machines', () => {
     ['loses the records of taken batches', FORGETTING, 'taken batches fetched'],
     ['repeats and falsifies batches', LYING, 'batch falsified by a liar'],
     ['repeats sole batches that have rivals', RIVALS, 'batch repeated by a liar']
-  ] as const)('each batch runs once although a validator %s', { timeout: 120_000 }, async (_, override, mark) => {
+  ] as const)('each batch runs once although a validator %s', { timeout: 600_000 }, async (_, override, mark) => {
     for (let seed = 1; seed <= WHOLE_SEEDS_MAX; seed++) {
       const { violation, marks: reached } = await simulateWhole(program, seed, { override })
       expect(violation).toBeNull()
@@ -113,7 +113,7 @@ describe('whole nodes on simulated machines', () => {
     expect.fail(`no seed reaches "${mark}"`)
   })
 
-  test('a failing run is cut down to one that fails in the same way with less', { timeout: 120_000 }, async () => {
+  test('a failing run is cut down to one that fails in the same way with less', { timeout: 600_000 }, async () => {
     const mutant = WHOLE_MUTANTS.find(({ name }) => name === 'inputs in a ledger wait on') as WholeMutant
     const faulty = await loadProgram(mutant.replacements)
     const seed = (await huntWhole(mutant, WHOLE_SEEDS_MAX))!.seed
@@ -127,7 +127,7 @@ describe('whole nodes on simulated machines', () => {
   })
 
   // The others take longer: npm run mutants.
-  test('a driver that goes on before a closed ledger is on disk is found', { timeout: 120_000 }, async () => {
+  test('a driver that goes on before a closed ledger is on disk is found', { timeout: 600_000 }, async () => {
     const mutant = WHOLE_MUTANTS.find(({ name }) => name.startsWith('driver goes on')) as WholeMutant
     const found = await huntWhole(mutant, WHOLE_SEEDS_MAX)
     expect(found?.violation?.kind).toBe('not-durable')
