@@ -70,7 +70,9 @@ describe('a journal on a disk that forgets', () => {
     }
   })
 
-  test('notices a flipped bit, or has lost its last record, or knows that it is new', { timeout: 600_000 }, async () => {
+  test('notices a flipped bit, or has lost its last record, or knows that it is new', {
+    timeout: 600_000
+  }, async () => {
     const disk = new SimDisk(new Random(1))
     const { journal } = await Journal.open(disk.open(), networkId, key)
     for (const text of ['one', 'two', 'three', 'four']) {
