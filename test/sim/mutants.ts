@@ -289,7 +289,7 @@ const FIRST_MUTANTS: Mutant[] = [
   {
     name: 'abstention without a journal ended by the clock alone',
     replacements: [{ file: ABSTENTION, from: ' || before.length >= quorum', to: '' }],
-    firstSeed: 15,
+    firstSeed: 21,
     seedsMax: 3000,
     expected: ['no-progress'],
     needs: ({ aheadMs }) => aheadMs > 0
