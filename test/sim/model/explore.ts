@@ -1,3 +1,10 @@
+/**
+ * Visits every state of one ledger's votes. That this covers every run rests on three arguments that no program checks:
+ * - A vote depends only on votes of earlier steps, so every run can be sorted by step.
+ * - Validators are interchangeable.
+ * - A further vote, or an earlier release, only helps the attacker.
+ */
+
 import { type Bond, has, type Ledgers, type Rules } from './rules.js'
 import { isComplete, nameOf, type Scene, type Turn, turnsOf, type Voter } from './voter.js'
 
