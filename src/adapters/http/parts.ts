@@ -2,11 +2,11 @@
  * Serves a read's response that is too large for one message, such as a video, as a series of parts. The node asks for
  * each part by a read of its own, which may reach another adapter, so all that must be remembered travels in a cursor.
  *
- * Invariant: the parts add up to one response of the server, and never mix two versions of a file. There are two ways
- * to get a further part:
+ * Invariant: a part comes only from a version of the file that is known to begin with all the bytes sent so far. So the
+ * parts add up to one response of the server, and never mix two versions. There are two ways to get a further part:
  *
- * - If the server takes ranges, it is asked for that range. The answer must have validators that are known to
- *   belong to this version. Each copy of the state gives a file other ones, so the cursor collects them.
+ * - If the server takes ranges, it is asked for that range. Its validators tell the version, and each copy of the state
+ *   gives a file other ones. If other versions have supplied parts since this one last did, it must show those parts too.
  * - Otherwise the request is repeated, and the bytes that were sent already are skipped. They must have the same hash.
  */
 import { createHash } from 'node:crypto'
@@ -14,43 +14,69 @@ import type { Miss, Received } from './exchange.js'
 import { headerOf } from './headers.js'
 import { encodePart, FIRST_PART, type Header, type HttpRequest, RESPONSE_BYTES_MAX as PART_BYTES } from './message.js'
 
-const CURSOR = /^([1-9]\d{0,8})\.([\w-]{43})\.(\d{1,15}|)\.(\d{1,15})\.((?:[\w-]{16}){0,8})$/
-/** The node takes a cursor of at most 256 characters. */
-const VERSION = /.{16}/g
-const VERSIONS_MAX = 8
+const CURSOR = /^(\d{1,15}|)\.(\d{1,15})((?:\.[\w-]{24}[1-9]\d{0,8})+)$/
+/** The node takes no longer cursor. That is room for about eight marks. */
+const CURSOR_LENGTH_MAX = 256
+const DIGEST_LENGTH = 16
+const VERSION_LENGTH = 8
+/** Stands for the version of a response that cannot be fetched by ranges. */
+const NO_VERSION = '-'.repeat(VERSION_LENGTH)
 /** A date has whole seconds, so a file that is younger than this may change again and keep it. */
 const YOUNG_MS = 2000
 const CONTENT_RANGE = /^bytes (\d{1,15})-(\d{1,15})\/(\d{1,15})$/
 
-interface Cursor {
-  /** How many parts have been sent. */
+/** How far one version of the file is known to agree with what has been sent. */
+interface Mark {
+  /** The hash of the version's validators. */
+  version: string
   parts: number
-  /** The hash of the last part and of the hash before it. */
+  /** The hash of the last of these parts and of the hash before it. */
   digest: string
+}
+
+interface Cursor {
   /** The length of the whole body, if the server has announced it. */
   length: number | null
   /** Where the body begins in its file. That is 0, unless the caller has asked for a range. */
   start: number
-  /** The hashes of this version's validators, the latest first. A response that cannot be fetched by ranges has none. */
-  versions: string[]
+  /** The mark of the version that has supplied the last part, so it covers all that has been sent. */
+  sent: Mark
+  /** The marks of other versions, the latest first. */
+  earlier: Mark[]
 }
+
+const BEGINNING: Mark = { version: NO_VERSION, parts: 0, digest: '' }
 
 export type Send = (request: HttpRequest, filter?: (chunk: Buffer) => Buffer) => Promise<Received | Miss>
 /** `header` tells the node how to go on. It is null for a response that is whole. */
 export type Part = { response: Received; header: Header | null }
 
-const hashOf = (before: string, bytes: Buffer | string): string =>
-  createHash('sha256').update(before).update(bytes).digest('base64url')
+const hashOf = (before: string, bytes: Buffer | string, length: number): string =>
+  createHash('sha256').update(before).update(bytes).digest('base64url').slice(0, length)
 
 function parseCursor(text: string): Cursor | null {
-  const [, parts, digest = '', length, start, hashes = ''] = CURSOR.exec(text) ?? []
-  if (parts === undefined) return null
-  const versions = hashes.match(VERSION) ?? []
-  return { parts: Number(parts), digest, length: length ? Number(length) : null, start: Number(start), versions }
+  const [, length, start, marks = ''] = CURSOR.exec(text) ?? []
+  const [sent, ...earlier] = marks.split('.').slice(1).map(parseMark)
+  return sent === undefined ? null : { length: length ? Number(length) : null, start: Number(start), sent, earlier }
 }
 
-/** Describes a response as a cursor before its first part. */
-function describe({ status, headers }: Received): Cursor {
+function parseMark(text: string): Mark {
+  const end = VERSION_LENGTH + DIGEST_LENGTH
+  return {
+    version: text.slice(0, VERSION_LENGTH),
+    digest: text.slice(VERSION_LENGTH, end),
+    parts: Number(text.slice(end))
+  }
+}
+
+/** Leaves out the oldest marks if there is no room for them. */
+function encodeCursor({ length, start, sent, earlier }: Cursor): string {
+  const marks = [sent, ...earlier].map(({ version, digest, parts }) => `${version}${digest}${parts}`)
+  const text = [length ?? '', start, ...marks].join('.')
+  return text.length > CURSOR_LENGTH_MAX ? text.slice(0, text.lastIndexOf('.', CURSOR_LENGTH_MAX)) : text
+}
+
+function describe({ status, headers }: Received): Pick<Cursor, 'length' | 'start'> & Pick<Mark, 'version'> {
   const announced = headerOf(headers, 'content-length')
   const length = /^\d{1,15}$/.test(announced ?? '') ? Number(announced) : null
   const range = status === 206 ? CONTENT_RANGE.exec(headerOf(headers, 'content-range') ?? '') : null
@@ -58,55 +84,86 @@ function describe({ status, headers }: Received): Cursor {
   const validators = ['etag', 'last-modified'].flatMap((name) => headerOf(headers, name) ?? [])
   const isYoung = Math.abs(Date.now() - Date.parse(headerOf(headers, 'last-modified') ?? '')) < YOUNG_MS
   const hasVersion = takesRanges && length !== null && validators.length > 0 && !isYoung
-  const versions = hasVersion ? [hashOf(`${range?.[3] ?? length}`, JSON.stringify(validators)).slice(0, 16)] : []
-  return { parts: 0, digest: '', length, start: Number(range?.[1] ?? 0), versions }
+  const version = hasVersion
+    ? hashOf(`${range?.[3] ?? length}`, JSON.stringify(validators), VERSION_LENGTH)
+    : NO_VERSION
+  return { length, start: Number(range?.[1] ?? 0), version }
 }
 
-function toPart(response: Received, { parts, digest, length, start, versions }: Cursor, hasMore: boolean): Part {
+/** @param version that of the response */
+function toPart(response: Received, version: string, cursor: Cursor, hasMore: boolean): Part {
+  const { parts, digest } = cursor.sent
+  const earlier = [cursor.sent, ...cursor.earlier].filter((mark) => ![version, NO_VERSION].includes(mark.version))
   const next = hasMore
-    ? [parts + 1, hashOf(digest, response.body), length ?? '', start, versions.join('')].join('.')
+    ? encodeCursor({
+        ...cursor,
+        sent: { version, parts: parts + 1, digest: hashOf(digest, response.body, DIGEST_LENGTH) },
+        earlier
+      })
     : null
-  return { response: { ...response, isCut: false }, header: encodePart({ length, next }) }
+  return { response: { ...response, isCut: false }, header: encodePart({ length: cursor.length, next }) }
 }
 
-/** Returns null if the server does not give that range of the same file. */
-async function fetchByRange(send: Send, request: HttpRequest, cursor: Cursor): Promise<Part | Miss | null> {
-  const sent = cursor.parts * PART_BYTES
-  const left = (cursor.length ?? 0) - sent
-  if (cursor.versions.length === 0 || left <= 0) return null
-  const first = cursor.start + sent
-  const bytes = Math.min(left, PART_BYTES)
-  const headers = request.headers.filter(([name]) => name !== 'range' && !name.startsWith('if-'))
-  const response = await send({ ...request, headers: [...headers, ['range', `bytes=${first}-${first + bytes - 1}`]] })
-  if (typeof response === 'string') return response
-  const { start, versions } = describe(response)
-  const isKnown = versions.some((version) => cursor.versions.includes(version))
-  if (start !== first || !isKnown || response.isCut || response.body.length !== bytes) return null
-  return toPart(response, cursor, left > bytes)
-}
-
-async function fetchBySkipping(send: Send, request: HttpRequest, cursor: Cursor): Promise<Part | Miss | 'changed'> {
-  let skipped = 0
-  let digest = ''
-  let hash = createHash('sha256')
+/** Sends a request whose body begins at the mark `from`, and skips it up to `to`. `fits` tells if those bytes were sent. */
+async function sendAndSkip(
+  send: Send,
+  request: HttpRequest,
+  from: Mark,
+  to: Mark
+): Promise<{ response: Received | Miss; fits: boolean }> {
+  let position = from.parts * PART_BYTES
+  let { digest } = from
+  let hash = createHash('sha256').update(digest)
   const response = await send(request, (chunk) => {
     let rest = chunk
-    while (rest.length > 0 && skipped < cursor.parts * PART_BYTES) {
-      const piece = rest.subarray(0, PART_BYTES - (skipped % PART_BYTES))
+    while (rest.length > 0 && position < to.parts * PART_BYTES) {
+      const piece = rest.subarray(0, PART_BYTES - (position % PART_BYTES))
       rest = rest.subarray(piece.length)
-      skipped += piece.length
+      position += piece.length
       hash.update(piece)
-      if (skipped % PART_BYTES !== 0) continue
-      digest = hash.digest('base64url')
+      if (position % PART_BYTES !== 0) continue
+      digest = hash.digest('base64url').slice(0, DIGEST_LENGTH)
       hash = createHash('sha256').update(digest)
     }
     return rest
   })
+  return { response, fits: digest === to.digest }
+}
+
+/**
+ * Returns null if the server does not give that range of the same file.
+ *
+ * @param from the mark of the version that the server is expected to have
+ */
+async function fetchByRange(
+  send: Send,
+  request: HttpRequest,
+  cursor: Cursor,
+  from = cursor.sent
+): Promise<Part | Miss | null> {
+  const sentBytes = cursor.sent.parts * PART_BYTES
+  const left = (cursor.length ?? 0) - sentBytes
+  if (left <= 0 || (from.version === NO_VERSION && cursor.earlier.length === 0)) return null
+  const first = cursor.start + from.parts * PART_BYTES
+  const bytes = Math.min(left, PART_BYTES)
+  const headers = request.headers.filter(([name]) => name !== 'range' && !name.startsWith('if-'))
+  headers.push(['range', `bytes=${first}-${cursor.start + sentBytes + bytes - 1}`])
+  const { response, fits } = await sendAndSkip(send, { ...request, headers }, from, cursor.sent)
   if (typeof response === 'string') return response
-  const { length, start, versions } = describe(response)
-  if (digest !== cursor.digest || length !== cursor.length || start !== cursor.start) return 'changed'
-  const known = [...new Set([...versions, ...cursor.versions])].slice(0, VERSIONS_MAX)
-  return toPart(response, { ...cursor, versions: known }, response.isCut)
+  const { start, version } = describe(response)
+  if (version === NO_VERSION || start !== first || !fits || response.isCut || response.body.length !== bytes)
+    return null
+  if (version === from.version) return toPart(response, version, cursor, left > bytes)
+  const mark = from === cursor.sent && cursor.earlier.find((each) => each.version === version)
+  return mark ? await fetchByRange(send, request, cursor, mark) : null
+}
+
+async function fetchBySkipping(send: Send, request: HttpRequest, cursor: Cursor): Promise<Part | Miss | 'changed'> {
+  const { response, fits } = await sendAndSkip(send, request, BEGINNING, cursor.sent)
+  if (typeof response === 'string') return response
+  const { length, start, version } = describe(response)
+  if (!fits || length !== cursor.length || start !== cursor.start) return 'changed'
+  return toPart(response, version, cursor, response.isCut)
 }
 
 /**
@@ -127,5 +184,6 @@ export async function fetchPart(
   const response = await send(request)
   if (typeof response === 'string') return response
   if (!response.isCut || cursorText === undefined) return { response, header: null }
-  return toPart(response, describe(response), true)
+  const { length, start, version } = describe(response)
+  return toPart(response, version, { length, start, sent: BEGINNING, earlier: [] }, true)
 }

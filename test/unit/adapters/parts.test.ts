@@ -91,7 +91,14 @@ describe('a response that is larger than a message', () => {
   it('is not sent again from its start when it returns to an earlier server', async () => {
     const { download, asked } = await open('ranges', (count) => [FILE, count === 2 || count === 3 ? 'b' : 'a'])
     expect((await download()).body.equals(FILE)).toBe(true)
-    expect(asked.map(Boolean)).toEqual([false, true, false, true])
+    expect(asked.map(Boolean)).toEqual([false, true, false, true, true])
+    expect(asked.at(-1)).toBe(`bytes=${RESPONSE_BYTES_MAX}-${FILE.length - 1}`)
+  })
+
+  it('breaks off if the file changes after its first part, and then changes back', async () => {
+    const edited = Buffer.concat([FILE.subarray(0, RESPONSE_BYTES_MAX)], FILE.length)
+    const { download } = await open('ranges', (count) => (count === 2 || count === 3 ? [edited, 'b'] : [FILE, 'a']))
+    await expect(download().then(({ status }) => status)).rejects.toThrow()
   })
 
   it('breaks off if the file changes within the second that its date names', async () => {
