@@ -9,9 +9,11 @@
 import { dirname } from 'node:path'
 
 export const CODE = /\.([cm]?js|py|php|rb|pl|lua|sh|jar|class|so|node|wasm)$/
+/** Entry points also have these extensions, or none. */
+const OTHER_CODE = /\.([cm]?ts|ru|f?cgi|[pw]sgi|pm|inc|phar)$|(^|\/)[^./]+$/
 /** Every entry takes this much room beside its content. */
 const BLOCK_BYTES = 4096
-/** A file that would take more than this share of the room comes last, so that it does not crowd out many others. */
+/** A file that would take more than this share of the room comes last of its kind, so that it does not crowd out many others. */
 const LARGE_SHARE = 1 / 16
 
 export type Kind = 'folder' | 'file' | 'link' | 'shared'
@@ -45,8 +47,8 @@ export function fitInto(room: number, entries: Entry[], written: string[]): Entr
   const rankOf = ({ path, kind, size }: Entry): number => {
     // A link of the program may lead to its data.
     if (kind === 'link') return 0
-    if (size > LARGE_SHARE * room) return 3
-    return CODE.test(path) ? 1 : 2
+    const rank = CODE.test(path) || OTHER_CODE.test(path) ? 1 : 3
+    return size > LARGE_SHARE * room ? rank + 1 : rank
   }
   const wanted = entries
     .filter(({ kind }) => kind === 'file' || kind === 'link')
