@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { brief, openAdapted } from '../helpers/adapted.js'
 import { skipFor } from '../helpers/needs.js'
@@ -24,4 +25,21 @@ require('http').createServer(({ method, url }, response) => {
   const { send, read } = await openAdapted({ ...SERVER, data: ['bin/data/'] }, files, { sandboxtmpbytes: 4 << 20 })
   expect((await send(['POST /'])).answers.map(brief)).toEqual(['200 kept'])
   expect([await read('GET /'), await read('GET /texts/599.json')].map(brief)).toEqual(['200 kept', '200 text'])
+})
+
+it("the manual's command gives a program a home that is replicated", NEEDS_SANDBOX, async () => {
+  const manual = readFileSync(new URL('../../docs/adapters.md', import.meta.url), 'utf8')
+  const command = JSON.parse(`{${/`("binary": .*HOME=.*?)`/.exec(manual)?.[1]}}`)
+  const app = `
+const fs = require('fs')
+process.chdir('/')
+const notes = require('os').homedir() + '/.notes'
+require('http').createServer(({ url }, response) => {
+  if (url !== '/') fs.appendFileSync(notes, url)
+  response.end(fs.readFileSync(notes))
+}).listen(3000)`
+  const { send, read, fileOf } = await openAdapted({ adapter: 'http', ...command }, { 'bin/app.js': app })
+  expect((await send(['POST /a'])).answers.map(brief)).toEqual(['200 /a'])
+  expect([await read('GET /b'), await read('GET /')].map(brief)).toEqual(['200 /a/b', '200 /a'])
+  expect(fileOf('home/.notes')).toBe('/a')
 })
