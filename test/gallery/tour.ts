@@ -62,7 +62,7 @@ class Tourist {
     let browser = open()
     await act(browser)
       .catch(async (error: unknown) => {
-        if (!this.visit.hasSessionsInMemory || !browser.seen.at(-1)?.includes(' 401 ')) throw error
+        if (!browser.seen.at(-1)?.includes(` ${this.visit.loggedOutStatus} `)) throw error
         await this.visit.begin?.(browser)
         browser = open()
         await act(browser)

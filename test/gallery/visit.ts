@@ -15,8 +15,8 @@ export interface Visit {
   tools: string[]
   /** How the project departs from the program's own defaults, if it must. It then does not count. */
   departure?: string
-  /** A restart of the server then logs the visitor out. After a 401, the visitor logs in again and repeats the step. */
-  hasSessionsInMemory?: true
+  /** The status of a program whose sessions end with a restart. The visitor then logs in again, and repeats the step. */
+  loggedOutStatus?: 401 | 403
   /** Logs in, and makes what the notes go into. */
   begin?(browser: Browser): Promise<void>
   /** Stores a record whose name or text is `note`. */

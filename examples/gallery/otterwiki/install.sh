@@ -12,7 +12,7 @@ python3 -m pip install --quiet --no-compile --no-deps --target bin otterwiki==2.
   soupsieve==4.1.6 typing_extensions==4.16.0 tzdata==2026.6 unidiff==0.7.5
 
 git init --quiet --initial-branch main state/repository
-# These are the three settings that it requires. The server's working directory is the state.
+# These are the three settings that it requires. Flask looks for this file from bin/otterwiki, and the server works in the state.
 cat >bin/settings.cfg <<'END'
 import os
 REPOSITORY = os.path.abspath('repository')

@@ -85,7 +85,7 @@ export const express: Visit = {
   name: 'express',
   runtime: 'Node.js',
   tools: ['npm'],
-  hasSessionsInMemory: true,
+  loggedOutStatus: 401,
   async begin(browser) {
     await browser.send('POST', '/login', 302, { form: { name: USER, password: PASSWORD } })
   },

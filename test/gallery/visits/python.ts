@@ -5,6 +5,8 @@ export const datasette: Visit = {
   name: 'datasette',
   runtime: 'Python',
   tools: ['python3'],
+  // It draws a key at its start, and signs the tokens of its forms with it.
+  loggedOutStatus: 403,
   async write(browser, text) {
     const csrftoken = (await browser.get('/data/add')).find(/name="csrftoken" value="([^"]+)"/)
     await browser.send('POST', '/data/add', 302, { form: { text, csrftoken } })
