@@ -98,6 +98,7 @@ export class Doubt {
   readonly #fd: number | undefined
   readonly #size: bigint
   readonly #hash: string | undefined
+  readonly #mtimeNs: bigint | undefined
 
   /** @param place where the written file lies */
   constructor(
@@ -107,28 +108,43 @@ export class Doubt {
     this.#fd = openQuietly(place)
     this.#size = write.after?.size ?? 0n
     this.#hash = hashStart(place, this.#size)
+    if (this.#fd === undefined) return
     // The file also looks changed, as a restored one does. A server that checks for that may keep it in memory.
-    if (this.#fd !== undefined) fs.futimesSync(this.#fd, 0, new Date())
+    fs.futimesSync(this.#fd, 0, new Date())
+    this.#mtimeNs = fs.fstatSync(this.#fd, { bigint: true }).mtimeNs
   }
 
   /**
-   * Ends the watch. True if the server has read the file again. For a new file it is also enough that it has extended
-   * it as a log, or has made another of its kind, as it does for each new session.
+   * Ends the watches, and returns true if all doubts are cleared. A cache may keep an entry in several files that differ
+   * only in their extension, such as a page's parse tree and its HTML. It is enough that the server reads one of them.
    *
    * @param writes those to files that the first read has not written
    */
-  isCleared(writes: Write[]): boolean {
-    if (this.#fd === undefined) return false
-    const { atimeNs, size, ino } = fs.fstatSync(this.#fd, { bigint: true })
+  static areCleared(doubts: Doubt[], writes: Write[]): boolean {
+    const found = doubts.map((doubt) => ({ entry: entryOf(doubt.write), use: doubt.#end(writes) }))
+    const read = new Set(found.flatMap(({ entry, use }) => (use === 'read' && entry !== undefined ? entry : [])))
+    return found.every(({ entry = '', use }) => use !== 'unclear' && (use !== 'untouched' || read.has(entry)))
+  }
+
+  /** A new file is `added to` if the server has extended it as a log, or made another of its kind, as for each session. */
+  #end(writes: Write[]): 'read' | 'added to' | 'untouched' | 'unclear' {
+    if (this.#fd === undefined) return 'unclear'
+    const { atimeNs, mtimeNs, size, ino } = fs.fstatSync(this.#fd, { bigint: true })
     fs.closeSync(this.#fd)
     const { path, before } = this.write
-    if (atimeNs > 0n) return true
-    if (before !== undefined) return false
+    if (atimeNs > 0n) return 'read'
+    if (before !== undefined) return 'unclear'
     const isThere = fs.lstatSync(this.place, { bigint: true, throwIfNoEntry: false })?.ino === ino
     const isExtended = isThere && size > this.#size && hashStart(this.place, this.#size) === this.#hash
     const isSibling = (other: Write) => kindOf(other) === kindOf(this.write)
-    return (isExtended && isNamedAsLog(path)) || writes.some(isSibling)
+    if ((isExtended && isNamedAsLog(path)) || writes.some(isSibling)) return 'added to'
+    return isThere && mtimeNs === this.#mtimeNs ? 'untouched' : 'unclear'
   }
+}
+
+/** Names the entry of a cache that a new file belongs to, if its name is an id or a hash with an extension. */
+function entryOf({ path, before }: Write): string | undefined {
+  return before === undefined ? /^(.*[\w-]{20})\.\w+$/.exec(path)?.[1] : undefined
 }
 
 /** False on a file system that is mounted with `noatime`. Nothing can be taken back there. */

@@ -228,8 +228,7 @@ export class StateCopy {
     const made = this.findWrites().flatMap((path) => (between.has(path) ? [] : this.#describe(path)))
     this.#copied = before
     if (this.#cleared.size > KINDS_MAX) this.#cleared.clear()
-    const failed = doubts.filter((doubt) => !doubt.isCleared(made))
-    if (failed.length === 0) for (const write of open) this.#cleared.add(kindOf(write))
+    if (Doubt.areCleared(doubts, made)) for (const write of open) this.#cleared.add(kindOf(write))
     return true
   }
 

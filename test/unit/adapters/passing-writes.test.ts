@@ -80,6 +80,17 @@ describe("a read's write", CAN_TAKE_BACK, () => {
     expect(await read(load(path))).toBe('1 agreed')
   })
 
+  it.each([
+    ['reads one of them', `text(id + '.html')`, '3'],
+    ['reads none', '', '1'],
+    ['rewrites the other', `text(id + '.html'); fs.writeFileSync(id + '.tree', 'again')`, '1']
+  ])('to the two files of a cached page is taken back if the server %s', async (_, hit, count) => {
+    const { read } = await open(`const id = 'cache/${'0123456789'.repeat(3)}'`, { 'cache/other': 'agreed' })
+    const miss = `for (const kind of ['tree', 'html']) fs.writeFileSync(id + '.' + kind, 'page')`
+    await read(`if (fs.existsSync(id + '.html')) { ${hit} } else ${miss}`)
+    expect(await read(`fs.readdirSync('cache')`)).toBe(`${count} other`)
+  })
+
   it('is not cut off a file that has grown by being rewritten', async () => {
     const { read } = await open(`fs.writeFileSync('log.json', '[]')`, { other: '' })
     await read(`fs.writeFileSync('log.json', JSON.stringify([...JSON.parse(text('log.json')), 'new']))`)
