@@ -1,4 +1,5 @@
 export { BLAKE3_WARNINGS } from './blake3-library.js'
+export { BLOCK_PAGES, PAGE_BYTES, PAGE_VALUES_BYTES, PageHasher } from './blake3-pages.js'
 export { blake3, blake3Hex, CHECKSUM_BYTES, checksumOf, createHasher, taggedHash } from './hash.js'
 export { toHex } from './hex.js'
 export {

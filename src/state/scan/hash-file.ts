@@ -1,12 +1,13 @@
 /**
- * Hashes one file in blocks of 64 KiB for the scanner. It reads as little as it safely can: only the written blocks if
- * the node itself made the writes, and otherwise the whole file. Stat data before and after the read expose a
+ * Hashes one file in blocks of 64 KiB for the scanner. It reads as little as it safely can: at most the written blocks
+ * if the node itself made the writes, and otherwise the whole file. Stat data before and after the read expose a
  * concurrent writer.
  */
 
 import fs, { type BigIntStats } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { blake3Hex } from '../../crypto/index.js'
+import type { Part } from '../../system/file-writes.js'
 import { loadLibc } from '../../system/libc.js'
 import { StateError } from '../disk/errors.js'
 import { readAtSync } from '../disk/file-io.js'
@@ -16,8 +17,9 @@ import type { Pacer } from '../disk/pacer.js'
 import { prefetching } from '../disk/prefetch.js'
 import type { BlockHashes, HashRun } from '../tree/block-hashes.js'
 import { ZERO_BLOCK, ZERO_BLOCK_HASH } from '../tree/changes.js'
-import { blockCount, blocksOf, type FileNode, HASH_BYTES, makeFile } from '../tree/tree.js'
+import { blockCount, blockHash, blocksOf, type FileNode, HASH_BYTES, makeFile } from '../tree/tree.js'
 import type { OwnWrites } from './own-writes.js'
+import { areFewPages, cutIntoPages, groupByBlock, isEntryOf, updateEntry } from './page-hashes.js'
 import { hasSameStat, type TrackedFile, trustAt } from './tracked.js'
 
 /** The size of one read, which must be a whole number of blocks. */
@@ -60,11 +62,10 @@ export async function hashFile(
       const stat = fs.fstatSync(fd, { bigint: true })
       if (!stat.isFile()) continue
       const size = Number(stat.size)
-      const written = writes
-        ?.partsOf(rel, stat, last)
-        ?.map(({ offset, bytes }) => ({ start: offset, end: offset + bytes.length }))
+      const parts = writes?.partsOf(rel, stat, last)
+      const entryOf = (index: number) => writes?.pageHashes?.entryOf(rel, index)
       let hashed =
-        written && last?.node.kind === 'file' ? await hashWritten(fd, size, last.node, written, pacer) : undefined
+        parts && last?.node.kind === 'file' ? await hashWritten(fd, size, last.node, parts, entryOf, pacer) : undefined
       hashed ??= size <= CHUNK_BYTES ? hashSmall(fd, size) : await hashLarge(file, stat, last)
       if (hashed === undefined) continue
       const { blocks, readBytes = size, racyBytes, isPatched = false } = hashed
@@ -80,12 +81,6 @@ export async function hashFile(
   throw new StateError('changing', `${JSON.stringify(rel)} changed while it was read; is something still writing it?`, {
     path: rel
   })
-}
-
-/** The bytes from `start` up to `end`. */
-interface ByteRange {
-  start: number
-  end: number
 }
 
 interface HashedBlocks {
@@ -107,10 +102,13 @@ function hashBlocks(bytes: Uint8Array, hashes: Buffer, firstIndex: number): void
   }
 }
 
-/** Hashes at most one chunk, from block `first` on. Returns undefined if the file ends before `end`. */
-function hashChunk(fd: number, first: number, end: number): Buffer | undefined {
+/** Reads at most one chunk, from block `first` on. Returns undefined if the file ends before `end`. */
+function readChunk(fd: number, first: number, end: number): Buffer | undefined {
   const bytes = SMALL_BUFFER.subarray(0, end - first * BLOCK_BYTES)
-  if (readAtSync(fd, bytes, first * BLOCK_BYTES) < bytes.length) return undefined
+  return readAtSync(fd, bytes, first * BLOCK_BYTES) < bytes.length ? undefined : bytes
+}
+
+function hashChunk(bytes: Buffer): Buffer {
   const hashes = Buffer.allocUnsafe(blockCount(bytes.length) * HASH_BYTES)
   hashBlocks(bytes, hashes, 0)
   return hashes
@@ -118,52 +116,52 @@ function hashChunk(fd: number, first: number, end: number): Buffer | undefined {
 
 /** Returns undefined if the file has become shorter than `size`. */
 function hashSmall(fd: number, size: number): HashedBlocks | undefined {
-  const blocks = hashChunk(fd, 0, size)
-  return blocks && { blocks }
+  const bytes = readChunk(fd, 0, size)
+  return bytes && { blocks: hashChunk(bytes) }
 }
 
-/** Reads only the blocks that may differ from `base`. Returns undefined if the file has become shorter than `size`. */
+/**
+ * Hashes only the blocks that may differ from `base`, and reads none of which the other pages' hashes are known. Returns
+ * undefined if the file has become shorter than `size`.
+ */
 async function hashWritten(
   fd: number,
   size: number,
   base: FileNode,
-  written: ByteRange[],
+  parts: readonly Part[],
+  entryOf: (index: number) => Buffer | undefined,
   pacer: Pacer
 ): Promise<HashedBlocks | undefined> {
-  const resized = size === base.size ? [] : [{ start: Math.min(size, base.size), end: size }]
-  const chunks = widenToBlocks([...written, ...resized], size).flatMap(cutIntoChunks)
-  // The program has used only some pages of these blocks. In a large database, the others may not be in memory.
-  const prefetch = ({ start, end }: ByteRange) => loadLibc().prefetch?.(fd, start, end - start)
+  const count = blockCount(size)
+  // Pages count only in blocks that are whole in both versions.
+  const wholeCount = Math.floor(Math.min(size, base.size) / BLOCK_BYTES)
+  const resizedFrom = size === base.size ? count : wholeCount
   const runs: HashRun[] = []
+  const reads: { first: number; end: number; entry?: Buffer | undefined }[] = []
+  for (const [first, pages] of groupByBlock(parts)) {
+    if (first >= resizedFrom) continue
+    if (pacer.due(2 * pages.length)) await pacer.pause()
+    const entry = first < wholeCount && areFewPages(pages) ? entryOf(first) : undefined
+    if (entry !== undefined && isEntryOf(entry, blockHash(base, first))) {
+      runs.push({ first, hashes: updateEntry(entry, pages) })
+    } else reads.push({ first, end: Math.min(size, (first + 1) * BLOCK_BYTES), entry })
+  }
+  for (let first = resizedFrom; first < count; first += CHUNK_BYTES / BLOCK_BYTES) {
+    reads.push({ first, end: Math.min(size, first * BLOCK_BYTES + CHUNK_BYTES) })
+  }
   let readBytes = 0
-  for (const { start, end } of prefetching(chunks, prefetch)) {
+  // The program has used only some pages of these blocks. In a large database, the others may not be in memory.
+  const prefetch = (first: number, end: number) =>
+    loadLibc().prefetch?.(fd, first * BLOCK_BYTES, end - first * BLOCK_BYTES)
+  for (const { first, end, entry } of prefetching(reads, (read) => prefetch(read.first, read.end))) {
     if (pacer.due(16)) await pacer.pause()
-    const first = start / BLOCK_BYTES
-    const hashes = hashChunk(fd, first, end)
-    if (hashes === undefined) return undefined
+    const bytes = readChunk(fd, first, end)
+    if (bytes === undefined) return undefined
+    const hashes = entry === undefined ? hashChunk(bytes) : updateEntry(entry, cutIntoPages({ offset: 0, bytes }))
     runs.push({ first, hashes })
-    readBytes += end - start
+    readBytes += bytes.length
   }
-  return { blocks: blocksOf(base).with(blockCount(size), runs), readBytes, isPatched: true }
-}
-
-/** Returns the blocks that the ranges touch in a file of `size` bytes, in order, and with neighbours joined. */
-function widenToBlocks(ranges: ByteRange[], size: number): ByteRange[] {
-  const joined: ByteRange[] = []
-  for (const range of ranges.toSorted((a, b) => a.start - b.start)) {
-    const start = range.start - (range.start % BLOCK_BYTES)
-    const end = Math.min(size, blockCount(range.end) * BLOCK_BYTES)
-    const last = joined.at(-1)
-    if (last !== undefined && start <= last.end) last.end = Math.max(last.end, end)
-    else if (start < end) joined.push({ start, end })
-  }
-  return joined
-}
-
-function cutIntoChunks({ start, end }: ByteRange): ByteRange[] {
-  const chunks: ByteRange[] = []
-  for (let at = start; at < end; at += CHUNK_BYTES) chunks.push({ start: at, end: Math.min(end, at + CHUNK_BYTES) })
-  return chunks
+  return { blocks: blocksOf(base).with(count, runs), readBytes, isPatched: true }
 }
 
 /** Reading the next chunk overlaps with hashing the current chunk. */
@@ -184,7 +182,7 @@ async function hashLarge(
   const handle = await open(file, OPEN_READ)
   try {
     if ((await handle.stat({ bigint: true })).ino !== stat.ino) return undefined
-    const readChunk = async (at: number, buffer: Buffer): Promise<Buffer | undefined> => {
+    const readAhead = async (at: number, buffer: Buffer): Promise<Buffer | undefined> => {
       const wanted = Math.min(CHUNK_BYTES, size - at)
       if (trustAt(Date.now(), stat.ctimeNs) !== 'always') racyBytes = at + wanted
       let length = 0
@@ -195,11 +193,11 @@ async function hashLarge(
       }
       return buffer.subarray(0, wanted)
     }
-    let next = readChunk(0, buffers[0])
+    let next = readAhead(0, buffers[0])
     for (let at = 0, turn = 1; at < readBytes; at += CHUNK_BYTES, turn ^= 1) {
       const bytes = await next
       if (bytes === undefined) return undefined
-      if (at + CHUNK_BYTES < readBytes) next = readChunk(at + CHUNK_BYTES, buffers[turn === 1 ? 1 : 0])
+      if (at + CHUNK_BYTES < readBytes) next = readAhead(at + CHUNK_BYTES, buffers[turn === 1 ? 1 : 0])
       hashBlocks(bytes, hashes, at / BLOCK_BYTES)
     }
     return { blocks: hashes, readBytes, racyBytes }

@@ -10,12 +10,13 @@ import fs, { type BigIntStats } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Part, WrittenFile } from '../../system/file-writes.js'
 import type { TreeNode } from '../tree/tree.js'
+import type { PageHashes } from './page-hashes.js'
 import { hasSameStat, isTrusted, type TrackedFile } from './tracked.js'
 
 /** Timestamps come from a clock that ticks at least every 10 ms. */
 const TICK_MS_MAX = 12
 
-/** The file differs from `base` only in its size and these parts, which are in order and do not overlap. */
+/** The file differs from `base` only in its size and these parts, which are written in turn. */
 export interface KnownChange {
   base: TreeNode
   parts: readonly Part[]
@@ -37,19 +38,21 @@ export async function noteRestored(files: readonly TrackedFile[], scratchDir: st
 export class OwnWrites {
   /** The files that the scan has found mostly unchanged, in however many blocks their changes lie. */
   readonly mostlyUnchanged = new Map<string, KnownChange>()
+  readonly pageHashes: PageHashes | undefined
   readonly #files: ReadonlyMap<string, WrittenFile>
   /** Any change from now on gets at least this ctime. */
   readonly #nowNs: bigint
 
-  private constructor(files: readonly WrittenFile[], nowNs: bigint) {
+  private constructor(files: readonly WrittenFile[], nowNs: bigint, pageHashes: PageHashes | undefined) {
+    this.pageHashes = pageHashes
     this.#files = new Map(files.map((file) => [file.name, file]))
     this.#nowNs = nowNs
   }
 
   /** @param scratchDir a directory of the node on the files' file system */
-  static async of(files: readonly WrittenFile[], scratchDir: string): Promise<OwnWrites> {
+  static async of(files: readonly WrittenFile[], scratchDir: string, pageHashes?: PageHashes): Promise<OwnWrites> {
     const written = files.map(({ after }) => after)
-    return new OwnWrites(files, await awaitTimeAfter(written, scratchDir))
+    return new OwnWrites(files, await awaitTimeAfter(written, scratchDir), pageHashes)
   }
 
   /** Returns what has been written to the file since `last`, in order, or undefined if somebody else may have changed it. */
@@ -61,8 +64,8 @@ export class OwnWrites {
     if (!(hasSameStat(last, file.before) && isSameStat(file.after, stat))) return undefined
     const parts = mergeOverlaps(file.parts)
     const bytes = parts.reduce((sum, part) => sum + part.bytes.length, 0)
-    if (2 * bytes < stat.size && stat.size < 2n * file.before.size)
-      this.mostlyUnchanged.set(path, { base: last.node, parts })
+    if (file.changes !== undefined && 2 * bytes < stat.size && stat.size < 2n * file.before.size)
+      this.mostlyUnchanged.set(path, { base: last.node, parts: file.changes })
     return parts
   }
 

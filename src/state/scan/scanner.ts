@@ -4,7 +4,7 @@
  *
  * - An entry for which inotify has reported nothing is skipped (dir-watch.ts).
  * - A file whose stat data are unchanged keeps its hashes (tracked.ts).
- * - Of a file that the node itself has written, only the written blocks are read (own-writes.ts).
+ * - Of a file that the node itself has written, at most the written blocks are read (own-writes.ts).
  *
  * A scan can also write. It normalises permissions and splits hard links, because the root covers neither and all nodes
  * must present the same files to the next execution. For a rollback, it removes entries that are invalid or unwanted.

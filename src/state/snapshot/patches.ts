@@ -18,7 +18,7 @@ interface Patch {
   blocks: Set<number>
 }
 
-/** Stands for whatever was written to a block. The scan uses only its place. */
+/** Stands for whatever was written to a block. It fills no page, so the scan never takes it for the content. */
 const SOME_BYTES = new Uint8Array(1)
 
 export class Patches {

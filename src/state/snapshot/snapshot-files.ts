@@ -82,7 +82,7 @@ export class SnapshotFiles {
     }
   }
 
-  /** Asks the disk for bytes that `read` will want soon. */
+  /** Asks the disk for pages that a write-back will patch soon. */
   prefetch(file: string, position: number, length: number): void {
     const { fd } = this.#openForReading(file)
     // To the kernel, a length of 0 means all the rest of the file.

@@ -14,6 +14,7 @@ import { adoptTree } from '../scan/adopt.js'
 import type { IndexCache } from '../scan/index-cache.js'
 import type { ScanIndex } from '../scan/index-file.js'
 import { noteRestored, OwnWrites } from '../scan/own-writes.js'
+import { PageHashes } from '../scan/page-hashes.js'
 import { Scanner, type ScanOptions, type ScanStats } from '../scan/scanner.js'
 import { distrust, findTracked, hasSameStat, isTrusted, type TrackedDir } from '../scan/tracked.js'
 import type { Watcher } from '../scan/watcher.js'
@@ -53,6 +54,7 @@ export class StateDirectory {
   readonly #snapshot: Snapshot
   readonly #source: BlockSource
   readonly #watcher: Watcher | undefined
+  readonly #pageHashes = new PageHashes()
   /** The files of which scans have read only the written blocks. */
   readonly #partlyRead = new Set<string>()
   /** The state directory as last scanned. `#scannedRoot` is set only if that scan was complete. */
@@ -99,9 +101,11 @@ export class StateDirectory {
 
   async scan(written: readonly WrittenFile[] = []): Promise<ScanResult> {
     const startMs = performance.now()
-    const writes = written.length > 0 ? await OwnWrites.of(written, this.#snapshot.scratchDir) : undefined
+    const writes =
+      written.length > 0 ? await OwnWrites.of(written, this.#snapshot.scratchDir, this.#pageHashes) : undefined
     for (const { name } of written) this.#partlyRead.add(name)
     const [{ node }, stats] = await this.#track({ unsupported: 'throw', limits: this.#options.limits, writes })
+    this.#pageHashes.trim(node)
     const root = rootOf(node)
     this.#scannedRoot = root
     this.#readBytes = stats.hashedBytes
