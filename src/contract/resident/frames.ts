@@ -68,9 +68,9 @@ class Bytes {
   #buffer: Buffer
   length = 0
 
-  /** @param expected the final size, if it is known, which avoids copying as the buffer grows */
-  constructor(expected = 0) {
-    this.#buffer = expected === 0 ? NOTHING : Buffer.allocUnsafe(expected)
+  /** @param room if it has the final size, nothing is copied as the bytes grow */
+  constructor(room: Buffer = NOTHING) {
+    this.#buffer = room
   }
 
   add(chunk: Buffer): void {
@@ -84,6 +84,24 @@ class Bytes {
   }
 }
 
+/**
+ * Lends the memory for a program's frames `write`, which the node needs only until it has scanned the state. A busy
+ * database sends tens of megabytes in each ledger, and a new buffer for each would force a full garbage collection.
+ */
+export class WriteRoom {
+  #last: WeakRef<Buffer> | undefined
+
+  /** Overwrites what was lent before. */
+  lend(bytes: number): Buffer {
+    const last = this.#last?.deref()
+    if (last !== undefined && last.length >= bytes) return last
+    // Memory that is never written takes no room, so the next frame may as well be larger.
+    const room = Buffer.allocUnsafeSlow(Math.min(2 * bytes, WRITE_LIMITS.bytes))
+    this.#last = new WeakRef(room)
+    return room
+  }
+}
+
 /** Reads what a contract sends in one execution. Each length is checked before any of its bytes is kept. */
 export class AnswerReader {
   isDone = false
@@ -94,6 +112,7 @@ export class AnswerReader {
   readonly #onParty: ((message: Uint8Array) => void) | null
   readonly #outputs = new Map<PublicKey, Bytes>()
   readonly #writes: Bytes[] = []
+  readonly #writeRoom: WriteRoom
   /** Null where the program may emit none. */
   readonly #events: Bytes | null
   readonly #takesPrivateEvents: boolean
@@ -109,9 +128,11 @@ export class AnswerReader {
     execution: Execution,
     limits: ContractLimits,
     onParty: ((message: Uint8Array) => void) | null,
-    users = execution.users
+    users = execution.users,
+    writeRoom = new WriteRoom()
   ) {
     this.#limits = limits
+    this.#writeRoom = writeRoom
     this.#users = new Set(users.map(({ key }) => key))
     this.#events = takesEvents(execution, onParty === null) ? new Bytes() : null
     this.#takesPrivateEvents = takesPrivateEvents(execution, onParty === null)
@@ -225,7 +246,7 @@ export class AnswerReader {
     this.#writeBytes += bytes
     if (this.#writes.length === WRITE_LIMITS.frames || this.#writeBytes > WRITE_LIMITS.bytes)
       throw new FrameFault(`limit of ${WRITE_LIMITS.frames} frames "write" with ${WRITE_LIMITS.bytes} bytes`)
-    const body = new Bytes(bytes)
+    const body = new Bytes(this.#writes.length === 0 ? this.#writeRoom.lend(bytes) : Buffer.allocUnsafe(bytes))
     this.#writes.push(body)
     return body
   }

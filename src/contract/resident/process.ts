@@ -42,13 +42,18 @@ const STOP_PASSES = 4
 const KEPT_SHARE = 3 / 4
 /** A program that answers without reading would let its frames pile up in the node. */
 const UNREAD_BYTES_MAX = 16 * 1024 * 1024
+/** A pipe holds this much. */
+const READ_BYTES = 64 * 1024
 
 /** The program's descriptor for marks follows those for frames. */
 export const MARKS_FD = 5
 
 /** A resident program's processes and descriptors. The processes are suspended between executions. */
 export class ResidentProcess {
-  /** Receives what the program writes to the node. If it writes while this is null, it is killed. */
+  /**
+   * Receives what the program writes to the node, in a buffer that the next call overwrites. If the program writes
+   * while this is null, it is killed.
+   */
   onData: ((chunk: Buffer) => void) | null = null
   /** Awaiting `ended` in each execution would keep all of them in memory until the program's end. */
   onEnded: (exit: Exit | Error) => void = () => {}
@@ -77,9 +82,14 @@ export class ResidentProcess {
     this.#spec = spec
     this.logs = logs
     this.toContract = new Socket({ fd: fds[0], readable: false }).on('error', () => {})
-    this.#fromContract = new Socket({ fd: fds[1], writable: false })
-      .on('data', (chunk) => (this.onData === null ? this.kill() : this.onData(chunk)))
-      .on('error', () => {})
+    const buffer = Buffer.allocUnsafeSlow(READ_BYTES)
+    const callback = (length: number): boolean => {
+      if (this.onData === null) this.kill()
+      else this.onData(buffer.subarray(0, length))
+      return true
+    }
+    const options = { fd: fds[1], writable: false, onread: { buffer, callback } }
+    this.#fromContract = new Socket(options).on('error', () => {})
     this.ended = this.#follow().catch(toError)
     void this.ended.then((exit) => this.onEnded(exit))
   }

@@ -16,7 +16,7 @@ import type { Exit } from '../process/start.js'
 import { adapterOf, needsCoordinatedRestart } from '../run/agreed-world.js'
 import type { RunContext, RunResult } from '../run/types.js'
 import type { RunningContract, StartSpec } from '../start/types.js'
-import { AnswerReader, encodeExecution, FrameFault, headOf, usersOfEach } from './frames.js'
+import { AnswerReader, encodeExecution, FrameFault, headOf, usersOfEach, WriteRoom } from './frames.js'
 import { lifetimeOf, periodOf } from './lifetime.js'
 import { MARKS_FD, ResidentProcess } from './process.js'
 import { applyWrites } from './writes.js'
@@ -33,6 +33,7 @@ export const RESIDENT_PARTY_LINE = { headerOf: (sender: string, size: number) =>
 /** Runs the executions of a resident program, in one process for as long as its memory can be trusted. */
 export class ResidentInterface {
   #kept: { process: ResidentProcess; spec: StartSpec; period: number } | null = null
+  readonly #writeRoom = new WriteRoom()
 
   /** Throws ContractError. */
   async run(context: RunContext): Promise<RunResult> {
@@ -42,7 +43,9 @@ export class ResidentInterface {
     const onParty = isRead ? null : (message: Uint8Array) => partyLine.onMessage(message, message.length)
     const hidesSecret = execution.secret !== undefined && adapterOf(execution.program ?? options) === null
     const shown = hidesSecret ? { ...execution, secret: undefined } : execution
-    const readers = usersOfEach(execution).map((users) => new AnswerReader(execution, spec.limits, onParty, users))
+    const readers = usersOfEach(execution).map(
+      (users) => new AnswerReader(execution, spec.limits, onParty, users, this.#writeRoom)
+    )
     const last = readers.at(-1) as AnswerReader
     let written: WrittenFile[] = []
     const write = async (): Promise<void> => {

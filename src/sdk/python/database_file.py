@@ -69,8 +69,10 @@ class _WriteAheadLog:
         """The last committed version of each page, or None if there are too many. `size` is what SQLite reports for the database."""
         if os.path.getsize(f"{self._database}-wal") > self.BYTES_MAX:
             return None
-        with open(f"{self._database}-wal", "rb", buffering=0) as file, open(f"{self._database}-shm", "rb", buffering=0) as index:
-            log = bytearray(file.read())
+        with open(f"{self._database}-wal", "rb") as file, open(f"{self._database}-shm", "rb", buffering=0) as index:
+            log = bytearray(os.fstat(file.fileno()).st_size)
+            if file.readinto(log) != len(log):
+                sys.exit(self.UNPROVEN)
             numbers = self._numbers_of_frames(index.read(), bytes(log[16:24]))
         page_bytes = int.from_bytes(log[8:12], "big")
         step = self.FRAME_HEAD_BYTES + page_bytes

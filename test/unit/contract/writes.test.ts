@@ -36,6 +36,21 @@ describe('the frame "write"', () => {
     expect(await run('none')).toMatchObject({ reason: 'state/none could not be written for it: ENOENT', outputs: [] })
   })
 
+  it('is read into the same memory in each execution, however it arrives in chunks', async () => {
+    const { dir, read } = makeState()
+    const runner = makeRunner(process.execPath, { dir, args: [fixture('resident.cjs')], settings: ['resident=true'] })
+    const run = async (letter: string, length: number) => {
+      const head = encodeWrites('db', { size: length, parts: [[0, Buffer.alloc(length)]] }).subarray(0, -length)
+      const body = `${JSON.stringify(head.toString('latin1'))} + '${letter}'.repeat(${length})`
+      const { written } = await runner.execute(makeExecution([[`write('write', '-', ${body})`]]))
+      expect(read('state/db')).toBe(letter.repeat(length))
+      return written?.[0]
+    }
+    const [first, second] = [await run('a', 0x30000), await run('b', 0x20000)]
+    expect(second?.parts[0]?.bytes.buffer).toBe(first?.parts[0]?.bytes.buffer)
+    expect(first?.changes?.map(({ bytes }) => String(bytes))).toEqual(['a'.repeat(0x30000)])
+  })
+
   it('changes nothing outside the state', async () => {
     const { dir, read } = makeState()
     const apply = (name: string) => applyWrites([bodyOf(name)], dir, 100)
