@@ -144,7 +144,8 @@ export class Doubt {
 
 /** Names the entry of a cache that a new file belongs to, if its name is an id or a hash with an extension. */
 function entryOf({ path, before }: Write): string | undefined {
-  return before === undefined ? /^(.*[\w-]{20})\.\w+$/.exec(path)?.[1] : undefined
+  const stem = before === undefined ? /^(.*[\w-])\.\w+$/.exec(path)?.[1] : undefined
+  return stem?.replace(ID, '*').endsWith('*') ? stem : undefined
 }
 
 /** False on a file system that is mounted with `noatime`. Nothing can be taken back there. */

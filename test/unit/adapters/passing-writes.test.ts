@@ -91,6 +91,13 @@ describe("a read's write", CAN_TAKE_BACK, () => {
     expect(await read(`fs.readdirSync('cache')`)).toBe(`${count} other`)
   })
 
+  it('to a remembered file is not excused by another of the same long name, which is no id', async () => {
+    const { read } = await open(`const name = 'cache/visitors_of_all_the_pages'`, { 'cache/other': 'agreed' })
+    const make = `for (const kind of ['json', 'ttl']) fs.writeFileSync(name + '.' + kind, globalThis.kept = 'new')`
+    await read(`if (globalThis.kept) text(name + '.ttl'); else ${make}`)
+    expect(await read(`globalThis.kept ?? 'agreed'`)).toBe('1 agreed')
+  })
+
   it('is not cut off a file that has grown by being rewritten', async () => {
     const { read } = await open(`fs.writeFileSync('log.json', '[]')`, { other: '' })
     await read(`fs.writeFileSync('log.json', JSON.stringify([...JSON.parse(text('log.json')), 'new']))`)
