@@ -7,9 +7,10 @@
 import fs, { type BigIntStats } from 'node:fs'
 import { setImmediate as yieldToEvents } from 'node:timers/promises'
 import { findDifferingRanges } from '../base/differing-ranges.js'
+import { errorCodeOf } from '../base/thrown.js'
 import { usesLinux } from './platform.js'
 
-const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_RDWR } = fs.constants
+const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_RDWR, O_WRONLY } = fs.constants
 /** This many writes take about a millisecond. */
 const WRITES_PER_TURN = 256
 
@@ -75,8 +76,18 @@ function openWithin(dir: string, name: string): number {
   try {
     // The POSIX fallback has neither such a path nor a sandbox.
     const within = usesLinux() ? `/proc/self/fd/${parent}` : dir
-    return fs.openSync(`${within}/${name}`, O_RDWR | O_NOFOLLOW | O_NONBLOCK)
+    return openForWriting(`${within}/${name}`)
   } finally {
     fs.closeSync(parent)
+  }
+}
+
+/** Reading only spares work, so an execution's result must not depend on whether the file's mode allows it. */
+function openForWriting(path: string): number {
+  try {
+    return fs.openSync(path, O_RDWR | O_NOFOLLOW | O_NONBLOCK)
+  } catch (error) {
+    if (errorCodeOf(error) !== 'EACCES') throw error
+    return fs.openSync(path, O_WRONLY | O_NOFOLLOW | O_NONBLOCK)
   }
 }

@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { DEFAULT_LIMITS } from '../../../src/contract/limits.js'
 import { AnswerReader } from '../../../src/contract/resident/frames.js'
 import { applyWrites, parseWrites, WRITE_LIMITS } from '../../../src/contract/resident/writes.js'
@@ -49,6 +49,20 @@ describe('the frame "write"', () => {
     const [first, second] = [await run('a', 0x30000), await run('b', 0x20000)]
     expect(second?.parts[0]?.bytes.buffer).toBe(first?.parts[0]?.bytes.buffer)
     expect(first?.changes?.map(({ bytes }) => String(bytes))).toEqual(['a'.repeat(0x30000)])
+  })
+
+  it('needs no permission to read the file', async () => {
+    const { dir, read } = makeState()
+    // No mode of a file has this effect on root.
+    const { openSync } = fs
+    const open = vi.spyOn(fs, 'openSync').mockImplementation((path, flags, mode) => {
+      if (Number(flags) & fs.constants.O_RDWR) throw Object.assign(new Error('permission denied'), { code: 'EACCES' })
+      return openSync(path, flags, mode)
+    })
+    onTestFinished(() => open.mockRestore())
+    const changes = [{ offset: 2, bytes: Buffer.from('new') }]
+    expect(await applyWrites([bodyOf('db')], dir, 100)).toMatchObject([{ changes }])
+    expect(read('state/db')).toBe('olnewy')
   })
 
   it('changes nothing outside the state', async () => {
