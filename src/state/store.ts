@@ -178,9 +178,9 @@ export class StateStore {
   /** Returns why there is not enough disk space to commit what the last scan found, or null. */
   checkRoomForCommit(): Promise<string | null> {
     return this.#run('looking for room for the state', async () => {
-      const { index, scannedRoot, readBytes } = this.#directory
+      const { index, scannedRoot, changedBytesMax } = this.#directory
       if (index.state === undefined || scannedRoot === this.committedRoot) return null
-      if (hasAmpleRoom(this.stateDir, readBytes + this.#snapshot.lagBytes)) return null
+      if (hasAmpleRoom(this.stateDir, changedBytesMax + this.#snapshot.lagBytes)) return null
       if (!(await this.#tryWriteBack())) return 'lack of disk space: the execution has filled the disk'
       return await checkRoomForCommit(this.#snapshot.tree, index.state.node, this.stateDir)
     })

@@ -293,7 +293,9 @@ export class Snapshot {
   async #recordScanned(next: Scanned, changes: Change[], complete: () => Promise<void>): Promise<Group | undefined> {
     await this.discard()
     const root = rootOf(next.tracked.node)
-    return await withContent(next, changes, this.scratchDir, (each) => this.#record(root, changes, each, complete))
+    // The node's own writes may be what has left the snapshot wrong: they lack a bit that had flipped in the state.
+    const scanned = this.#damaged ? { ...next, known: undefined } : next
+    return await withContent(scanned, changes, this.scratchDir, (each) => this.#record(root, changes, each, complete))
   }
 
   /** Appends a group to the journal. Returns it, unless it is too large for memory. */

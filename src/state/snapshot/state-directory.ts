@@ -62,8 +62,8 @@ export class StateDirectory {
   #scannedRoot: Hash | undefined
   /** When the last scan began. */
   #scannedAt: Moment | undefined
-  /** What the last scan read, which bounds what has changed. */
-  #readBytes = 0
+  /** Bounds what the last scan found changed: the bytes that it read, and those that the node had written. */
+  #changedBytesMax = 0
   /** What the last scan knew of the node's own writes. */
   #writes: OwnWrites | undefined
 
@@ -85,8 +85,8 @@ export class StateDirectory {
     return this.#scannedRoot
   }
 
-  get readBytes(): number {
-    return this.#readBytes
+  get changedBytesMax(): number {
+    return this.#changedBytesMax
   }
 
   get index(): ScanIndex {
@@ -108,7 +108,8 @@ export class StateDirectory {
     this.#pageHashes.trim(node)
     const root = rootOf(node)
     this.#scannedRoot = root
-    this.#readBytes = stats.hashedBytes
+    this.#changedBytesMax = stats.hashedBytes
+    for (const { parts } of written) for (const { bytes } of parts) this.#changedBytesMax += bytes.length
     await this.#options.indexCache.saveIfStale(this.index, stats)
     return { ...stats, root, changed: root !== this.#snapshot.root, durationMs: performance.now() - startMs }
   }

@@ -132,6 +132,30 @@ describe('a scan after the node has written pages', NEEDS_LINUX, () => {
     expect(await store.findDamage(store.beginVerifying('state'), 100)).toBe('db')
     expect([await store.repair('state'), naiveRoot(box.stateDir)]).toEqual([true, sound])
   })
+
+  it('lets the scrub repair a snapshot that lacks a flipped bit which the program has handed back', async () => {
+    const { box, store } = await open()
+    const before = fs.statSync(box.path('db'), { bigint: true })
+    const content = fs.readFileSync(box.path('db')).fill('flipped', 9, 16)
+    fs.writeFileSync(box.path('db'), content)
+    const parts = [{ offset: 0, bytes: content.subarray(0, PAGE_BYTES) }]
+    const written = (await writeParts(box.stateDir, { name: 'db', size: FILE_BYTES, parts })) as WrittenFile
+    const { root } = await store.scan([{ ...written, before }])
+    await store.commit(root)
+    expect(await store.findDamage(store.beginVerifying('snapshot'), 100)).toBe('db')
+    expect([await store.repair('snapshot'), naiveRoot(store.snapshotDir)]).toEqual([true, root])
+  })
+
+  it('asks for room on the disk for pages that it has not read', async () => {
+    const { box, store, scan } = await open()
+    await store.commit((await scan([page(0)])).root)
+    expect(await scan([page(1), page(2), page(3)])).toMatchObject({ hashedBytes: 0, changed: true })
+    // A twentieth of this disk is the reserve, and one page more is free.
+    const disk = { ...fs.statfsSync(box.stateDir), bsize: PAGE_BYTES, blocks: 200, bavail: 11 }
+    const statfs = vi.spyOn(fs, 'statfsSync').mockReturnValue(disk)
+    onTestFinished(() => statfs.mockRestore())
+    expect(await store.checkRoomForCommit()).toMatch(/^lack of disk space/)
+  })
 })
 
 describe('the cache of page hashes', () => {
