@@ -131,7 +131,7 @@ describe("the root after the node's own writes", NEEDS_LINUX, () => {
     expect(root).toBe(naiveRoot(box.stateDir))
   })
 
-  it("asks for the snapshot's pages in advance too, before it compares them", async () => {
+  it("asks for the snapshot's pages in advance too, for the write-back, and reads none of them", async () => {
     const { store, scan } = await open(200 * BLOCK_BYTES)
     await store.commit((await scan(200 * BLOCK_BYTES, [])).root)
     await store.writeBack()
@@ -140,10 +140,10 @@ describe("the root after the node's own writes", NEEDS_LINUX, () => {
     const [prefetch, read] = [vi.spyOn(loadLibc() as Libc, 'prefetch'), vi.spyOn(fs, 'readSync')]
     onTestFinished(() => void vi.restoreAllMocks())
     await store.preserve()
-    const firstRead = read.mock.calls.findIndex(([, bytes]) => bytes.byteLength === 4096)
-    const [fd] = read.mock.calls[firstRead]!
+    const [fd] = prefetch.mock.calls[0]!
+    expect(fs.readlinkSync(`/proc/self/fd/${fd}`)).toBe(fs.realpathSync(`${store.snapshotDir}/db`))
     expect(prefetch.mock.calls).toEqual(starts.map((start) => [fd, start, 4096]))
-    expect(prefetch.mock.invocationCallOrder[32]).toBeLessThan(read.mock.invocationCallOrder[firstRead]!)
+    expect(read.mock.calls.filter(([each]) => each === fd)).toEqual([])
   })
 
   it('does not make the node save its index, however much is written', async () => {
