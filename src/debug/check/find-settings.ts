@@ -12,7 +12,7 @@
 import { type AdaptedCommand, budgetMsOf, DEFAULT_OPTIONS } from '../../adapters/options.js'
 import { CONFIG_RANGES } from '../../codec/limits.js'
 import { type CheckReport, checkContract } from './check.js'
-import { listGuesses, proposeTimeout, TIMED_OUT } from './guesses.js'
+import { isCrashing, listGuesses, proposeTimeout, TIMED_OUT } from './guesses.js'
 import { adaptedCommandOf, type Subject } from './lab.js'
 import { type Need, type Settings, settingsFor } from './needs.js'
 import { judgeSurvey, type Surveyed, surveyProgram } from './survey.js'
@@ -153,7 +153,10 @@ export class SettingsSearch {
     const timedOut = ledgers.map(({ failure }) => TIMED_OUT.exec(failure?.reason ?? '')?.[0]).find(Boolean)
     // The surveys have tried longer timeouts for a request that always fails.
     const wasTried = [...this.#tried].some((name) => name.includes('"timeout"'))
-    if (timedOut !== undefined) return wasTried ? [] : proposeTimeout(command, timedOut)
+    const crashes = ledgers.some(
+      ({ failure }) => failure !== null && isCrashing(`${failure.reason}\n${failure.printed}`)
+    )
+    if (timedOut !== undefined) return wasTried || crashes ? [] : proposeTimeout(command, timedOut)
     if (command.name !== 'http' || !leaks.some(({ cause }) => cause === 'memory')) return []
     // What a restart loses may only have waited for a long timer. Such a wait is too dear to propose without that loss.
     const patient = { ...command, options: { ...command.options, linger: LONG_TIMER_MS } }

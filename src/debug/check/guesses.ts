@@ -42,7 +42,14 @@ const LIMIT_FACTOR = 4
 /** Where installed software keeps its settings and parts. The folders of users and of the running system are never proposed. */
 const INSTALLED_PATH = /(?<![\w./-])\/(?:etc|opt|srv|snap|var\/lib)(?:\/[\w+@-][\w.+@-]*(?<!\.))+/g
 const COMPLAINT = /\b(fatal|uncaught|exception|traceback|warning)\b|error:/gi
+const FATAL = /\b(fatal|uncaught|traceback)\b|error:/i
 const TRIES_MAX = 4
+
+/** A server whose workers crash and are started again never listens. It prints one error many times, and more time is no help. */
+export function isCrashing(printed: string): boolean {
+  const errors = printed.split('\n').filter((line) => FATAL.test(line))
+  return /did not listen/.test(printed) && errors.some((line) => errors.filter((other) => other === line).length > 2)
+}
 
 /** Returns the next longer `timeout`, if there is one. */
 export function proposeTimeout({ options }: AdaptedCommand, problem: string): Need[] {
@@ -98,11 +105,17 @@ const isBetter = (before: Surveyed, after: Surveyed): boolean =>
   after.refused < before.refused ||
   (after.refused === before.refused && countComplaints(after) < countComplaints(before))
 
+/**
+ * A program may report a missing folder on a page with the status 200. The project has these folders, so any status that
+ * they change is the one that its author has seen.
+ */
 function guessEmptyFolders({ command, emptyFolders, before }: Situation): Guess[] {
-  if (emptyFolders.length === 0 || !isTroubled(before)) return []
+  if (emptyFolders.length === 0) return []
   const problem = 'the program expects folders that are empty in the project, and nodes get only files'
   const needs = proposePlaces(emptyFolders, command.options, command.name === 'http')
-  return [{ needs: needs.map((need) => ({ ...need, problem })), helps: (after) => isBetter(before, after) }]
+  const helps = (after: Surveyed) =>
+    isBetter(before, after) || (after.failed <= before.failed && after.statuses.join() !== before.statuses.join())
+  return [{ needs: needs.map((need) => ({ ...need, problem })), helps }]
 }
 
 /**
@@ -152,7 +165,7 @@ function guessHiddenPaths({ command, settings, before }: Situation): Guess[] {
 
 function guessTimeouts({ command, before }: Situation): Guess[] {
   const said = TIMED_OUT.exec(before.said)?.[0]
-  if (said === undefined) return []
+  if (said === undefined || isCrashing(before.said)) return []
   const longer = TIMEOUTS.filter((seconds) => seconds > (command.options.timeout ?? DEFAULT_OPTIONS.timeout))
   return longer.map((seconds) => ({
     needs: [needOf('timeout', seconds, said)],

@@ -42,6 +42,8 @@ const DATA_FOLDER = /^bin\/([^/]+\/)?(data|storage)\//
 export interface Surveyed {
   /** Null if the execution has failed. */
   survey: Survey | null
+  /** The status of each answer. An error counts as 500, and an answer that is no HTTP response as 200. */
+  statuses: number[]
   /** How many inputs got no answer, an error, or a status from 400 on. */
   refused: number
   /** How many of them got no answer, an error, or a status from 500 on. */
@@ -77,6 +79,7 @@ export async function surveyProgram(
     const unknown = statuses.filter((status, at) => UNKNOWN.includes(status) || NO_HTTP.test(quoted[at] ?? ''))
     return {
       survey: text ? (v.parse(SURVEY, JSON.parse(text)) as Survey) : null,
+      statuses,
       refused: countFrom(400),
       failed: countFrom(500),
       isMisdirected: 2 * unknown.length > inputs.length,

@@ -49,13 +49,24 @@ describe('the settings that check proposes', () => {
       command: { name: 'http', options, words: ['bin/app'] },
       settings: {},
       emptyFolders: [],
-      before: { survey: null, refused: 1, failed: 1, isMisdirected: false, said: '', ...before }
+      before: { survey: null, statuses: [500], refused: 1, failed: 1, isMisdirected: false, said: '', ...before }
     }).map(({ needs }) => valuesOf(needs))
 
   it('follow the symptom of a failure', () => {
     expect(guess({ said: 'the server did not listen within 15 s' })).toEqual([{ timeout: 19 }, { timeout: 60 }])
+    const crashing = `the server did not listen within 15 s${'\nBooting worker\nError: no repository'.repeat(3)}`
+    expect(guess({ said: crashing })).toEqual([])
     expect(guess({ said: 'EMFILE' })).toEqual([{ contractfiles: expect.any(Number) }])
     expect(guess({ said: 'EMFILE', refused: 0, failed: 0 })).toEqual([])
+  })
+
+  it('keep the empty folders if they change a status, even of a program that shows its error as a page', () => {
+    const before = { survey: null, statuses: [200, 200], refused: 0, failed: 0, isMisdirected: false, said: '' }
+    const command = { name: 'http' as const, options: {}, words: ['bin/app'] }
+    const [found] = listGuesses({ command, settings: {}, emptyFolders: ['bin/pages/'], before })
+    expect(valuesOf(found?.needs ?? [])).toEqual({ data: ['bin/pages/'] })
+    const afters = [{}, { statuses: [200, 302], said: 'Warning' }, { statuses: [200, 500], refused: 1, failed: 1 }]
+    expect(afters.map((after) => found?.helps({ ...before, ...after }))).toEqual([false, true, false])
   })
 
   it('change the port only for a sign that it is wrong, which an error of the application is not', () => {
