@@ -30,6 +30,7 @@ const COPY_WAIT_MS = 1500
 const SETTLE_MS = 500
 /** The next read waits while one is repeated, so that may take only this share of `timeout`. */
 const REPEAT_SHARE = 0.3
+const STILL_STARTING = "the server is starting: ask again. If that lasts, the node's log/reads has its last lines"
 const KEEP = 'To keep such writes, add the path of its URL to "writes" in "adapteroptions" of contract.json.'
 
 export class ReadServer {
@@ -73,7 +74,7 @@ export class ReadServer {
     const server = this.#server ?? (await asStart(() => this.#start()))
     try {
       if (server === null || !(await server.waitUntilListening(endMs - performance.now())))
-        return ownResponse(503, 'the server is starting: ask again', STARTING, ['retry-after', '1'])
+        return ownResponse(503, STILL_STARTING, STARTING, ['retry-after', '1'])
       // What the start has written stays in the copy, as it does in the state of the ledgers' server.
       if (!wasListening) await asStart(() => this.#acceptStart(server))
     } catch (error) {
