@@ -11,13 +11,15 @@ python3 -m pip install --quiet --no-compile --no-deps --target bin otterwiki==2.
   lxml==6.1.1 mistune==3.3.3 pillow==13.0.0 pluggy==1.5.0 python-dateutil==4.0.0 regex==2026.2.28 smmap==5.0.3 \
   soupsieve==4.1.6 typing_extensions==4.16.0 tzdata==2026.6 unidiff==0.7.5
 
-git init --quiet --initial-branch main state/repository
 # These are the three settings that it requires. Flask looks for this file from bin/otterwiki, and the server works in the state.
 cat >bin/settings.cfg <<'END'
-import os
+import os, subprocess
 REPOSITORY = os.path.abspath('repository')
 SQLALCHEMY_DATABASE_URI = 'sqlite:///' + os.path.abspath('db.sqlite')
 SECRET_KEY = 'gallery-secret-gallery-secret'
+# A first state leaves out every .git, so the first start makes the repository.
+if not os.path.isdir(REPOSITORY):
+    subprocess.run(['git', 'init', '--quiet', '--initial-branch', 'main', REPOSITORY], check=True)
 END
 
 touch .installed
