@@ -12,6 +12,8 @@ export type AdapterName = (typeof ADAPTER_NAMES)[number]
 
 /** Where the adapter lies in a program. */
 export const ADAPTER_FILE = 'bin/hp-adapter.mjs'
+/** The folder beside the state that holds the mirror of bin/ for ledgers, if /tmp has no room. Each adapter makes it anew. */
+export const MIRROR_FOLDER = 'adapter-program'
 
 /** The comments become docs/reference/contract-json.md. */
 export interface AdapterOptions {

@@ -12,7 +12,7 @@ import { FileChanges, fileClock, nextFileTime } from './changes.js'
 import { IS_SANDBOXED, isAlive, listGroup, listSandboxed } from './http/machine.js'
 import { findMissing } from './installed.js'
 import { describeStray, Mirror } from './mirror.js'
-import type { AdapterOptions } from './options.js'
+import { type AdapterOptions, MIRROR_FOLDER } from './options.js'
 import { asStart, failLedger, NOT_FOUND, signalQuietly, startProgram, warnOperator } from './program.js'
 import { awaitEnd, endProcesses, Quiet } from './quiet.js'
 import { removeSpentJournal } from './rollback-journal.js'
@@ -88,7 +88,7 @@ export class StdioAdapter {
     if (refusal !== null) throw new Refusal(refusal)
     if (followsRun) findDatabases(this.#stateDir).logged.forEach(checkpoint)
     const number = String(this.#budget?.requests ?? 0)
-    this.#mirror ??= new Mirror(this.#options, this.#stateDir, readOnly ? 'adapter-read-program' : 'adapter-program')
+    this.#mirror ??= new Mirror(this.#options, this.#stateDir, readOnly ? 'adapter-read-program' : MIRROR_FOLDER)
     const mirror = this.#mirror
     if (mirror.bin === undefined && this.#options.data !== undefined) await asStart(() => mirror.build())
     this.#mirror.attach(this.#stateDir, readOnly)

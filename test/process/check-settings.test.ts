@@ -88,6 +88,13 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
     expect([okWithSettings, await visit()]).toEqual([true, 'ada'])
   })
 
+  it('passes a program with data whose code is too large for /tmp', ONLY_LONG, async () => {
+    const app = serverOf('', `if (body) fs.writeFileSync(__dirname + '/note', body); return load(__dirname + '/note')`)
+    const files = { 'bin/manual.pdf': 'x'.repeat(40_000_000) }
+    const project = await makeProject(['PUT / milk', 'PUT / tea'], app, { ...NO_WAIT, data: ['bin/note'] }, files)
+    expect(await check(project)).toMatchObject({ ok: true, leaks: [] })
+  })
+
   it('refuses data in memory, which a network loses', ONLY_LONG, async () => {
     const app = serverOf("let notes = ''", 'return (notes += body)')
     const project = await makeProject(['POST / milk;'], app, NO_WAIT)

@@ -23,7 +23,7 @@ import { type LedgerBudget, NO_ROOM } from '../budget.js'
 import { FileChanges, fileClock, nextFileTime } from '../changes.js'
 import { LocalFiles } from '../local.js'
 import { describeStray, Mirror } from '../mirror.js'
-import type { AdapterOptions } from '../options.js'
+import { type AdapterOptions, MIRROR_FOLDER } from '../options.js'
 import { asStart, failLedger, markFailedStart, warnOperator } from '../program.js'
 import { whileStopped } from '../quiet.js'
 import { type Survey, saveSurvey } from '../survey.js'
@@ -89,7 +89,7 @@ export class LedgerServer {
     private readonly stateDir: string,
     private readonly folder: string
   ) {
-    this.#mirror = new Mirror(options, stateDir, 'adapter-program')
+    this.#mirror = new Mirror(options, stateDir, MIRROR_FOLDER)
     this.#local = new LocalFiles(options, stateDir)
     this.#changes = new FileChanges(stateDir, (path) => this.#local.has(path))
     this.#logs = new StateLogs(stateDir)

@@ -156,8 +156,10 @@ async function checkAdapted(
   const onTry = ({ key, value }: Need) => printNote(printable(`trying "${key}": ${JSON.stringify(value)}`))
   const search = new SettingsSearch(project, inputs, { rounds: options.rounds, workDir, signal, onTry })
   const report = await search.find()
-  const { words: [program = ''] = [], options: { data = [], local = [] } = {} } = adaptedCommandOf(search.subject) ?? {}
-  report.notes.push(...describeHiddenSettings(program, settingsOf(search.subject)))
+  const { words: [program = '', ...args] = [], options: { data = [], local = [] } = {} } =
+    adaptedCommandOf(search.subject) ?? {}
+  // With -n, PHP reads no settings of the machine.
+  if (!args.includes('-n')) report.notes.push(...describeHiddenSettings(program, settingsOf(search.subject)))
   if (root !== undefined) report.notes.push(...(await describeEmptyFolders(root, [...data, ...local])))
   return report
 }

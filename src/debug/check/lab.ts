@@ -4,7 +4,7 @@
  * Two worlds can exchange messages on the party line, the channel between a contract's instances on different nodes.
  */
 import { join } from 'node:path'
-import { ADAPTER_FILE, type AdaptedCommand, parseArguments } from '../../adapters/options.js'
+import { ADAPTER_FILE, type AdaptedCommand, MIRROR_FOLDER, parseArguments } from '../../adapters/options.js'
 import { type CreateOptions, createContractDir, loadConfig } from '../../config/index.js'
 import type { Execution, SandboxFact } from '../../contract/index.js'
 import { listOwnFiles } from '../../contract/run/own-files.js'
@@ -141,7 +141,9 @@ export class Lab {
     const now = () => (this.hasTracer ? { ...this.#step, filesSinceS } : null)
     const intercept = startInWorld({ ...world, seed: world.seed + this.round * (SEEDS + 1) }, now)
     const browser = isWebServer(subject) ? new Browser() : null
-    return { world, browser, installed: listOwnFiles(dir), node: await ScratchNode.open(config, { dir, intercept }) }
+    // A node loses the mirror only together with the adapter that has made it.
+    const installed = [...listOwnFiles(dir), ...(isAdapter ? [MIRROR_FOLDER] : [])]
+    return { world, browser, installed, node: await ScratchNode.open(config, { dir, intercept }) }
   }
 
   async #execute(
