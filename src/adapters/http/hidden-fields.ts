@@ -28,6 +28,8 @@ const pathOf = (link: string, page = '/'): string =>
 export class HiddenFields {
   /** The fields of the forms that were last seen, by the path that they post to. */
   readonly #forms = new Map<string, Map<string, string>>()
+  /** Those of a page's first form, by the page's path. */
+  readonly #ofPages = new Map<string, Map<string, string>>()
 
   /** @param page the target of the request that got this response */
   take(page: string, { headers, body }: HttpResponse): void {
@@ -45,6 +47,9 @@ export class HiddenFields {
       } else if (name && attributes.get('type')?.toLowerCase() === 'hidden')
         fields?.set(name, attributes.get('value') ?? '')
     }
+    // A sample may post to the page itself, although its form names another address of the same handler.
+    const [first] = forms.values()
+    if (first !== undefined) this.#ofPages.set(pathOf(page), first)
     for (const [path, found] of forms) this.#forms.set(path, found)
   }
 
@@ -53,7 +58,8 @@ export class HiddenFields {
     const type = headerOf(request.headers, 'content-type')
     if (request.method !== 'POST' || !type?.startsWith('application/x-www-form-urlencoded')) return request
     const given = new URLSearchParams(request.body.toString())
-    const missing = [...(this.#forms.get(pathOf(request.target)) ?? [])].filter(([name]) => !given.has(name))
+    const path = pathOf(request.target)
+    const missing = [...(this.#forms.get(path) ?? this.#ofPages.get(path) ?? [])].filter(([name]) => !given.has(name))
     if (missing.length === 0) return request
     return { ...request, body: Buffer.concat([request.body, Buffer.from(`&${new URLSearchParams(missing)}`)]) }
   }

@@ -107,4 +107,6 @@ it('a check posts the hidden fields of the form for that path, unless the input 
   const bodyOf = (input: string) => fields.addTo(parseRequest(Buffer.from(input))).body.toString()
   const inputs = ['POST /in a=1', 'POST /out a=1', 'POST /in token=own', 'POST /in {}', 'POST /else a=1']
   expect(inputs.map(bodyOf)).toEqual(['a=1&token=a%2B%2F%26', 'a=1&token=b', 'token=own', '{}', 'a=1'])
+  fields.take('/else?page=login', parseResponse(Buffer.from(`HTTP 200\ncontent-type: text/html\n\n${other}`)))
+  expect(bodyOf('POST /else?page=login a=1')).toBe('a=1&token=b')
 })
