@@ -36,6 +36,8 @@ const TRANSFERS_TURN_MS = 1000
 const READS_TURN_MS = 400
 /** A crowd makes the node compile other code, and start more processes for reads. */
 const CROWD_WARM_UP_MS = 2500
+/** The first write to each 64 KiB of a database costs more than later ones. */
+const LARGE_WARM_UP_MS = 15_000
 /** A node is killed with so many transfers just behind it. */
 const TRANSFERS_BEFORE_KILL = 64
 
@@ -62,6 +64,7 @@ const loneUser =
 interface Crowd {
   connect(cluster: Cluster): Promise<User[]>
   turnMs: number
+  warmUpMs?: number
   /** The default is the cluster's. */
   window?: number
   /** Each user gets one answer before the turn counts. */
@@ -70,13 +73,13 @@ interface Crowd {
 
 /** Many users keep their windows full, and then wait for the last answers. */
 const crowd =
-  ({ connect, turnMs, window, hasLeadIn }: Crowd) =>
+  ({ connect, turnMs, warmUpMs = CROWD_WARM_UP_MS, window, hasLeadIn }: Crowd) =>
   ({ cluster, loads }: Network): Player => {
     let users: User[] = []
     return async (round) => {
       if (round === 0 || cluster.dropsSilentUsers) users = await connect(cluster)
       if (hasLeadIn) await loads.burst(users, 0, 1)
-      const { count, seconds, cpuMs } = await loads.burst(users, round === 0 ? CROWD_WARM_UP_MS : turnMs, window)
+      const { count, seconds, cpuMs } = await loads.burst(users, round === 0 ? warmUpMs : turnMs, window)
       if (cluster.dropsSilentUsers) for (const user of users) user.close()
       return { 'a second': { amount: count, per: seconds }, [CPU]: { amount: cpuMs, per: count } }
     }
@@ -90,7 +93,8 @@ async function connectReaders({ connectReader }: Cluster): Promise<User[]> {
 const reads = crowd({ connect: connectReaders, turnMs: READS_TURN_MS, window: 1, hasLeadIn: true })
 
 /** These count from the moment at which the network wakes, so work that a node puts off is paid for in its next turn. */
-const transfers = crowd({ connect: (cluster) => cluster.connectCrowd(CROWD), turnMs: TRANSFERS_TURN_MS })
+const TRANSFERS: Crowd = { connect: (cluster) => cluster.connectCrowd(CROWD), turnMs: TRANSFERS_TURN_MS }
+const transfers = crowd(TRANSFERS)
 
 const startAfterKill =
   ({ cluster, loads }: Network): Player =>
@@ -125,7 +129,7 @@ export const ROWS = {
     title: 'Transfers, SQLite of 1 GB',
     scene: SQLITE_1_GB,
     seconds: 100,
-    playerOf: transfers,
+    playerOf: crowd({ ...TRANSFERS, warmUpMs: LARGE_WARM_UP_MS }),
     alsoAccounts: SQLITE_200_MB.sqliteAccounts
   },
   start: {
