@@ -8,7 +8,7 @@
  * The first failure of any network ends the whole contest. A figure thus never rests on the turns that went well.
  */
 import { execFileSync } from 'node:child_process'
-import { once } from 'node:events'
+import { once, setMaxListeners } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -49,6 +49,8 @@ export class Contest {
     interrupted: AbortSignal
   ) {
     this.#signal = AbortSignal.any([this.#failure.signal, interrupted])
+    // Each proxy and application of each network listens to it.
+    setMaxListeners(0, this.#over.signal)
     process.on('exit', this.#wakeAll)
   }
 

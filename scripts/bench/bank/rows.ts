@@ -77,10 +77,11 @@ const crowd =
   ({ cluster, loads }: Network): Player => {
     let users: User[] = []
     return async (round) => {
-      if (round === 0 || cluster.dropsSilentUsers) users = await connect(cluster)
+      // A client gives a node up that is frozen for as long as the others' warm-ups can take.
+      if (round <= 1 || cluster.dropsSilentUsers) users = await connect(cluster)
       if (hasLeadIn) await loads.burst(users, 0, 1)
       const { count, seconds, cpuMs } = await loads.burst(users, round === 0 ? warmUpMs : turnMs, window)
-      if (cluster.dropsSilentUsers) for (const user of users) user.close()
+      if (round === 0 || cluster.dropsSilentUsers) for (const user of users) user.close()
       return { 'a second': { amount: count, per: seconds }, [CPU]: { amount: cpuMs, per: count } }
     }
   }
