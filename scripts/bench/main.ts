@@ -14,6 +14,7 @@ const BENCHES: Record<string, () => Promise<unknown>> = {
   rival: () => import('./rival/index.js'),
   scale: () => import('./scale.js'),
   slow: () => import('./slow.js'),
+  steady: () => import('./bank/steady.js'),
   store: () => import('./store.js'),
   year: () => import('./year.js')
 }
