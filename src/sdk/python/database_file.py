@@ -67,10 +67,11 @@ class _WriteAheadLog:
 
     def read(self, size: int, old_header: bytes) -> tuple[int, list[tuple[int, bytes | memoryview]]] | None:
         """The last committed version of each page, or None if there are too many. `size` is what SQLite reports for the database."""
-        if os.path.getsize(f"{self._database}-wal") > self.BYTES_MAX:
+        log_bytes = os.path.getsize(f"{self._database}-wal")
+        if log_bytes > self.BYTES_MAX:
             return None
         with open(f"{self._database}-wal", "rb") as file, open(f"{self._database}-shm", "rb", buffering=0) as index:
-            log = bytearray(os.fstat(file.fileno()).st_size)
+            log = bytearray(log_bytes)
             if file.readinto(log) != len(log):
                 sys.exit(self.UNPROVEN)
             numbers = self._numbers_of_frames(index.read(), bytes(log[16:24]))
