@@ -14,6 +14,8 @@ export type AdapterName = (typeof ADAPTER_NAMES)[number]
 export const ADAPTER_FILE = 'bin/hp-adapter.mjs'
 /** The folder beside the state that holds the mirror of bin/ for ledgers, if /tmp has no room. Each adapter makes it anew. */
 export const MIRROR_FOLDER = 'adapter-program'
+/** A server gets this many times `timeout` to start. */
+export const START_FACTOR = 3
 
 /** The comments become docs/reference/contract-json.md. */
 export interface AdapterOptions {

@@ -23,7 +23,7 @@ import { type LedgerBudget, NO_ROOM } from '../budget.js'
 import { FileChanges, fileClock, nextFileTime } from '../changes.js'
 import { LocalFiles } from '../local.js'
 import { describeStray, Mirror } from '../mirror.js'
-import { type AdapterOptions, MIRROR_FOLDER } from '../options.js'
+import { type AdapterOptions, MIRROR_FOLDER, START_FACTOR } from '../options.js'
 import { asStart, failLedger, markFailedStart, warnOperator } from '../program.js'
 import { whileStopped } from '../quiet.js'
 import { type Survey, saveSurvey } from '../survey.js'
@@ -37,8 +37,6 @@ import { describeMiss, ownResponse, toMessage } from './responses.js'
 import { StartFailure, WebServer } from './server.js'
 import { StateLogs } from './state-logs.js'
 
-/** A start may take this many times as long as a request. */
-const START_FACTOR = 3
 /** At a ledger's end, the server must be idle for this long. That catches deferred work, such as `setTimeout(save)`. */
 const HOLD_MS = 5
 /** A server is stopped before the next ledger's time is known. Its timers of up to this length still run, as they may save. */

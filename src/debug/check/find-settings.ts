@@ -9,7 +9,7 @@
  *
  * Invariant: the report describes the program with exactly the settings that are proposed.
  */
-import { type AdaptedCommand, budgetMsOf, DEFAULT_OPTIONS } from '../../adapters/options.js'
+import { type AdaptedCommand, budgetMsOf, DEFAULT_OPTIONS, START_FACTOR } from '../../adapters/options.js'
 import { CONFIG_RANGES } from '../../codec/limits.js'
 import { type CheckReport, checkContract } from './check.js'
 import { isCrashing, listGuesses, proposeTimeout, TIMED_OUT } from './guesses.js'
@@ -21,8 +21,6 @@ import { judgeSurvey, type Surveyed, surveyProgram } from './survey.js'
 const CHANGES_MAX = 16
 /** A run that takes this share of its time limit would exceed it on a machine that is a little slower. */
 const NEAR_LIMIT = 2 / 3
-/** A server gets this many times `timeout` to start. */
-const START_FACTOR = 3
 /** The longest timer whose `linger`, with its margin, is still allowed. */
 const LONG_TIMER_MS = 13_000
 /** The check puts many requests into one ledger, which a node would spread over several. */
