@@ -9,8 +9,9 @@ import { join } from 'node:path'
 import { brotliCompressSync, constants } from 'node:zlib'
 import type { LedgerSummary, NodeStatus } from '../src/admin/index.js'
 import { VERSION } from '../src/base/package.js'
-import { type ContractEvent, HotPocketClient } from '../src/client/node.js'
-import { fillIn, QUESTIONS, readPlace, sendRequest } from '../test/helpers/admin-questions.js'
+import { type ContractEvent, fromRecoveryPhrase, HotPocketClient } from '../src/client/node.js'
+import { seal } from '../src/client/seal.js'
+import { fillIn, QUESTIONS, readPlace, sendRequest, USER } from '../test/helpers/admin-questions.js'
 import { runCli, runJson } from '../test/helpers/cli.js'
 import { askOverHttp, type Sample, startDevnet, tellOutcome, USER_QUESTIONS } from '../test/helpers/release.js'
 import { readSurface, type Surface, shapeOf } from '../test/helpers/surface.js'
@@ -18,10 +19,12 @@ import { waitUntil } from '../test/helpers/wait.js'
 
 const COUNTER = `import { Refusal, serve } from './hp-contract.mjs'
 
-function handle({ text, file }, ledger) {
+function handle({ text, file, user }, ledger) {
   if (file) return void ledger.state.set('note', { id: file.id, large: 2n ** 64n })
   if (text === 'note') return ledger.files.get(ledger.state.get('note').id).read().toString()
   if (text === 'large') return String(ledger.state.get('note').large + 1n)
+  if (text.startsWith('whisper ')) return ledger.emitTo(user, 'whispered', text.slice(8))
+  if (text === 'rang') return ledger.state.get('rang', 0)
   if (text === 'crash') process.exit(1)
   const total = ledger.state.get('total', 0)
   if (text === 'get') return total
@@ -34,7 +37,11 @@ function handle({ text, file }, ledger) {
   return total + amount
 }
 
-serve(handle, { mayUpload: () => true })
+serve(handle, {
+  mayUpload: () => true,
+  migrations: [(ledger) => ledger.schedule('ring', { every: 60 })],
+  jobs: { ring: (job, ledger) => ledger.state.set('rang', ledger.time) }
+})
 `
 
 const NOTES = `from hp_contract import serve
@@ -58,6 +65,7 @@ cat throws
 const PACKED = ['network', 'sqlite-network', 'adapted-network', 'project', 'node2.hpb', 'ledgers.hpl']
 /** The public key of the first test vector of RFC 8032. */
 const GUEST = 'd75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a'
+const SECRET = 'for one user only'
 const folder = new URL(`../test/fixtures/releases/${VERSION.split('.')[1]}/`, import.meta.url)
 const stops: (() => Promise<void>)[] = []
 const start = (...args: string[]) => startDevnet(args, (stop) => stops.push(stop))
@@ -83,6 +91,14 @@ async function makeProject(name: string, template: string, file: string, contrac
 }
 
 const deployCounter = () => runCli(['deploy', 'network/node1', 'network/node2', 'network/node3', 'counter', '--wait'])
+
+/** Leaves a private event with a sealed value in the ledgers. */
+async function whisper(url: string): Promise<void> {
+  const keyPair = fromRecoveryPhrase(USER.phrase)
+  const client = await HotPocketClient.connect(url, { keyPair, sign: true })
+  await client.request(`whisper ${await seal(SECRET, keyPair.publicKey)}`)
+  await client.close()
+}
 
 /** Sends signed requests, before and after a deploy, and one that a node signs. Saves one receipt. */
 async function useCounter(url: string): Promise<ContractEvent[]> {
@@ -140,6 +156,7 @@ async function recordCounter(throws: string): Promise<void> {
   await (await start('--dir', 'network', '--contract', './counter')).stop()
   for (const number of [1, 2, 3, 4]) await setInFile(`network/node${number}/cfg/hp.cfg`, { restrict: true })
   const { userUrls, stop } = await start('--dir', 'network')
+  await whisper(userUrls[0] as string)
   const events = await useCounter(userUrls[0] as string)
   const outcomes = await troubleCounter(userUrls[0] as string)
   await runJson(['peers', 'admit', 'network/node1', GUEST])
@@ -159,6 +176,7 @@ async function recordCounter(throws: string): Promise<void> {
     outcomes,
     guests: [GUEST],
     throws,
+    secret: SECRET,
     receipt: { network: networkId, request: 'add 3', answer: '5' }
   }
   await save('sample.json', sample)

@@ -8,6 +8,9 @@ type Question = Omit<RecordedAnswer, 'shape'>
 /** The public key of the second test vector of RFC 8032. */
 const STRANGER = '3d4017c3e843895a92b70aa74d1b7ebc9c982ccf2ec4968cc0cd55f12af4660c'
 
+/** A user whose private key is all zeros. */
+export const USER = { phrase: `${'abandon '.repeat(23)}art`, keyPrefix: '3b6a27bc' }
+
 /** One request for each route of the admin socket, in an order that leaves a network of four as it was. */
 export const QUESTIONS: Question[] = [
   { method: 'GET', path: '/v1/id' },
@@ -21,6 +24,8 @@ export const QUESTIONS: Question[] = [
   { method: 'GET', path: '/v1/ledgers?from=1&count=3' },
   { method: 'GET', path: '/v1/ledgers/latest' },
   { method: 'GET', path: '/v1/ledgers/1' },
+  { method: 'POST', path: '/v1/ledgers/search', body: { user: USER.keyPrefix, upwards: true } },
+  { method: 'POST', path: '/v1/state/query', body: { list: 'keys', limit: 1 } },
   { method: 'POST', path: '/v1/ping', body: { peer: '{peer}', count: 2 } },
   { method: 'POST', path: '/v1/state/diff', body: { peer: '{peer}', files: true } },
   { method: 'POST', path: '/v1/export', body: { path: '{out}/ledgers', from: 2, to: 9 } },
@@ -63,14 +68,15 @@ export function fillIn({ method, path, body }: Question, place: Place): Question
   return JSON.parse(text.replace(/\{(peer|address|root|out)\}/g, (_, name: keyof Place) => place[name])) as Question
 }
 
-/** Queries a node as a third party's program would, without the library. */
+/** Queries a node as a third party's program would, without the library. Of JSON lines, it returns the first. */
 export function sendRequest(nodeDir: string, { method, path, body }: Question): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const socketPath = join(nodeDir, 'hist', 'admin.sock')
     const headers = body === undefined ? {} : { 'content-type': 'application/json' }
     const call = request({ socketPath, method, path, headers, agent: false }, async (response) => {
       const text = Buffer.concat(await response.toArray()).toString()
-      if (response.statusCode === 200) resolve(JSON.parse(text))
+      const isLines = response.headers['content-type']?.includes('ndjson') === true
+      if (response.statusCode === 200) resolve(JSON.parse(isLines ? text.slice(0, text.indexOf('\n')) : text))
       else reject(new Error(`${method} ${path}: ${response.statusCode} ${text}`))
     })
     call.on('error', reject)

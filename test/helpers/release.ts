@@ -25,6 +25,8 @@ export interface Sample {
   guests?: string[]
   /** The random bytes that the program of adapted-network/ has stored. */
   throws?: string
+  /** The value that a private event holds, sealed for `USER`. */
+  secret?: string
   /** What receipt.json proves. */
   receipt?: { network: string; request: string; answer: string }
 }

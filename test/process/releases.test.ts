@@ -5,9 +5,16 @@ import { promisify } from 'node:util'
 import { describe, expect, it } from 'vitest'
 import { adminRequest, type LedgerSummary, type NodeStatus } from '../../src/admin/index.js'
 import { STORAGE_FORMAT } from '../../src/base/storage-format.js'
-import { type ContractEvent, HotPocketClient, loadOrCreateKeyFile, verifyReceipt } from '../../src/client/node.js'
+import {
+  type ContractEvent,
+  fromRecoveryPhrase,
+  HotPocketClient,
+  loadOrCreateKeyFile,
+  verifyReceipt
+} from '../../src/client/node.js'
+import { unseal } from '../../src/client/seal.js'
 import { WIRE, wireOf } from '../../src/model/wire.js'
-import { fillIn, readPlace, sendRequest } from '../helpers/admin-questions.js'
+import { fillIn, readPlace, sendRequest, USER } from '../helpers/admin-questions.js'
 import { callCli, callJson } from '../helpers/call-cli.js'
 import { runCli, runJson } from '../helpers/cli.js'
 import { makeTempDir, onCleanup } from '../helpers/cluster.js'
@@ -177,7 +184,7 @@ describe('what else release 0.2 has stored', () => {
   })
 })
 
-describe.each(['3', '4'])('what else release 0.%s has stored', (name) => {
+describe.each(['3', '4', '5'])('what else release 0.%s has stored', (name) => {
   it('is a network with a database, which goes on', needsLanguage('python'), async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
@@ -191,15 +198,31 @@ describe.each(['3', '4'])('what else release 0.%s has stored', (name) => {
   })
 })
 
-describe('the adapted program that release 0.4 has stored', () => {
+describe('the counter that release 0.5 has stored', () => {
+  it('still runs its job, and has its private event for its user', async () => {
+    const base = await makeTempDir()
+    await unpackRelease('5', base)
+    const start = Math.floor(Date.now() / 1000)
+    const network = await startNetwork(join(base, 'network'))
+    const keyPair = fromRecoveryPhrase(USER.phrase)
+    const client = await HotPocketClient.connect(network.userUrls, { keyPair })
+    onCleanup(() => client.close())
+    const { value: event } = await (await client.subscribe('whispered', { cursor: 0 }))[Symbol.asyncIterator]().next()
+    expect(await unseal(event?.value as string, keyPair)).toBe(readReleaseSample('5').secret)
+    await expect.poll(() => client.read<number>('rang'), { timeout: 120_000 }).toBeGreaterThanOrEqual(start)
+    await network.stop()
+  })
+})
+
+describe.each(['4', '5'])('the adapted program that release 0.%s has stored', (name) => {
   it('keeps its random bytes', async () => {
     const base = await makeTempDir()
-    await unpackRelease('4', base)
+    await unpackRelease(name, base)
     const dir = join(base, 'adapted-network')
     const network = await startNetwork(dir)
     const client = await HotPocketClient.connect(network.userUrls)
     onCleanup(() => client.close())
-    expect(await client.request('show')).toBe(readReleaseSample('4').throws)
+    expect(await client.request('show')).toBe(readReleaseSample(name).throws)
     await network.stop()
     await expectSound(dir, 2)
   })
@@ -261,7 +284,8 @@ describe('a project as init made it', () => {
     ['2', 'project', 'node'],
     ['2', 'pyproject', 'python'],
     ['3', 'project', 'node'],
-    ['4', 'project', 'node']
+    ['4', 'project', 'node'],
+    ['5', 'project', 'node']
   ] as const) {
     it(`runs with the ${language} library of release 0.${release}`, needsLanguage(language), async () => {
       const base = await makeTempDir()
