@@ -196,10 +196,10 @@ function hostsOf(local: string): string[] {
 
 /** Lists the TCP ports on which these processes listen, the lowest first. It finds none without /proc. */
 export function findTcpListeners(pids: number[]): TcpListener[] {
-  // Reading the tables takes milliseconds even if they are empty, as they are during most of a start in the sandbox.
-  const counts = readText('/proc/net/sockstat') + readText('/proc/net/sockstat6')
-  if (/^TCP: inuse 0 /m.test(counts) && !/^TCP6: inuse [1-9]/m.test(counts)) return []
   const held = new Set(listOpenFiles(pids)?.map(({ path }) => path))
+  // Reading the tables takes milliseconds even if they are empty. The counts in /proc/net/sockstat are no shortcut,
+  // because many kernels leave out a Multipath TCP socket on IPv6, which is what a server in Go listens on.
+  if (![...held].some((path) => path.startsWith('socket:'))) return []
   return `${readText('/proc/net/tcp')}${readText('/proc/net/tcp6')}`
     .split('\n')
     .map((line) => line.trim().split(/\s+/))

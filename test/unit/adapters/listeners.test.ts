@@ -1,0 +1,23 @@
+import { once } from 'node:events'
+import { type AddressInfo, createServer } from 'node:net'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { findTcpListeners } from '../../../src/adapters/http/machine.js'
+import { NEEDS_LINUX } from '../../helpers/needs.js'
+
+/** Linux before April 2026 leaves a Multipath TCP socket on IPv6 out of these counts. Go's servers listen on one. */
+vi.mock('node:fs', async (original) => {
+  const real = (await original()) as typeof import('node:fs')
+  const readFileSync = (...args: Parameters<typeof real.readFileSync>) => {
+    const content = real.readFileSync(...args)
+    return String(args[0]).startsWith('/proc/net/sockstat') ? String(content).replace(/inuse \d+/g, 'inuse 0') : content
+  }
+  return { ...real, readFileSync }
+})
+
+it("a server's port is found also if the kernel does not count its socket", NEEDS_LINUX, async () => {
+  const server = createServer().listen(0, '127.0.0.1')
+  onTestFinished(() => void server.close())
+  await once(server, 'listening')
+  const { port } = server.address() as AddressInfo
+  expect(findTcpListeners([process.pid])).toContainEqual({ host: '127.0.0.1', port })
+})
