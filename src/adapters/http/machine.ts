@@ -194,11 +194,19 @@ function hostsOf(local: string): string[] {
   return [/^0{24}01000000:/.test(local) ? '::1' : '127.0.0.1']
 }
 
+/** Lists Unix sockets as /proc names open files. The output that a server inherits may come from another network namespace. */
+function listUnixSockets(): string[] {
+  const inherited = [1, 2].map((fd) => orElse(() => fs.readlinkSync(`/proc/self/fd/${fd}`), ''))
+  const inodes = readText('/proc/net/unix').matchAll(/^\S+: (?:\S+ +){5}(\d+)/gm)
+  return [...inherited, ...Array.from(inodes, ([, inode]) => `socket:[${inode}]`)]
+}
+
 /** Lists the TCP ports on which these processes listen, the lowest first. It finds none without /proc. */
 export function findTcpListeners(pids: number[]): TcpListener[] {
   const held = new Set(listOpenFiles(pids)?.map(({ path }) => path))
   // Reading the tables takes milliseconds even if they are empty. The counts in /proc/net/sockstat are no shortcut,
   // because many kernels leave out a Multipath TCP socket on IPv6, which is what a server in Go listens on.
+  for (const socket of listUnixSockets()) held.delete(socket)
   if (![...held].some((path) => path.startsWith('socket:'))) return []
   return `${readText('/proc/net/tcp')}${readText('/proc/net/tcp6')}`
     .split('\n')

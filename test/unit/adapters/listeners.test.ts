@@ -1,13 +1,17 @@
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { findTcpListeners } from '../../../src/adapters/http/machine.js'
 import { NEEDS_LINUX } from '../../helpers/needs.js'
 
+const readPaths = vi.hoisted((): string[] => [])
+
 /** Linux before April 2026 leaves a Multipath TCP socket on IPv6 out of these counts. Go's servers listen on one. */
 vi.mock('node:fs', async (original) => {
   const real = (await original()) as typeof import('node:fs')
   const readFileSync = (...args: Parameters<typeof real.readFileSync>) => {
+    readPaths.push(String(args[0]))
     const content = real.readFileSync(...args)
     return String(args[0]).startsWith('/proc/net/sockstat') ? String(content).replace(/inuse \d+/g, 'inuse 0') : content
   }
@@ -20,4 +24,14 @@ it("a server's port is found also if the kernel does not count its socket", NEED
   await once(server, 'listening')
   const { port } = server.address() as AddressInfo
   expect(findTcpListeners([process.pid])).toContainEqual({ host: '127.0.0.1', port })
+})
+
+it('the slow tables are not read for a server that has only Unix sockets so far', NEEDS_LINUX, async () => {
+  // Node.js makes a child's pipes of Unix sockets.
+  const server = spawn('cat')
+  onTestFinished(() => void server.kill())
+  await once(server, 'spawn')
+  readPaths.length = 0
+  expect(findTcpListeners([server.pid as number])).toEqual([])
+  expect(readPaths).not.toContain('/proc/net/tcp')
 })
