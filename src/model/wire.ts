@@ -43,7 +43,8 @@ export const WIRE = {
   patientGroups: 8,
   startByTime: 8,
   idleFailures: 8,
-  logicalClock: 8
+  logicalClock: 8,
+  noDefaultBudget: 8
 } as const
 
 /** A network whose validators are all connected raises its version within this many ledgers of its genesis. */

@@ -23,6 +23,8 @@ import { type RequestReport, type StopCause, standsForJobs } from '../../model/r
 import { WIRE, wireOf } from '../../model/wire.js'
 import type { Execution } from '../types.js'
 
+/** Release 0.4 stops a request after this time. While it may be a validator, all nodes must, or they would disagree. */
+const FORMER_DEFAULT_MS = 2000
 /** The runs that an adapter asks to undo may take this many budgets together. */
 const UNDO_BUDGETS = 2
 /**
@@ -53,7 +55,8 @@ export function budgetOf(config: ConsensusConfig | undefined, settings: readonly
   if (config === undefined || config.interface === 'hotpocket' || wireOf(config) < WIRE.retries) return null
   const set = Number(settings.find((setting) => setting.startsWith('budget='))?.slice('budget='.length))
   if (set > 0) return { ms: set, isSet: true }
-  return { ms: config.execTimeoutMs, isSet: false }
+  if (wireOf(config) >= WIRE.noDefaultBudget) return { ms: config.execTimeoutMs, isSet: false }
+  return { ms: Math.min(FORMER_DEFAULT_MS, Math.ceil(config.execTimeoutMs / 4)), isSet: false }
 }
 
 /**

@@ -138,9 +138,15 @@ describe('the clock of requests', () => {
 })
 
 it('a request may take as long as an execution, unless the project sets a budget', () => {
-  const config = { ...makeConfig(1), execTimeoutMs: 2000, wireVersion: WIRE.retries }
+  const config = { ...makeConfig(1), execTimeoutMs: 2000, wireVersion: WIRE.noDefaultBudget }
   expect([budgetOf(config)?.ms, budgetOf(config, ['budget=1500'])?.ms]).toEqual([2000, 1500])
   expect(budgetOf({ ...config, interface: 'hotpocket' })).toBeNull()
+})
+
+it('beside release 0.4, a request has the default budget of that release', () => {
+  const at = (execTimeoutMs: number) => ({ ...makeConfig(1), execTimeoutMs, wireVersion: WIRE.retries })
+  expect([budgetOf(at(30_000))?.ms, budgetOf(at(4000))?.ms]).toEqual([2000, 1000])
+  expect(budgetOf(at(30_000), ['budget=5000'])?.ms).toBe(5000)
 })
 
 it("a pause of the machine does not count against an execution's wall time", () => {
