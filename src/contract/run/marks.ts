@@ -154,7 +154,8 @@ export class RequestClock {
   report(failure: 'crash' | 'limit' | null): RequestReport | undefined {
     if (this.#last === null) return undefined
     // Without a budget, a retry that aimed at the whole limit of an execution would break that limit again.
-    const aimMs = this.#budget.isSet || this.#last.budgetMs > 0 ? this.#budgetMs : this.#budget.ms / 4
+    const quarterMs = (this.#execution.config?.execTimeoutMs ?? Infinity) / 4
+    const aimMs = this.#budget.isSet || this.#last.budgetMs > 0 ? this.#budgetMs : Math.min(this.#budget.ms, quarterMs)
     const estimate = this.#totalMs === 0 ? RETRY_LIMITS.requests : (this.#begun * aimMs) / this.#totalMs
     const fits = Math.max(1, Math.min(RETRY_LIMITS.requests, Math.floor(estimate)))
     // The program may have gone on to the next request before it was killed.

@@ -15,14 +15,14 @@ const [REQUEST, WAIT, END] = [1, 2, 3]
 beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }))
 afterEach(() => void vi.useRealTimers())
 
-function start(isSet = true, usesPartyLine = false) {
+function start(isSet = true, usesPartyLine = false, execTimeoutMs = 30_000) {
   const fd = new TempFiles(tmpdir()).openAppend()
   onTestFinished(() => closeSync(fd))
   const execution = {
     seq: 1,
     lcl: USER,
     timeMs: 0,
-    config: { ...makeConfig(1), execTimeoutMs: 30_000 },
+    config: { ...makeConfig(1), execTimeoutMs },
     unl: [],
     users: [{ key: USER, inputs: [] }]
   }
@@ -60,6 +60,16 @@ describe('the clock of requests', () => {
     mark(REQUEST, 1)
     clock.finish()
     expect(clock.report('limit')?.suspect).toEqual({ user: USER, index: 0, cause: 'time' })
+  })
+
+  it('sizes a retry alike for a default budget and for the same one that a project has set', () => {
+    const fitsOf = (isSet: boolean) => {
+      const { clock, mark, pass } = start(isSet)
+      mark(REQUEST, 0)
+      pass(150)
+      return clock.report('limit')?.fits
+    }
+    expect([fitsOf(false), fitsOf(true)]).toEqual([10, 10])
   })
 
   it('stops scheduled jobs after the budget that they propose, and charges no user for them', () => {
@@ -118,7 +128,7 @@ describe('the clock of requests', () => {
 
   it('lets a retry fill only a quarter of an execution where the project has set no budget', () => {
     const [withBudget, without] = [true, false].map((isSet) => {
-      const { clock, mark, pass } = start(isSet)
+      const { clock, mark, pass } = start(isSet, false, 1000)
       mark(REQUEST, 0)
       pass(100)
       return clock.report('limit')?.fits ?? 0
