@@ -24,6 +24,11 @@ const SPARED = [0, 1]
 const VICTIMS = [2, 3]
 const USERS_PER_NODE = 4
 const SAMPLE_MS = 500
+/**
+ * Memory is judged only if the first third of the run, its warm-up, has had each event. A deploy, for one, makes reads
+ * wait, and the node may then start one more process for them.
+ */
+export const ROUNDS_FOR_MEMORY = 3 * SOAK_EVENTS.length
 
 export interface SoakOptions {
   bank: BankName
@@ -119,7 +124,7 @@ class Soak {
       await load.close()
     }
     await watch.stopNodes()
-    return { transfers: books.transfers, reads: load.reads, events, memory: this.#judgeMemory() }
+    return { transfers: books.transfers, reads: load.reads, events, memory: this.#judgeMemory(events.length) }
   }
 
   async #round(event: SoakEvent, load: BankLoad): Promise<void> {
@@ -182,12 +187,12 @@ class Soak {
     }
   }
 
-  #judgeMemory(): Map<string, Trend> {
+  #judgeMemory(rounds: number): Map<string, Trend> {
     const trends = new Map([...this.#samples].map(([name, mibs]) => [name, trendOf(mibs)]))
     for (const [name, { thirds, isFlat }] of trends) {
       const line = `${name}: ${thirds.map((mib) => mib.toFixed(0)).join(', ')} MiB in the thirds of the run`
       this.timeline.tell(line)
-      if (!isFlat) this.watch.fail(`the memory grows in ${line}`)
+      if (!isFlat && rounds >= ROUNDS_FOR_MEMORY) this.watch.fail(`the memory grows in ${line}`)
     }
     this.watch.check()
     return trends
