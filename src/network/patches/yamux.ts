@@ -1,11 +1,12 @@
 /**
  * Patches the flow control of the stream multiplexer yamux. Its receive windows grow too readily, which on a slow link
- * queues seconds of bulk data ahead of consensus votes.
+ * queues seconds of bulk data ahead of consensus votes. It also announces a window where nobody can catch an error.
  */
 
 import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import { type YamuxMuxerInit, yamux } from '@libp2p/yamux'
 import { internalsOf } from '../../base/internals.js'
+import { toError } from '../../base/thrown.js'
 import { boundFrames } from './yamux-frames.js'
 
 /** The members of a @libp2p/yamux 8 stream that this repair uses. */
@@ -15,6 +16,7 @@ interface YamuxStream {
   recvWindowCapacity: number
   sendWindowUpdate(): void
   getRTT(): number
+  abort(error: Error): void
 }
 
 interface YamuxMuxer {
@@ -22,7 +24,7 @@ interface YamuxMuxer {
 }
 
 const LIBRARY = '@libp2p/yamux'
-const STREAM_NAMES = ['state', 'recvWindow', 'recvWindowCapacity', 'sendWindowUpdate', 'getRTT'] as const
+const STREAM_NAMES = ['state', 'recvWindow', 'recvWindowCapacity', 'sendWindowUpdate', 'getRTT', 'abort'] as const
 
 /** StreamState.Established of @libp2p/yamux: the opening flags have been sent. */
 const ESTABLISHED = 3
@@ -35,6 +37,9 @@ const READING_MS = 4
  * Fault: @libp2p/yamux doubles a window at every frame that follows soon after another, however small. The round trip
  * that it compares with includes the queueing delay. On a slow link windows thus grow, and votes wait behind them.
  * Repair: a window is renewed when half of it is used, and grows only if that took less than the shortest round trip.
+ *
+ * Fault: it sends a new stream's first window in a microtask. If the connection is closing, that throws, and ends the process.
+ * Repair: a window that cannot be sent aborts its stream.
  * Test: yamux.test.ts.
  */
 export function repairedYamux(init?: YamuxMuxerInit): () => StreamMuxerFactory {
@@ -69,7 +74,11 @@ function repairStreams(muxer: StreamMuxer): StreamMuxer {
     const send = stream.sendWindowUpdate.bind(stream)
     stream.sendWindowUpdate = () => {
       if (stream.state === ESTABLISHED && stream.recvWindowCapacity * 2 > stream.recvWindow) return
-      send()
+      try {
+        send()
+      } catch (error) {
+        stream.abort(toError(error))
+      }
     }
     return stream
   }

@@ -107,7 +107,28 @@ it('a frame holds little more memory than its bytes, however it is cut or padded
   expect(buffersOfCutFrames(repairedYamux)).toEqual([1, 1012])
 })
 
+/** Opens a stream on a connection that is closing. The microtasks run here, where their errors can be seen. */
+async function openWhileClosing(create: CreateYamux): Promise<Stream> {
+  const connection = new MemoryStream()
+  const muxer = create({ enableKeepAlive: false })().createStreamMuxer(connection)
+  await connection.close()
+  const tasks: (() => void)[] = []
+  const queue = vi.spyOn(globalThis, 'queueMicrotask').mockImplementation((task) => void tasks.push(task))
+  const opening = muxer.createStream()
+  queue.mockRestore()
+  for (const task of tasks) task()
+  return await opening
+}
+
+it('a stream that is opened on a closing connection is aborted, and the process goes on', async () => {
+  expect((await openWhileClosing(repairedYamux)).status).toBe('aborted')
+})
+
 describe('unpatched, @libp2p/yamux', () => {
+  it('throws in a microtask for a stream on a closing connection', async () => {
+    await expect(openWhileClosing(yamux)).rejects.toThrow('Cannot write to a stream that is closed')
+  })
+
   it('grows a window with what waits on a thin line', () => {
     expect(growWindow([20, 400, 800], 100, yamux)).toBeGreaterThan(256)
   })
