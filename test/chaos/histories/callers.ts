@@ -153,6 +153,9 @@ export async function post(
   }
   onLedger?.(Number(response.headers.get('HP-Ledger')))
   if (response.ok) return { kind: 'answered', text }
+  // Node.js itself answers so, without a body, if the node was frozen for longer than a request's head may take.
+  if (response.status === 408 && text === '') return { kind: 'unknown', text: 'head timed out' }
+  if (text === '') throw new Error(`a node has answered ${response.status} without a reason`)
   const { error, effect, reason } = JSON.parse(text) as { error: string; effect: string; reason: string }
   if (error === 'contract_error') return { kind: 'refused', text: reason }
   return { kind: KIND_OF_EFFECT[effect] ?? 'unknown', text: error }
