@@ -1,6 +1,6 @@
 /**
  * Patches the flow control of the stream multiplexer yamux. Its receive windows grow too readily, which on a slow link
- * queues seconds of bulk data ahead of consensus votes. It also announces a window where nobody can catch an error.
+ * queues seconds of bulk data ahead of consensus votes. It also throws on a closed connection where nobody can catch that.
  */
 
 import type { StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
@@ -40,6 +40,11 @@ const READING_MS = 4
  *
  * Fault: it sends a new stream's first window in a microtask. If the connection is closing, that throws, and ends the process.
  * Repair: a window that cannot be sent aborts its stream.
+ *
+ * Fault: it misses that a connection has closed before the muxer was made, and its `abort` throws if it cannot say goodbye.
+ * A peer could end the process with one bad record right behind its handshake.
+ * Repair: a closed connection gets no muxer, and `abort` never throws.
+ *
  * Test: yamux.test.ts.
  */
 export function repairedYamux(init?: YamuxMuxerInit): () => StreamMuxerFactory {
@@ -49,11 +54,24 @@ export function repairedYamux(init?: YamuxMuxerInit): () => StreamMuxerFactory {
     const createMuxer = factory.createStreamMuxer.bind(factory)
     const repaired: StreamMuxerFactory = factory
     repaired.createStreamMuxer = (connection) => {
+      if (connection.status !== 'open') throw new Error('the connection has closed right after its handshake')
       const muxer = createMuxer(connection)
       boundFrames(muxer)
+      repairAbort(muxer)
       return repairStreams(muxer)
     }
     return repaired
+  }
+}
+
+function repairAbort(muxer: StreamMuxer): void {
+  const abort = muxer.abort.bind(muxer)
+  muxer.abort = (error) => {
+    try {
+      abort(error)
+    } catch {
+      // The streams are aborted by now. Only the goodbye has failed, and the caller must go on to close the transport.
+    }
   }
 }
 

@@ -124,7 +124,36 @@ it('a stream that is opened on a closing connection is aborted, and the process 
   expect((await openWhileClosing(repairedYamux)).status).toBe('aborted')
 })
 
+function muxClosed(create: CreateYamux) {
+  const connection = new MemoryStream()
+  connection.abort(new Error('a bad record'))
+  return create({ enableKeepAlive: false })().createStreamMuxer(connection)
+}
+
+async function abortWhileClosing(create: CreateYamux): Promise<Stream> {
+  const { connection, muxer, stream } = acceptStream(create)
+  await connection.close()
+  muxer.abort(new Error('no hello came'))
+  return stream
+}
+
+it('a connection that has closed with its handshake gets no muxer', () => {
+  expect(() => muxClosed(repairedYamux)).toThrow('has closed right after its handshake')
+})
+
+it('a closing connection can be aborted, with its streams', async () => {
+  expect((await abortWhileClosing(repairedYamux)).status).toBe('aborted')
+})
+
 describe('unpatched, @libp2p/yamux', () => {
+  it('takes a closed connection for open', () => {
+    expect(muxClosed(yamux).status).toBe('open')
+  })
+
+  it('throws when a closing connection is aborted', async () => {
+    await expect(abortWhileClosing(yamux)).rejects.toThrow('Cannot write to a stream that is closed')
+  })
+
   it('throws in a microtask for a stream on a closing connection', async () => {
     await expect(openWhileClosing(yamux)).rejects.toThrow('Cannot write to a stream that is closed')
   })
