@@ -25,15 +25,15 @@ const VICTIMS = [2, 3]
 const USERS_PER_NODE = 4
 const SAMPLE_MS = 500
 /**
- * Memory is judged only if the first third of the run, its warm-up, has had each event. A deploy, for one, makes reads
- * wait, and the node may then start one more process for them.
+ * Memory is compared between the thirds of a run, so each third needs every event. A deploy, for one, makes reads wait,
+ * and the node may then start one more process for them.
  */
-export const ROUNDS_FOR_MEMORY = 3 * SOAK_EVENTS.length
+const ROUNDS_MIN = 3 * SOAK_EVENTS.length
 
 export interface SoakOptions {
   bank: BankName
   accounts: number
-  /** Each event happens once, even if that takes longer. */
+  /** Each event happens three times, even if that takes longer. */
   minutes: number
   /** The load goes on for so long after each event. */
   calmMs: number
@@ -109,7 +109,7 @@ class Soak {
     try {
       await books.open(load.teller)
       const endMs = performance.now() + options.minutes * 60_000
-      while (events.length < SOAK_EVENTS.length || performance.now() < endMs) {
+      while (events.length < ROUNDS_MIN || performance.now() < endMs) {
         const event = SOAK_EVENTS[events.length % SOAK_EVENTS.length] as SoakEvent
         events.push(event)
         await load.during(options.window, () => this.#round(event, load))
@@ -124,7 +124,7 @@ class Soak {
       await load.close()
     }
     await watch.stopNodes()
-    return { transfers: books.transfers, reads: load.reads, events, memory: this.#judgeMemory(events.length) }
+    return { transfers: books.transfers, reads: load.reads, events, memory: this.#judgeMemory() }
   }
 
   async #round(event: SoakEvent, load: BankLoad): Promise<void> {
@@ -187,12 +187,12 @@ class Soak {
     }
   }
 
-  #judgeMemory(rounds: number): Map<string, Trend> {
+  #judgeMemory(): Map<string, Trend> {
     const trends = new Map([...this.#samples].map(([name, mibs]) => [name, trendOf(mibs)]))
     for (const [name, { thirds, isFlat }] of trends) {
       const line = `${name}: ${thirds.map((mib) => mib.toFixed(0)).join(', ')} MiB in the thirds of the run`
       this.timeline.tell(line)
-      if (!isFlat && rounds >= ROUNDS_FOR_MEMORY) this.watch.fail(`the memory grows in ${line}`)
+      if (!isFlat) this.watch.fail(`the memory grows in ${line}`)
     }
     this.watch.check()
     return trends
