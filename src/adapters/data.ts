@@ -40,13 +40,24 @@ export function findFirstContent(inner: string, bin: string, stateDir: string): 
   return isDue ? first : null
 }
 
-/** Creates a data path in the state if it is missing. The result depends only on the program and the state. */
+/** Creates the folder that a data path is, or that it lies in. */
+export function provideFolder(path: string, stateDir: string): void {
+  const place = `${stateDir}/${innerPathOf(path)}`
+  const folder = path.endsWith('/') ? place : dirname(place)
+  if (!isThere(folder)) fs.mkdirSync(folder, { recursive: true })
+}
+
+/**
+ * Creates a data path in the state if it is missing. Each node calls this whenever its program starts, so only a
+ * program's first call may change the state, whatever the requests have done since.
+ */
 export function provideData(path: string, bin: string, stateDir: string): void {
   const inner = innerPathOf(path)
-  const place = `${stateDir}/${inner}`
   const first = findFirstContent(inner, bin, stateDir)
   const filter = (from: string) => basename(from) !== FOLDER_MARK
-  if (first !== null) fs.cpSync(first, place, { recursive: true, verbatimSymlinks: true, filter })
-  fs.mkdirSync(path.endsWith('/') ? place : dirname(place), { recursive: true })
-  if (isThere(place) && !readRecord(stateDir).includes(inner)) fs.appendFileSync(`${stateDir}/${RECORD}`, `${inner}\n`)
+  if (first !== null) fs.cpSync(first, `${stateDir}/${inner}`, { recursive: true, verbatimSymlinks: true, filter })
+  provideFolder(path, stateDir)
+  // A file that the program makes by itself is not listed, because it would be listed only at the next start.
+  const isProvided = path.endsWith('/') || isThere(`${bin}/${FIRST_DATA}/${inner}`)
+  if (isProvided && !readRecord(stateDir).includes(inner)) fs.appendFileSync(`${stateDir}/${RECORD}`, `${inner}\n`)
 }

@@ -18,7 +18,16 @@
  */
 import * as fs from 'node:fs'
 import { basename, dirname, extname, join, resolve } from 'node:path'
-import { BYTECODE, FIRST_DATA, FOLDER_MARK, findFirstContent, innerPathOf, isThere, provideData } from './data.js'
+import {
+  BYTECODE,
+  FIRST_DATA,
+  FOLDER_MARK,
+  findFirstContent,
+  innerPathOf,
+  isThere,
+  provideData,
+  provideFolder
+} from './data.js'
 import { findWritten, isWritable, listEntries, listLinks, roomIn } from './files.js'
 import { IS_SANDBOXED, listHeldPaths } from './http/machine.js'
 import { isAmong, placeLocalPaths } from './local.js'
@@ -150,6 +159,8 @@ export class Mirror {
       }
       this.#kept.set(folder, [...new Set([...named, ...kept.filter((name) => found.includes(name)), ...files])])
     }
+    // A folder that the program has removed must not wait for the next start, which each node makes at its own time.
+    for (const path of this.#data) provideFolder(path, this.#stateDir)
     return null
   }
 

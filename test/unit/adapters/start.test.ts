@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { LedgerBudget } from '../../../src/adapters/budget.js'
@@ -38,4 +38,23 @@ it('copying bin/ can be spread over several reads', async () => {
   const isThere = () => existsSync(join(dir, 'mirror/bin/a')) && existsSync(join(dir, 'mirror/bin/c'))
   expect([mirror.build(0), isThere()]).toEqual([false, false])
   expect([mirror.build(), isThere()]).toEqual([true, true])
+})
+
+it('a second start leaves the state as the requests have left it', async () => {
+  const dir = writeTree(await makeProgram(), { 'bin/hp-first-data/seeded': 'first' })
+  const state = join(dir, 'state')
+  const start = (): Mirror => {
+    const mirror = new Mirror({ ...OPTIONS, data: ['bin/db', 'bin/seeded', 'bin/uploads/'] }, state, 'mirror')
+    mirror.attach(state)
+    return mirror
+  }
+  const mirror = start()
+  writeFileSync(join(mirror.bin as string, 'db'), 'made by a request')
+  for (const name of ['seeded', 'uploads']) unlinkSync(join(mirror.bin as string, name))
+  expect(mirror.collect()).toBeNull()
+  const look = () => [readdirSync(state).sort(), readFileSync(join(state, '.hp-first-data'), 'utf8')]
+  const before = look()
+  start()
+  expect(look()).toEqual(before)
+  expect(before[0]).toEqual(['.hp-first-data', 'db', 'uploads'])
 })
