@@ -123,10 +123,7 @@ function watch(stream: Stream, origins: WeakMap<object, Flow>): Stream {
   stream.addEventListener('message', ({ data }: StreamMessageEvent) => {
     origins.set(data, flow)
     flow.heldBytes += data.byteLength
-    // The pause is deferred, because a running `resume` would undo it.
-    queueMicrotask(() => {
-      if (flow.heldBytes > HELD_MAX_BYTES && stream.readStatus === 'readable') stream.pause()
-    })
+    if (flow.heldBytes > HELD_MAX_BYTES && stream.readStatus === 'readable') stream.pause()
   })
   // The relay stops listening when the stream ends, so the paused data must be released first.
   const letGo = (): void => {

@@ -2,8 +2,7 @@
  * Reads and writes length-prefixed frames on libp2p streams, with size limits, deadlines and backpressure. All our
  * protocols use them. A frame is its length as a varint, a byte for its kind (message, end or error), and a body.
  *
- * The stream helpers of @libp2p/utils cannot be used, because they read without backpressure, and `onDrain()` waits
- * only once.
+ * The stream helpers of @libp2p/utils cannot be used, because they read without backpressure.
  */
 
 import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
@@ -150,8 +149,7 @@ export class FrameReader {
     }
     this.#deadline?.refresh()
     this.#onBytes?.(chunk.byteLength)
-    // The pause is deferred, because a running `resume` would undo it.
-    if (this.#shouldPause()) queueMicrotask(() => this.#shouldPause() && this.#stream.pause())
+    if (this.#shouldPause()) this.#stream.pause()
     this.#wake?.()
   }
 
@@ -178,21 +176,7 @@ export function resumeReading(stream: Stream): void {
 }
 
 async function waitWritable(stream: Stream, signal: AbortSignal): Promise<void> {
-  while (stream.writableNeedsDrain) {
-    let onEvent: (() => void) | undefined
-    const drained = new Promise<void>((resolve) => {
-      onEvent = resolve
-      stream.addEventListener('drain', onEvent, { once: true })
-      stream.addEventListener('close', onEvent, { once: true })
-    })
-    try {
-      await raceAbort(drained, signal)
-    } finally {
-      stream.removeEventListener('drain', onEvent as () => void)
-      stream.removeEventListener('close', onEvent as () => void)
-    }
-    if (stream.status !== 'open') throw new RequestError('closed', 'the stream was closed by the peer')
-  }
+  while (stream.writableNeedsDrain) await stream.onDrain({ signal })
 }
 
 /**

@@ -4,7 +4,7 @@ import { lpStream } from '@libp2p/utils'
 import { expect, it } from 'vitest'
 import { encodeVarint } from '../../../src/network/wire/chunks.js'
 import { Deadline } from '../../../src/network/wire/deadline.js'
-import { FrameReader } from '../../../src/network/wire/frames.js'
+import { FRAME_MESSAGE, FrameReader, writeFrame } from '../../../src/network/wire/frames.js'
 import { MemoryStream } from '../../helpers/memory-stream.js'
 
 const never = new Deadline(Number.POSITIVE_INFINITY)
@@ -40,12 +40,15 @@ it('pauses a stream that nobody reads, which the helpers of libp2p do not', asyn
   expect([ours.readStatus, stock.readStatus]).toEqual(['paused', 'readable'])
 })
 
-it('onDrain() of libp2p does not wait a second time', async () => {
+it('a writer waits each time that the stream is full, and fails when the stream ends meanwhile', async () => {
   const stream = new MemoryStream()
   stream.onMuxerNeedsDrain()
-  const drained = stream.onDrain()
+  const first = writeFrame(stream, FRAME_MESSAGE, Uint8Array.of(1), never)
   stream.onMuxerDrain()
-  await drained
+  await first
   stream.onMuxerNeedsDrain()
-  expect(await Promise.race([stream.onDrain().then(() => 'returned'), turn('waits')])).toBe('returned')
+  const second = writeFrame(stream, FRAME_MESSAGE, Uint8Array.of(2), never)
+  expect(await Promise.race([second, turn('waits')])).toBe('waits')
+  stream.onRemoteReset()
+  await expect(second).rejects.toMatchObject({ code: 'closed' })
 })
