@@ -6,8 +6,8 @@
 const FORMATS = ['crypto', 'codec']
 const NODE_PARTS = [
   ...FORMATS,
-  ...['consensus', 'system', 'ledger', 'state', 'compare', 'network', 'users', 'contract', 'config', 'admin', 'logs'],
-  ...['console', 'backup', 'sdk', 'adapters', 'query', 'client']
+  ...['consensus', 'system', 'ledger', 'state', 'compare', 'network', 'mempool', 'users', 'contract', 'config'],
+  ...['admin', 'logs', 'console', 'backup', 'sdk', 'adapters', 'query', 'client']
 ]
 const RUNNING_PARTS = ['replication', 'programs', 'governance', 'services', 'operator']
 
@@ -26,7 +26,11 @@ const parts = [
     imports: ['model', ...FORMATS],
     isPure: true
   },
-  { name: 'system', job: 'Every call into the C library, and what this platform can do', imports: [] },
+  {
+    name: 'system',
+    job: "Every call into the C library, what this platform can do, and the lock on a node's directory",
+    imports: []
+  },
   {
     name: 'native',
     job: 'All C: the launcher and the tracer, and their [prebuilt programs](../../SECURITY.md#machine-code)',
@@ -41,10 +45,11 @@ const parts = [
   { name: 'state', job: "The [state's files](#the-state)", imports: [...FORMATS, 'system'] },
   { name: 'compare', job: 'Says how two results differ', imports: [...FORMATS, 'state'] },
   { name: 'network', job: '[libp2p, gossip, requests and peers](#the-network)', imports: FORMATS },
+  { name: 'mempool', job: 'The inputs that wait for a ledger, and how they share its room and time', imports: FORMATS },
   {
     name: 'users',
-    job: 'The WebSocket server, both user protocols, proofs and pending inputs; `http/` is the router, the API and the page, and `events/` serves subscribers',
-    imports: FORMATS
+    job: 'The WebSocket server, both user protocols and proofs; `http/` is the router, the API and the page, and `events/` serves subscribers',
+    imports: [...FORMATS, 'mempool/types']
   },
   { name: 'contract', job: '[Runs the contract](#the-contract)', imports: [...FORMATS, 'system'] },
   {
@@ -52,7 +57,8 @@ const parts = [
     job: "hp.cfg, which is read before anything runs, and so knows little but the parts' limits",
     imports: [
       ...FORMATS,
-      ...['contract/limits', 'network/limits', 'users/limits', 'contract/sandbox/types', 'contract/hotpocket/patch']
+      ...['contract/limits', 'network/limits', 'mempool/limits', 'users/limits'],
+      ...['contract/sandbox/types', 'contract/hotpocket/patch']
     ]
   },
   { name: 'admin', job: "The operator's HTTP API on a unix socket", imports: [...FORMATS, 'system', 'ledger/views'] },
@@ -62,7 +68,11 @@ const parts = [
     job: "The HTTP port for metrics and console; `page/` is the browser's side, in Preact",
     imports: ['admin', 'logs']
   },
-  { name: 'backup', job: 'Backup and export files', imports: [...FORMATS, 'ledger', 'state', 'config', 'admin'] },
+  {
+    name: 'backup',
+    job: 'Backup and export files',
+    imports: [...FORMATS, 'system', 'ledger', 'state', 'config', 'admin']
+  },
   {
     name: 'sdk',
     job: 'The Python client, and the contract libraries and test harnesses, which `init` copies into projects. Each is one file, which the build makes of a folder',
@@ -86,7 +96,7 @@ const parts = [
     name: 'client',
     job: "The users' library, which also runs in browsers; `signed/` signs and resends requests, `events/` subscribes, `files/` uploads and signs links, `receipts/` verifies receipts, and `seal.ts` encrypts for named users",
     imports: [
-      ...['crypto', 'codec/error', 'codec/request-batch', 'codec/events/cursor', 'codec/events/topics'],
+      ...['crypto', 'codec/error', 'codec/frames', 'codec/request-batch', 'codec/events/cursor', 'codec/events/topics'],
       ...['codec/receipts/answer-hashes', 'codec/receipts/header-summary', 'codec/receipts/receipt'],
       ...['consensus/quorum', 'consensus/unanimity', 'sdk/node/exact-json']
     ]
@@ -99,7 +109,7 @@ const parts = [
   {
     name: 'programs',
     job: "A program's manifest, the rule for what belongs to it, and reading and writing its files",
-    imports: [...NODE_PARTS, 'replication']
+    imports: NODE_PARTS
   },
   {
     name: 'governance',
@@ -140,7 +150,7 @@ const parts = [
 const layers = {
   replication: {
     order: [
-      'errors directory-watch lifecycle pause read-request stored-json genesis close-times',
+      'disk-full directory-watch lifecycle runner read-request stored-json genesis close-times',
       'driver',
       'recovery',
       'disk migrate-last-run',

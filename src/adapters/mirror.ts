@@ -29,8 +29,8 @@ import {
   provideFolder
 } from './data.js'
 import { findWritten, isWritable, listEntries, listLinks, roomIn } from './files.js'
-import { IS_SANDBOXED, listHeldPaths } from './http/machine.js'
 import { isAmong, placeLocalPaths } from './local.js'
+import { IS_SANDBOXED, listHeldPaths } from './machine.js'
 import { bytesOf, CODE, type Entry, fitInto, type Kind, parentOf } from './mirror-plan.js'
 import type { AdapterOptions } from './options.js'
 

@@ -8,7 +8,7 @@
 
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises'
 import { runningNow } from '../sdk/node/running-clock.js'
-import { isAlive, listThreads, type Thread } from './http/machine.js'
+import { isAlive, listThreads, type Thread } from './machine.js'
 import { signalQuietly } from './program.js'
 
 /**

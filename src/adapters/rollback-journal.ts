@@ -10,7 +10,7 @@
  * corrupt without it (sqlite.org/howtocorrupt.html, "Deleting a hot journal").
  */
 import * as fs from 'node:fs'
-import type { OpenFile } from './http/machine.js'
+import type { OpenFile } from './machine.js'
 import { locksOn } from './wal.js'
 
 /** An exclusive lock is a write lock that reaches the last of the database's lock bytes. */

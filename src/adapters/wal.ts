@@ -18,7 +18,7 @@ import {
   LOG_HEAD_BYTES,
   pageBytesOf
 } from '../sdk/node/committed-pages.js'
-import type { OpenFile } from './http/machine.js'
+import type { OpenFile } from './machine.js'
 import { type DatabaseShape, decodeGeneration, encodeEmptyIndex, INDEX_BYTES, updateChecksum } from './wal-index.js'
 
 /** The lowest bit says that the checksums take words as big-endian. */

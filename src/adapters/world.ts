@@ -14,7 +14,7 @@ import { readdirSync, readlinkSync, writeSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { running } from '../sdk/node/ledger-secrets.js'
 import { runningNow } from '../sdk/node/running-clock.js'
-import { hasOwnNetwork } from './http/machine.js'
+import { hasOwnNetwork } from './machine.js'
 import { deriveSeed } from './secret.js'
 
 /** The tracer takes a write at this offset, plus one of `ORDERS`, as a command. See src/native/tracer/calls.h. */

@@ -9,9 +9,10 @@ import { resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
 import type { PublicKey } from '../model/index.js'
+import { holdsLock, readNodePid } from '../system/directory-lock.js'
+import { closedError } from '../system/directory-owner.js'
 import { AdminError, type AdminErrorCode } from './errors.js'
 import type { Health } from './health.js'
-import { holdsLock, readNodePid } from './lock.js'
 import type { ConfigView, UnlView } from './membership.js'
 import type {
   ApprovalRequest,
@@ -26,7 +27,6 @@ import type {
   StateDiffView,
   StateRootView
 } from './operations.js'
-import { closedError } from './owner.js'
 import { type QueryReader, type QueryRequest, readQueryAnswer } from './query.js'
 import type { DeploymentsView, GuestRow, InvitationRequest, ProgramView } from './rollout.js'
 import { adminSocketPath, shortSocketPath } from './socket-path.js'
@@ -116,7 +116,7 @@ async function connectError(dir: string, error: unknown): Promise<AdminError> {
         : `the node on ${where} (process ${pid}) does not answer: it is starting or stopping, try again soon`
     return new AdminError('not-reachable', words)
   }
-  if (code === 'EACCES' || code === 'EPERM') return await closedError(dir)
+  if (code === 'EACCES' || code === 'EPERM') return new AdminError('not-reachable', (await closedError(dir)).message)
   return new AdminError('not-reachable', `the node on ${where} cannot be reached (${messageOf(error)})`)
 }
 

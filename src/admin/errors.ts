@@ -1,3 +1,5 @@
+import { DirectoryError } from '../system/directory-error.js'
+
 export type AdminErrorCode =
   /** No node runs on the directory. */
   | 'not-reachable'
@@ -21,4 +23,9 @@ export class AdminError extends Error {
     super(message)
     this.name = 'AdminError'
   }
+}
+
+/** Programs that use the package's exports know a locked or closed directory as an `AdminError`. */
+export function rethrowAsAdminError(error: unknown): never {
+  throw error instanceof DirectoryError ? new AdminError(error.code, error.message) : error
 }

@@ -1,22 +1,13 @@
 /**
- * The admin API, by which commands inspect and control a running node over a Unix socket, and the lock on a node's
- * directory. This folder has the transport and the JSON types. src/operator implements the answers.
+ * The admin API, by which commands inspect and control a running node over a Unix socket. This folder has the
+ * transport and the JSON types. src/operator implements the answers.
  */
 
 export { type AdminAnswers, type AdminPosts, adminPost, adminQuery, adminRequest } from './client.js'
-export { AdminError, type AdminErrorCode } from './errors.js'
+export { AdminError, type AdminErrorCode, rethrowAsAdminError } from './errors.js'
 export { answerProbe } from './health.js'
-export {
-  acquireNodeLock,
-  findNodeProcess,
-  type NodeLock,
-  readNodePid,
-  refuseNewerFormat,
-  withCommandLock
-} from './lock.js'
 export * from './membership.js'
 export * from './operations.js'
-export { closedError, hasLedgers, refuseAsRoot } from './owner.js'
 export { MAX_BAN_S, MAX_PINGS, MAX_SEQ } from './requests.js'
 export * from './rollout.js'
 export { parseLedgerRef } from './routes.js'

@@ -12,8 +12,8 @@ import { pipeline } from 'node:stream/promises'
 import type { Logger } from 'pino'
 import { parseJson } from '../base/json.js'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
+import { acquireNodeLock, type NodeLock } from '../system/directory-lock.js'
 import { AdminError } from './errors.js'
-import { acquireNodeLock, type NodeLock } from './lock.js'
 import { QUERY_SECONDS } from './query.js'
 import { answerOperation } from './requests.js'
 import { answerRequest } from './routes.js'
@@ -205,7 +205,7 @@ export async function closeServer(server: Server): Promise<void> {
 }
 
 /**
- * Serves the admin API as HTTP on <dir>/hist/admin.sock (0600). Throws `AdminError` 'already-running' when another node
+ * Serves the admin API as HTTP on <dir>/hist/admin.sock (0600). Throws `DirectoryError` when another node
  * holds the directory.
  */
 export async function createAdminServer(options: AdminServerOptions): Promise<AdminServer> {

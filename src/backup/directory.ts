@@ -2,8 +2,9 @@
  * Export, import and backup for a node that is stopped. The commands call these wrappers, which lock the contract
  * directory and open its stores.
  */
-import { type BackupResult, hasLedgers } from '../admin/index.js'
+import type { BackupResult } from '../admin/index.js'
 import type { LedgerStore } from '../ledger/index.js'
+import { hasLedgers } from '../system/directory-owner.js'
 import { ArchiveError } from './errors.js'
 import {
   type ExportOptions,
@@ -19,7 +20,7 @@ import { type BackupOptions, writeBackup } from './write-backup.js'
 /**
  * `exportLedgers` for a contract directory whose node does not run.
  *
- * @throws AdminError when it runs; ArchiveError; LedgerStoreError
+ * @throws DirectoryError when it runs; ArchiveError; LedgerStoreError
  */
 export async function exportDirectory(dir: string, path: string, options: ExportOptions = {}): Promise<ExportResult> {
   return await withChain(dir, (store) => exportLedgers(store, path, options))
@@ -28,7 +29,7 @@ export async function exportDirectory(dir: string, path: string, options: Export
 /**
  * `importLedgers` for a contract directory whose node does not run.
  *
- * @throws AdminError when it runs; ArchiveError; LedgerStoreError
+ * @throws DirectoryError when it runs; ArchiveError; LedgerStoreError
  */
 export async function importDirectory(dir: string, path: string, options: LedgerProgress = {}): Promise<ImportReport> {
   return await withStoppedLedgers(dir, (store) => importLedgers(store, path, options))
@@ -37,7 +38,7 @@ export async function importDirectory(dir: string, path: string, options: Ledger
 /**
  * `writeBackup` for a contract directory whose node does not run.
  *
- * @throws AdminError when it runs; ArchiveError; LedgerStoreError; StateError
+ * @throws DirectoryError when it runs; ArchiveError; LedgerStoreError; StateError
  */
 export async function backupDirectory(dir: string, path: string, options: BackupOptions = {}): Promise<BackupResult> {
   return await withChain(dir, (ledgers) =>

@@ -1,11 +1,12 @@
 /** Opens the stores of a contract directory for a command, without a node. */
-import { withCommandLock } from '../admin/index.js'
+
 import { commandLog } from '../base/command-log.js'
 import { withOpen } from '../base/files.js'
 import { ConfigError, contractPaths, readRecoveries } from '../config/index.js'
 import { LedgerStore, type LedgerStoreOptions } from '../ledger/index.js'
 import type { Hash } from '../model/index.js'
 import { StateStore } from '../state/index.js'
+import { withCommandLock } from '../system/directory-lock.js'
 
 /**
  * A recovery is an unsigned ledger that operators add after the quorum is lost. The store trusts one only if hp.cfg or
@@ -27,7 +28,7 @@ export function withLedgerStore<T>(dir: string, use: (store: LedgerStore) => Pro
   return withOpen(openLedgerStore(dir), use)
 }
 
-/** Like `withLedgerStore`, but also locks the directory. @throws AdminError if its node runs */
+/** Like `withLedgerStore`, but also locks the directory. @throws DirectoryError if its node runs */
 export function withStoppedLedgers<T>(dir: string, use: (store: LedgerStore) => Promise<T>): Promise<T> {
   return withCommandLock(dir, () => withLedgerStore(dir, use))
 }

@@ -1,7 +1,8 @@
 /** The events that an application can listen for on a client, and the emitter that filters and decodes them. */
 import { Emitter } from '../base/collections/emitter.js'
+import { isFrame, NO_ID, splitFrames } from '../codec/frames.js'
 import type { HotPocketClientError } from './errors.js'
-import { decodeAnswer, isFrame, NO_ID, splitFrames } from './frames.js'
+import { decodeAnswer } from './frames.js'
 import type { Notice } from './messages.js'
 
 /** What the contract wrote to the user. */

@@ -3,6 +3,8 @@
  * a connection to one node, `Outbox` signs and retries requests, `Sends` handles the inputs of `send`,
  * `PendingRequests` matches the answers of unsigned requests, and `Subscriptions` follows events.
  */
+
+import { answerOfRead, isFrame, splitFrames, tryDecodeText } from '../codec/frames.js'
 import type { RequestAnswer } from '../model/index.js'
 import { CallLine, LINES } from './calls/line.js'
 import { ClientEmitter, type ClientEvents, type Output } from './client-events.js'
@@ -12,17 +14,7 @@ import type { SubscribeOptions, Subscription } from './events/subscription.js'
 import { Subscriptions } from './events/subscriptions.js'
 import { type LinkOptions, makeLink } from './files/link.js'
 import { Uploader, type UploadOptions } from './files/uploader.js'
-import {
-  answerOfRead,
-  copyMessage,
-  decodeAnswer,
-  encodeLine,
-  encodeMessage,
-  isFrame,
-  type Message,
-  splitFrames,
-  tryDecodeText
-} from './frames.js'
+import { copyMessage, decodeAnswer, encodeLine, encodeMessage, type Message } from './frames.js'
 import type { OpenConnection } from './handshake.js'
 import { type KeyPair, webKeyTools } from './keys.js'
 import { readNotice } from './messages.js'

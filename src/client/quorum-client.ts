@@ -2,9 +2,11 @@
  * A client for users who trust no single node. It connects to several nodes as one user (witnesses.ts), asks them all,
  * and accepts an answer once enough of them agree. If it knows the network's id, one verified receipt is enough.
  */
+
+import { answerOfRead, type Frame, isSameBytes } from '../codec/frames.js'
 import type { RequestAnswer } from '../model/index.js'
 import { HotPocketClientError, isUncertain } from './errors.js'
-import { answerOfRead, copyMessage, encodeLine, type Frame, isSameBytes, type Message } from './frames.js'
+import { copyMessage, encodeLine, type Message } from './frames.js'
 import { webKeyTools } from './keys.js'
 import { type ClientOptions, checkUrls, withDefaults } from './options.js'
 import { afterOf, type ReadOptions } from './reading.js'

@@ -4,9 +4,9 @@
  * so that the node does not answer from an older state. See protocols/users.md, "Reads".
  */
 import { parseJson } from '../base/json.js'
+import { decodeText } from '../codec/frames.js'
 import { isTagged } from './calls/calls.js'
 import { HotPocketClientError } from './errors.js'
-import { decodeText } from './frames.js'
 import type { Notice } from './messages.js'
 import { Seen } from './seen.js'
 import { type Ending, Waiters } from './waiting.js'

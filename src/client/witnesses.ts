@@ -2,9 +2,10 @@
  * The connection pool of a `QuorumClient`. Each node that it is connected to is a witness, whose answer counts as one
  * vote.
  */
+
+import { isFrame, splitFrames } from '../codec/frames.js'
 import { HotPocketClient } from './client.js'
 import { HotPocketClientError } from './errors.js'
-import { isFrame, splitFrames } from './frames.js'
 import { closedError } from './handshake.js'
 import { type ClientOptions, withDefaults } from './options.js'
 import { PendingRequests } from './requests.js'

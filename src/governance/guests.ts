@@ -9,6 +9,7 @@
  */
 
 import type { Logger } from 'pino'
+import { pause } from '../base/pause.js'
 import { checkInteger, decodeCanonical, hashOf, hashToBytes } from '../codec/index.js'
 import * as pb from '../codec/pb/join.js'
 import type { Ledger, PublicKey } from '../model/index.js'
@@ -16,7 +17,6 @@ import { WIRE } from '../model/wire.js'
 import type { Network } from '../network/index.js'
 import type { Chain, LedgerListener } from '../replication/driver/chain.js'
 import { JOIN_SERVICES } from '../replication/fetch/services.js'
-import { pause } from '../replication/pause.js'
 import type { Invitations } from './invitations.js'
 import { GUESTS_MAX, type GuestList, type GuestLists } from './join/guest-lists.js'
 

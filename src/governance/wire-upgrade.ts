@@ -7,11 +7,11 @@
 
 import type { Logger } from 'pino'
 import { abbreviate } from '../base/format.js'
+import { NodeError } from '../base/node-error.js'
 import type { ConfigApproval, Ledger, PublicKey } from '../model/index.js'
 import { WIRE, wireOf, YOUNG_LEDGERS } from '../model/wire.js'
 import type { Network } from '../network/index.js'
 import type { Chain, LedgerListener } from '../replication/driver/chain.js'
-import { NodeError } from '../replication/errors.js'
 import type { ApprovalSource } from './approvals.js'
 
 type WireNetwork = Pick<Network, 'peer' | 'dropOutdated'>

@@ -6,7 +6,7 @@
 
 import type { Logger } from 'pino'
 import type { AdminSource, LedgerRef, LedgerSearch, LedgersFound, StateRootView, SyncState } from '../admin/index.js'
-import { acquireNodeLock } from '../admin/index.js'
+import { rethrowAsAdminError } from '../admin/index.js'
 import { openLedgerStore } from '../backup/stores.js'
 import { networkIdOf } from '../codec/index.js'
 import type { NodeConfig } from '../config/index.js'
@@ -22,13 +22,14 @@ import { listLedgers, searchLedgers, showLedger } from '../operator/ledger-reads
 import { findStateRoot } from '../operator/state-diff.js'
 import { ConfigDates } from '../replication/driver/config-dates.js'
 import type { SyncProgress } from '../state/index.js'
+import { acquireNodeLock } from '../system/directory-lock.js'
 import { createDefaultLog } from './default-log.js'
 import { openNode } from './node.js'
 
+export { NodeError } from '../base/node-error.js'
 export { type Joined, type JoinOptions, prepareJoin } from '../governance/join/prepare.js'
 export { forgetVotes } from '../operator/offline/forget-votes.js'
 export { acceptRecoveries, type RecoveryReport, recover } from '../operator/offline/recover.js'
-export { NodeError } from '../replication/errors.js'
 
 export interface StartOptions {
   dir: string
@@ -64,7 +65,7 @@ export interface RunningNode {
 
 /** Starts the node of a contract directory. Rejects, with everything closed again, when it cannot start. */
 export async function startNode({ config, log }: StartOptions): Promise<RunningNode> {
-  const node = await openNode(config, log ?? createDefaultLog(config.logLevel))
+  const node = await openNode(config, log ?? createDefaultLog(config.logLevel)).catch(rethrowAsAdminError)
   const { admin, lifecycle, ledgers, catchUp, backlog, stateRepair } = node
   const progress = (): NodeProgress => {
     const { seq } = ledgers.tip()
@@ -95,7 +96,7 @@ export async function openOfflineLedgers(
   fullNetworkId(): Promise<string | null>
   close(): Promise<void>
 }> {
-  const lock = await acquireNodeLock(dir, 'command')
+  const lock = await acquireNodeLock(dir, 'command').catch(rethrowAsAdminError)
   let store: LedgerStore
   try {
     store = await openLedgerStore(dir, accepted)

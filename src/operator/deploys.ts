@@ -7,6 +7,7 @@
 import { access } from 'node:fs/promises'
 import { join } from 'node:path'
 import { AdminError, type DeploymentsView, type ProgramView } from '../admin/index.js'
+import { NodeError } from '../base/node-error.js'
 import { shellWord } from '../base/shell-word.js'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
 import { contractPaths, findOriginalRoot, findUnmetNeeds, formatNeeds, grantsOf } from '../config/index.js'
@@ -21,7 +22,6 @@ import { findDeployedBinary } from '../programs/command.js'
 import { checkReplaceable } from '../programs/folders.js'
 import { describeTooNew } from '../programs/manifest.js'
 import { commandOf, readManifest } from '../programs/published.js'
-import { NodeError } from '../replication/errors.js'
 import type { NodeView } from './node-view.js'
 
 const SELF_UPGRADING =

@@ -2,7 +2,7 @@
 
 import { AdminError, DEFAULT_LEDGERS, type LedgerRef, type LedgerSearch, type LedgersFound } from '../admin/index.js'
 import { describeSpan } from '../base/duration.js'
-import { isFrame, splitFrames } from '../client/frames.js'
+import { isFrame, splitFrames } from '../codec/frames.js'
 import { EMPTY_INPUTS_HASH } from '../codec/index.js'
 import { type LedgerStore, type LedgerSummary, type LedgerView, orNull, summary, view } from '../ledger/index.js'
 

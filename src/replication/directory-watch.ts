@@ -1,5 +1,5 @@
 import { statSync } from 'node:fs'
-import { NodeError } from './errors.js'
+import { NodeError } from '../base/node-error.js'
 
 const POLL_MS = 2000
 

@@ -8,28 +8,28 @@
  */
 
 import type { Logger } from 'pino'
-import { acquireNodeLock, type NodeLock } from '../admin/index.js'
+import { NodeError } from '../base/node-error.js'
 import { SetAside } from '../base/set-aside.js'
 import { networkIdOf } from '../codec/index.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
 import type { AbstentionReason } from '../consensus/abstention.js'
 import type { LedgerTip } from '../consensus/close-ledger.js'
-import { lowerLimits } from '../contract/hotpocket/patch.js'
-import { type ContractLimits, ContractRunner, DEFAULT_LIMITS, type RunnerOptions } from '../contract/index.js'
+import type { ContractRunner } from '../contract/index.js'
 import { LedgerStore } from '../ledger/index.js'
-import type { ConsensusConfig, Genesis, Hash } from '../model/index.js'
+import type { Genesis, Hash } from '../model/index.js'
 import { StateStore } from '../state/index.js'
+import { acquireNodeLock, type NodeLock } from '../system/directory-lock.js'
 import { Chain } from './driver/chain.js'
 import { ConfigDates } from './driver/config-dates.js'
 import { Journal, type JournalRecord, openJournalFile } from './driver/journal.js'
 import { abstentionAfterLoss, noteJournal } from './driver/journal-note.js'
 import { restoreResultFromFile } from './driver/journaled-result.js'
 import { readTip } from './driver/read-chain.js'
-import { NodeError } from './errors.js'
 import { createGenesis, findGenesisDifference } from './genesis.js'
 import type { Lifecycle } from './lifecycle.js'
 import { migrateLastRun } from './migrate-last-run.js'
 import { Recoveries } from './recovery/recoveries.js'
+import { createRunner } from './runner.js'
 
 /** The open stores of a node, and what they held at the start. */
 export interface Disk {
@@ -105,49 +105,12 @@ export async function openDisk(config: NodeConfig, log: Logger, lifecycle: Lifec
   return { ...opened, journal, journalRecords: records, tip, knownFrom, abstentionReasons }
 }
 
-/**
- * The options in which a runner differs from the one that executes the node's ledgers. `dir` is another contract
- * directory.
- */
-export type RunnerPlace = Partial<Pick<RunnerOptions, 'dir' | 'logDir' | 'readOnly' | 'intercept'>>
-
-/** Makes a runner for the node's contract. Runners that live at the same time need different `logDir`s. */
-export function createRunner(config: NodeConfig, log: Logger, place: RunnerPlace = {}): ContractRunner {
-  const { dir = config.dir } = place
-  const { binary, getsKey } = config.contract
-  const paths = contractPaths(config.dir)
-  return new ContractRunner({
-    dir,
-    binary: binary.startsWith(`${config.dir}/`) ? dir + binary.slice(config.dir.length) : binary,
-    args: config.contract.args,
-    settings: config.contract.settings,
-    keepsResident: config.contract.keepsResident,
-    publicKey: config.keys.publicKey,
-    ...(getsKey && { secretKey: config.keys.secretKey }),
-    contractId: config.contractId,
-    logDir: contractPaths(dir).log,
-    limits: contractLimits(config, config.consensus),
-    secretPaths: [paths.cfg, ...(config.users.tls === null ? [] : [config.users.tls.keyPath])],
-    sandbox: config.contract.sandbox,
-    startsAhead: config.contract.startsAhead,
-    log: log.child({ part: 'contract' }),
-    ...place
-  })
-}
-
 function logKeyAccess({ contract }: NodeConfig, log: Logger): void {
   if (contract.getsKey) log.info('the contract gets the secret key of this node, because "contractkey" is set')
   else
     log.info(
       'the contract gets an empty private_key: if it signs with the key of this node, read "Security" in docs/reference/coming-from-hotpocket.md and set "contractkey"'
     )
-}
-
-/** Combines the limits that the network has agreed on with those that this node sets for itself. */
-export function contractLimits(config: NodeConfig, agreed: ConsensusConfig): ContractLimits {
-  const { execTimeoutMs, userOutputBytes, ledgerOutputBytes, nplBytes } = agreed
-  const own = { ...DEFAULT_LIMITS, ...config.contract.limits }
-  return lowerLimits({ ...own, execTimeoutMs, userOutputBytes, ledgerOutputBytes, nplBytes }, agreed)
 }
 
 /** Returns the stored genesis. Without one, it builds a genesis from hp.cfg and the state directory. */

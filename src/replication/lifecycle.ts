@@ -6,10 +6,11 @@
 
 import { setMaxListeners } from 'node:events'
 import type { Logger } from 'pino'
+import { NodeError } from '../base/node-error.js'
 import { isDiskFull, toError } from '../base/thrown.js'
 import { LedgerStoreError } from '../ledger/index.js'
 import { DirectoryWatch } from './directory-watch.js'
-import { diskFullError, NodeError } from './errors.js'
+import { diskFullError } from './disk-full.js'
 
 export class Lifecycle {
   /** Resolves with null after `stop`. Resolves with an error when the node must end; the owner then calls `stop`. */

@@ -1,5 +1,5 @@
 /**
- * The limits that protect a node from its users, with their defaults: on connections, on queued inputs and on reads.
+ * The limits that protect a node from its users, with their defaults: on connections and on reads.
  */
 
 /**
@@ -101,24 +101,6 @@ export function fitToOpenFiles(limits: UserLimits, files: number): UserLimits {
 /** The default has a reserve beyond 10,000 users. Losing only that is no reason for a warning. */
 export function lacksConnections(allowed: number, configured: number): boolean {
   return allowed < (configured === DEFAULT_USER_LIMITS.connections ? 10_000 : configured)
-}
-
-/** How much may wait for a ledger. Whole numbers of at least 1. */
-export interface PendingLimits {
-  /** Bytes of one input. */
-  inputBytes: number
-  userInputs: number
-  userBytes: number
-  inputs: number
-  bytes: number
-}
-
-export const DEFAULT_PENDING_LIMITS: Readonly<PendingLimits> = {
-  inputBytes: 4 * 1024 * 1024,
-  userInputs: 1_024,
-  userBytes: 16 * 1024 * 1024,
-  inputs: 65_536,
-  bytes: 256 * 1024 * 1024
 }
 
 export interface ReadLimits {

@@ -1,12 +1,12 @@
-/** The options and the status of `UserServer`, and the types of the inputs that wait in `PendingInputs`. */
+/** The options and the status of `UserServer`. */
 import type { Logger } from 'pino'
-import type { Hash, Input, InputKind, ProposalUser, PublicKey } from '../model/index.js'
+import type { Hash, PublicKey } from '../model/index.js'
 import type { HttpService, HttpStatus } from './http/types.js'
 import type { UserLimits } from './limits.js'
 import type { TlsFiles } from './port.js'
 import type { InputHandler, UserProtocol } from './user-protocol.js'
 
-export type { InputAdmission, InputSource } from './user-protocol.js'
+export type { InputAdmission } from './user-protocol.js'
 
 export interface HotPocketPort {
   port: number
@@ -74,21 +74,3 @@ export interface UserServerStatus {
   /** Absent if the port serves no HTTP. */
   http?: HttpStatus
 }
-
-/** One input as it goes into a proposal; the same object until it is in a ledger. */
-export type PendingInput<Kind extends InputKind = InputKind> = Readonly<Input<Kind>> & {
-  readonly ordinal: number
-  /** The account whose quota in a proposal it uses, if not its user's. This is local to the node. */
-  readonly account?: string
-}
-
-export type QueueAdmission = { taken: true; id: Hash } | { taken: false; reason: string }
-
-/** Users ascending by key; inputs grouped by user in that order, each user's in their own order. Batches of requests come last. */
-export interface Selection {
-  users: ProposalUser[]
-  inputs: PendingInput[]
-}
-
-/** An input as a ledger has it. */
-export type ClosedInput = Pick<PendingInput, 'user' | 'id'>

@@ -3,19 +3,8 @@
  * protocol a `ProtocolLink` for each connection, and the protocol returns a `ProtocolSession` that parses and encodes
  * its messages.
  */
-import type { PublicKey, UserProof } from '../model/index.js'
-
-/** Where an input comes from. */
-export interface InputSource {
-  /** The user's IPv4 address or IPv6 /64. */
-  address?: string
-  user: PublicKey
-  proof: UserProof
-  /** The challenge that the user signed, 64 hex digits: names the connection everywhere. */
-  sessionId: string
-  /** How many inputs came on this connection before this one. */
-  ordinal: number
-}
+import type { InputSource } from '../mempool/types.js'
+import type { PublicKey } from '../model/index.js'
 
 /** Whether the node took an input; a reason is for the user to read. */
 export type InputAdmission = { taken: true } | { taken: false; reason: string }

@@ -2,7 +2,7 @@ import { EventEmitter, once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import { HotPocketClient, type Notice } from '../../src/client/node.js'
 import { createKeyPair, type KeyPair } from '../../src/crypto/index.js'
-import { inputIdOf } from '../../src/users/proof.js'
+import { inputIdOf } from '../../src/mempool/input-id.js'
 import type { UserPlan } from './manifest.js'
 
 /** What a user sent, and what became of it as far as the user was told. */

@@ -1,10 +1,10 @@
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect } from 'vitest'
-import { acquireNodeLock } from '../../src/admin/index.js'
 import { contractPaths } from '../../src/config/index.js'
 import { LedgerStore, verifyChain } from '../../src/ledger/index.js'
 import type { Ledger, UserOutput } from '../../src/model/index.js'
+import { acquireNodeLock } from '../../src/system/directory-lock.js'
 import type { NodeProcess } from './node-process.js'
 import { readState } from './state-files.js'
 

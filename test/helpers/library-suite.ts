@@ -8,7 +8,7 @@ import type { Duplex } from 'node:stream'
 import { promisify } from 'node:util'
 import { onTestFinished } from 'vitest'
 import { PACKAGE_DIR } from '../../src/base/package.js'
-import { encodeFrame, isFrame, splitFrames } from '../../src/client/frames.js'
+import { encodeFrame, isFrame, splitFrames } from '../../src/codec/frames.js'
 import { makeTempDir } from './cluster.js'
 import { MISSING_LANGUAGES } from './projects.js'
 

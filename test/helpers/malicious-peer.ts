@@ -1,6 +1,5 @@
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { acquireNodeLock } from '../../src/admin/index.js'
 import {
   type ConsensusMessage,
   decodeConsensusMessage,
@@ -14,6 +13,7 @@ import { LedgerStore } from '../../src/ledger/index.js'
 import type { Genesis } from '../../src/model/index.js'
 import { createNetwork, type Network } from '../../src/network/index.js'
 import { describeNetwork } from '../../src/replication/genesis.js'
+import { acquireNodeLock } from '../../src/system/directory-lock.js'
 import { makeTempDir, onCleanup } from './cluster.js'
 import { Forger } from './forger.js'
 import type { NodeProcess } from './node-process.js'

@@ -8,10 +8,10 @@ import { type Ledger, Refusal, type Request } from '../../sdk/contract.js'
 import { running } from '../../sdk/node/ledger-secrets.js'
 import { LedgerBudget, toAnswer } from '../budget.js'
 import { isWritable } from '../files.js'
+import { makePrivateFolder } from '../machine.js'
 import type { AdapterOptions } from '../options.js'
 import { callerHeaders } from './callers.js'
 import { headerOf, headersForServer } from './headers.js'
-import { makePrivateFolder } from './machine.js'
 import {
   type Header,
   HttpMessageError,

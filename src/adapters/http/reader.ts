@@ -8,12 +8,12 @@
  */
 import { nextFileTime } from '../changes.js'
 import { LocalFiles } from '../local.js'
+import { listHolds, listOpenFiles } from '../machine.js'
 import { Mirror } from '../mirror.js'
 import type { AdapterOptions } from '../options.js'
 import { asStart, markFailedStart } from '../program.js'
 import { whileStopped } from '../quiet.js'
 import { exchange } from './exchange.js'
-import { listHolds, listOpenFiles } from './machine.js'
 import { type HttpRequest, STARTING } from './message.js'
 import { fetchPart, type Send } from './parts.js'
 import { describeMiss, ownResponse, toMessage } from './responses.js'

@@ -9,9 +9,6 @@ import { connect, type Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { marks } from '../../sdk/node/marks.js'
 import { runningNow } from '../../sdk/node/running-clock.js'
-import { NOT_FOUND, startProgram, warnOperator } from '../program.js'
-import { endProcesses, Quiet } from '../quiet.js'
-import type { Address } from './connection.js'
 import {
   birthOf,
   findTcpListeners,
@@ -21,7 +18,10 @@ import {
   listSandboxed,
   type TcpListener,
   withDescendants
-} from './machine.js'
+} from '../machine.js'
+import { NOT_FOUND, startProgram, warnOperator } from '../program.js'
+import { endProcesses, Quiet } from '../quiet.js'
+import type { Address } from './connection.js'
 import { HEAD_BYTES_MAX } from './message.js'
 import { PRELOADS } from './preloads.js'
 

@@ -18,9 +18,9 @@ import * as fs from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { isMadeByReading, nextFileTime } from '../changes.js'
 import { type Entries, findWritten, listEntries, roomIn } from '../files.js'
+import type { OpenFile } from '../machine.js'
 import { hasHotJournal } from '../rollback-journal.js'
 import { CHANGE_COUNTER_AT, canCheckpoint, checkpointInPlace, isLocked, journalModeOf, resetLog } from '../wal.js'
-import type { OpenFile } from './machine.js'
 import {
   chooseRemedy,
   Doubt,

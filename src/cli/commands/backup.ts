@@ -4,10 +4,11 @@
  */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import { adminPost, withCommandLock } from '../../admin/index.js'
+import { adminPost } from '../../admin/index.js'
 import type { RestoreReport } from '../../backup/index.js'
 import { shellWord } from '../../base/shell-word.js'
 import { parseConfigText, readConfigText } from '../../config/index.js'
+import { withCommandLock } from '../../system/directory-lock.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
 import { adviseOnEntry, loadRekey } from '../operator/new-key.js'
 import { loadBackup, orOffline } from '../operator/node-api.js'

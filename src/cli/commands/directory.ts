@@ -8,7 +8,6 @@ import { existsSync } from 'node:fs'
 import { readdir, realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { type Command, Option } from 'commander'
-import { AdminError, withCommandLock } from '../../admin/index.js'
 import { makeDurable } from '../../base/durable-file.js'
 import { removeAll } from '../../base/files.js'
 import { shellWord } from '../../base/shell-word.js'
@@ -24,6 +23,8 @@ import { QUIET_ROUNDTIME_MS } from '../../model/pace.js'
 import { WIRE } from '../../model/wire.js'
 import { hasSecretName } from '../../programs/left-out.js'
 import { byPath } from '../../programs/manifest.js'
+import { DirectoryError } from '../../system/directory-error.js'
+import { withCommandLock } from '../../system/directory-lock.js'
 import { readDevkitFolder } from '../devnet/devkit.js'
 import { CliError, usageError } from '../errors.js'
 import { identify } from '../operator/identity.js'
@@ -217,7 +218,7 @@ async function runRekey(dir: string, options: JsonOption): Promise<void> {
     const entry = adviseOnEntry(agreed !== null && config.network.restrict, id.publicKey)
     for (const line of [...adviseOnKey(agreed, result), ...entry]) printLine(line)
   }).catch((error: unknown) => {
-    if (!(error instanceof AdminError) || error.code !== 'already-running') throw error
+    if (!(error instanceof DirectoryError) || error.code !== 'already-running') throw error
     // If the operator simply stopped and rekeyed it, the network would lose a validator that it still counts on.
     throw new CliError(`${error.message}; if it is a validator, \`hp-p2p unl remove\` its key before that`)
   })

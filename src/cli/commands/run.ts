@@ -4,7 +4,6 @@
  */
 import { type Command, Option } from 'commander'
 import type { Logger } from 'pino'
-import { acquireNodeLock } from '../../admin/index.js'
 import { makeDurable } from '../../base/durable-file.js'
 import { exists } from '../../base/files.js'
 import { toError } from '../../base/thrown.js'
@@ -17,6 +16,7 @@ import {
   type NodeConfig
 } from '../../config/index.js'
 import type { RunningNode } from '../../node/index.js'
+import { acquireNodeLock } from '../../system/directory-lock.js'
 import { CliError } from '../errors.js'
 import { loadNode } from '../operator/node-api.js'
 import { listenAddress } from '../options.js'

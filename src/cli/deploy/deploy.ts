@@ -10,15 +10,7 @@
  */
 
 import { stat } from 'node:fs/promises'
-import {
-  AdminError,
-  adminPost,
-  adminRequest,
-  type Deployment,
-  type ProgramView,
-  refuseAsRoot,
-  refuseNewerFormat
-} from '../../admin/index.js'
+import { AdminError, adminPost, adminRequest, type Deployment, type ProgramView } from '../../admin/index.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { formatNeeds } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
@@ -38,6 +30,8 @@ import {
   withFilesForLinks,
   withoutFramesSetting
 } from '../../programs/manifest.js'
+import { refuseNewerFormat } from '../../system/directory-lock.js'
+import { refuseAsRoot } from '../../system/directory-owner.js'
 import { CliError, usageError } from '../errors.js'
 import { type ApprovalOptions, describePending, nameProgram, submitApproval, waitMsOf } from '../operator/approvals.js'
 import { LONG_TASK_TIMEOUT_MS, untilSignal } from '../operator/long-task.js'

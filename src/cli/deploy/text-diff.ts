@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { structuredPatch } from 'diff'
 import type { ProgramView } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'
-import { tryDecodeText } from '../../client/frames.js'
+import { tryDecodeText } from '../../codec/frames.js'
 import { printable } from '../terminal/output.js'
 import { findChanges } from './changes.js'
 

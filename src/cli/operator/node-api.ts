@@ -2,11 +2,12 @@
  * Lets a command work whether or not its node runs. It asks the node's admin API first, and opens the ledger store
  * itself only if no node answers.
  */
-import { AdminError, adminRequest, hasLedgers, type LedgerRef } from '../../admin/index.js'
+import { AdminError, adminRequest, type LedgerRef } from '../../admin/index.js'
 import { withOpen } from '../../base/files.js'
 import type { LedgerView } from '../../ledger/index.js'
 import type { Hash } from '../../model/index.js'
 import type { openOfflineLedgers } from '../../node/index.js'
+import { hasLedgers } from '../../system/directory-owner.js'
 import { CliError } from '../errors.js'
 import { requireContractDir } from '../options.js'
 

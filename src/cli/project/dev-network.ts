@@ -2,11 +2,12 @@
 
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { acquireNodeLock, refuseAsRoot, refuseNewerFormat } from '../../admin/index.js'
 import { removeAll } from '../../base/files.js'
 import { formatCount } from '../../base/format.js'
 import { messageOf } from '../../base/thrown.js'
 import { CONFIG_KEYS, isContractDir } from '../../config/index.js'
+import { acquireNodeLock, refuseNewerFormat } from '../../system/directory-lock.js'
+import { refuseAsRoot } from '../../system/directory-owner.js'
 import { type Contract, contractOf } from '../devnet/contract.js'
 import { type Network, openNetwork } from '../devnet/network.js'
 import { DEFAULT_NODES, findFreePorts, findTakenPort, requireFreePorts } from '../devnet/ports.js'

@@ -2,6 +2,7 @@
  * Runs one command line: loads the command's code, runs it, and turns any error into a short message on stderr and an
  * exit code.
  */
+
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import { type Command, CommanderError } from 'commander'
@@ -9,6 +10,7 @@ import { AdminError } from '../../admin/index.js'
 import { errorCodeOf, messageOf } from '../../base/thrown.js'
 import { ConfigError } from '../../config/index.js'
 import { explainNoRoom, findFullPlace, pathOf } from '../../state/snapshot/disk-space.js'
+import { DirectoryError } from '../../system/directory-error.js'
 import { CliError, EXIT } from '../errors.js'
 import { hideSecrets, INVITATION_PREFIX } from '../terminal/pasted.js'
 import { createRootCommand, oneLine, reportMistakes } from './root-command.js'
@@ -51,7 +53,8 @@ function report(error: unknown, argv: string[]): number {
   if (process.env.HP_DEBUG !== undefined && error instanceof Error)
     process.stderr.write(hideSecrets(`${error.stack}\n`, argv))
   if (error instanceof CliError) return error.exitCode
-  return error instanceof AdminError && error.code === 'not-reachable' ? EXIT.notReachable : EXIT.failed
+  const hasCode = error instanceof AdminError || error instanceof DirectoryError
+  return hasCode && error.code === 'not-reachable' ? EXIT.notReachable : EXIT.failed
 }
 
 /** Errors that no module of ours throws on purpose. */

@@ -4,8 +4,8 @@
  * outputs, and with an id that matches them up. See protocols/users.md, "Calls".
  */
 import { type JsonBounds, tryParseJson } from '../../base/json.js'
+import { decodeText } from '../../codec/frames.js'
 import type { HotPocketClientError } from '../errors.js'
-import { decodeText } from '../frames.js'
 import type { Notice } from '../messages.js'
 import { OPEN, type WebSocketLike } from '../web-socket.js'
 

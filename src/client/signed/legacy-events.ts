@@ -1,7 +1,7 @@
 import { bytesToHex, randomBytes } from '@noble/hashes/utils.js'
+import { encodeFrame, tryDecodeText } from '../../codec/frames.js'
 import type { ClientEmitter } from '../client-events.js'
 import { HotPocketClientError } from '../errors.js'
-import { encodeFrame, tryDecodeText } from '../frames.js'
 import type { Settings } from '../options.js'
 import type { Executed } from './batch.js'
 

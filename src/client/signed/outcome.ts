@@ -3,9 +3,9 @@
  * protocols/users.md, "Signed requests".
  */
 import { type JsonBounds, parseJson } from '../../base/json.js'
+import { decodeText } from '../../codec/frames.js'
 import type { AnswerKind, BatchProof, RequestAnswer } from '../../model/index.js'
 import type { Refusal } from '../calls/calls.js'
-import { decodeText } from '../frames.js'
 
 const ANSWER_KINDS: (AnswerKind | null)[] = [null, 'text', 'json', 'bytes', 'error']
 /** Limits on a proof's JSON. They are far above what the largest batch needs, with one Merkle path per request. */

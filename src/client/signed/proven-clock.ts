@@ -5,9 +5,9 @@
  * See protocols/outcomes.md, "Proving the time".
  */
 import { parseJson } from '../../base/json.js'
+import { decodeText } from '../../codec/frames.js'
 import { bareIdOf } from '../../model/network-id.js'
 import { type Calls, REFUSAL_BOUNDS } from '../calls/calls.js'
-import { decodeText } from '../frames.js'
 import type { Settings } from '../options.js'
 import { checkTimeProof } from '../receipts/no-effect-proof.js'
 

@@ -1,8 +1,10 @@
 /** The options and results of `request`, `requestRaw` and `outcome`, which both client classes share. */
+
+import { tryDecodeText } from '../../codec/frames.js'
 import type { Receipt } from '../../model/index.js'
 import type { Output } from '../client-events.js'
 import { HotPocketClientError } from '../errors.js'
-import { decodeAnswer, tryDecodeText } from '../frames.js'
+import { decodeAnswer } from '../frames.js'
 import { type CallOptions, TIMEOUT_MS } from '../waiting.js'
 import { answerOf, type Executed } from './batch.js'
 

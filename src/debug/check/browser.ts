@@ -12,7 +12,7 @@ import {
   parseResponse
 } from '../../adapters/http/message.js'
 import { Visitor } from '../../adapters/http/visitor.js'
-import { encodeFrame, isFrame, splitFrames } from '../../client/frames.js'
+import { encodeFrame, isFrame, splitFrames } from '../../codec/frames.js'
 import type { Execution } from '../../contract/index.js'
 import type { UserOutput } from '../../model/index.js'
 

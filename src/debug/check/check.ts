@@ -7,7 +7,8 @@
  * stale-reads.ts), and for a web server's reads that differ from what a ledger would answer (server-reads.ts).
  */
 
-import { encodeFrame, encodeLine, isFrame, splitFrames } from '../../client/frames.js'
+import { encodeLine } from '../../client/frames.js'
+import { encodeFrame, isFrame, splitFrames } from '../../codec/frames.js'
 import { configHashOf } from '../../codec/index.js'
 import type { Comparison, Difference } from '../../compare/compare.js'
 import { compareResults } from '../../compare/compare.js'

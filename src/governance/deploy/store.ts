@@ -14,6 +14,7 @@ import type { Logger } from 'pino'
 import { commandLog } from '../../base/command-log.js'
 import { replaceFile, syncDir, syncFolder } from '../../base/durable-file.js'
 import { exists, listIfThere, makeDirs, removeAll, statOrNull, withTempDir } from '../../base/files.js'
+import { NodeError } from '../../base/node-error.js'
 import { SetAside } from '../../base/set-aside.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { CodecError } from '../../codec/index.js'
@@ -30,7 +31,6 @@ import {
   manifestHash
 } from '../../programs/manifest.js'
 import { commandOf } from '../../programs/published.js'
-import { NodeError } from '../../replication/errors.js'
 
 const DRAFT = 'draft-'
 /** A draft of this age was left by a killed process. */

@@ -6,12 +6,12 @@
 
 import type { Logger } from 'pino'
 import { BoundedMap } from '../../base/collections/index.js'
+import { NodeError } from '../../base/node-error.js'
 import { hashOf } from '../../codec/index.js'
 import type { Hash, PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import { type ContractManifest, encodeManifest } from '../../programs/manifest.js'
 import { readPieceBelow } from '../../programs/published.js'
-import { NodeError } from '../../replication/errors.js'
 import { JOIN_SERVICES } from '../../replication/fetch/services.js'
 import { FileFetch, type FileFetchOptions } from '../join/fetch-files.js'
 import { serveFiles } from '../join/join-services.js'

@@ -9,6 +9,8 @@ import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { removeAll, withOpen } from '../../base/files.js'
 import { abbreviate } from '../../base/format.js'
+import { NodeError } from '../../base/node-error.js'
+import { pause } from '../../base/pause.js'
 import { messageOf } from '../../base/thrown.js'
 import { CodecError, decodeCanonical, hashToBytes } from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
@@ -24,11 +26,9 @@ import {
   manifestHash,
   PIECE_BYTES
 } from '../../programs/manifest.js'
-import { NodeError } from '../../replication/errors.js'
 import { Fetch, optionsOf } from '../../replication/fetch/fetch.js'
 import type { Ask, Turn } from '../../replication/fetch/race.js'
 import { JOIN_SERVICES } from '../../replication/fetch/services.js'
-import { pause } from '../../replication/pause.js'
 import { BATCH } from './join-services.js'
 
 /** The peer reads all of its bin/ before it answers. The manifest of a deployed program is stored, and needs no such time. */

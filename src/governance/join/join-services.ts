@@ -6,6 +6,7 @@
  */
 
 import type { Logger } from 'pino'
+import { NodeError } from '../../base/node-error.js'
 import { messageOf } from '../../base/thrown.js'
 import { CodecError, checkInteger, decodeCanonical, encodeGenesis, LIMITS } from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
@@ -15,7 +16,6 @@ import type { Genesis, PublicKey } from '../../model/index.js'
 import { type Network, RequestError } from '../../network/index.js'
 import { encodeManifest, MANIFEST_BYTES_MAX } from '../../programs/manifest.js'
 import { readManifest, readPiece } from '../../programs/published.js'
-import { NodeError } from '../../replication/errors.js'
 import { JOIN_SERVICES } from '../../replication/fetch/services.js'
 import { readRequest } from '../../replication/read-request.js'
 

@@ -9,11 +9,12 @@ import { rename } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
 import type { Logger } from 'pino'
-import { acquireNodeLock } from '../../admin/index.js'
 import { syncFolder, syncUpwards } from '../../base/durable-file.js'
 import { exists, removeAll, withOpen, withTempDir } from '../../base/files.js'
 import { formatCount } from '../../base/format.js'
+import { NodeError } from '../../base/node-error.js'
 import { VERSION } from '../../base/package.js'
+import { pause } from '../../base/pause.js'
 import {
   CodecError,
   decodeCanonical,
@@ -47,11 +48,10 @@ import {
 import { chooseJoinedCommand } from '../../programs/command.js'
 import { type ContractManifest, manifestHash } from '../../programs/manifest.js'
 import { beginJournal } from '../../replication/driver/journal-note.js'
-import { NodeError } from '../../replication/errors.js'
 import { describeNetwork } from '../../replication/genesis.js'
 import { wantedFor } from '../../replication/history/start-records.js'
-import { pause } from '../../replication/pause.js'
 import { describeJoinGap } from '../../replication/recovery/gap.js'
+import { acquireNodeLock } from '../../system/directory-lock.js'
 import {
   type Claim,
   type ClaimStage,

@@ -3,6 +3,7 @@
  * that it asks for, so that a joining node's operator can grant or deny them before any file is fetched.
  */
 
+import { NodeError } from '../../base/node-error.js'
 import { messageOf } from '../../base/thrown.js'
 import { decodeCanonical } from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
@@ -10,7 +11,6 @@ import { SETTINGS_MAX } from '../../config/index.js'
 import type { PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import { checkSettings } from '../../programs/manifest.js'
-import { NodeError } from '../../replication/errors.js'
 import { JOIN_SERVICES } from '../../replication/fetch/services.js'
 
 /** This is enough for the largest number of settings, each with a path of the greatest length. */

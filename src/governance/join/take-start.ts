@@ -4,10 +4,10 @@
  */
 
 import type { Logger } from 'pino'
+import { NodeError } from '../../base/node-error.js'
 import { decodeLinkRecord, KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
 import type { PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
-import { NodeError } from '../../replication/errors.js'
 import { Fetch } from '../../replication/fetch/fetch.js'
 import type { Turn } from '../../replication/fetch/race.js'
 import { type FetchedStart, fetchStart, type Wanted } from '../../replication/history/start-records.js'

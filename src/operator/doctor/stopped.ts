@@ -8,7 +8,7 @@ import { mkdtemp, readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { AdminError, type DoctorCheck, type DoctorReport, withCommandLock } from '../../admin/index.js'
+import type { DoctorCheck, DoctorReport } from '../../admin/index.js'
 import { withLedgerStore } from '../../backup/stores.js'
 import { exists, isReachable, removeAll } from '../../base/files.js'
 import { isDiskFull, messageOf } from '../../base/thrown.js'
@@ -17,8 +17,10 @@ import { ConfigError, checkPorts, contractPaths, loadConfig, type NodeConfig } f
 import { examineBin } from '../../governance/deploy/fault-watch.js'
 import { type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
 import type { ConsensusConfig, Hash } from '../../model/index.js'
-import { createRunner } from '../../replication/disk.js'
+import { createRunner } from '../../replication/runner.js'
 import { describeLacks, findLacks } from '../../state/index.js'
+import { DirectoryError } from '../../system/directory-error.js'
+import { withCommandLock } from '../../system/directory-lock.js'
 import { adviseOnFiles, check } from './check.js'
 import {
   examineFileSystem,
@@ -102,7 +104,7 @@ async function examineLocked(
       checks.unshift(check('node', 'problem', `it cannot start (${messageOf(error)})`, adviseOnFiles(error, dir)))
       return { running: false }
     }
-    if (!(error instanceof AdminError)) throw error
+    if (!(error instanceof DirectoryError)) throw error
     const isRunning = error.code === 'already-running'
     const found = isRunning ? 'it runs and does not answer' : error.message
     const advice = isRunning ? 'it may be starting: try again, and read its log if it still does not answer' : null

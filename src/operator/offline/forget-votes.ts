@@ -17,7 +17,7 @@ import { restoreResultFromFile } from '../../replication/driver/journaled-result
  * Lets a validator vote again at its next start, whatever it has signed before. This is safe only when no node
  * remembers those votes.
  *
- * @throws AdminError when its node runs; LedgerStoreError
+ * @throws DirectoryError when its node runs; LedgerStoreError
  */
 export async function forgetVotes(dir: string): Promise<void> {
   await withStoppedLedgers(dir, async (ledgers) => {

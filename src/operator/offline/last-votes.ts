@@ -6,6 +6,7 @@
 
 import { readFile } from 'node:fs/promises'
 import { ifThere } from '../../base/files.js'
+import { NodeError } from '../../base/node-error.js'
 import { shellWord } from '../../base/shell-word.js'
 import {
   bytesToHex,
@@ -21,7 +22,6 @@ import type { LedgerLink, RecoveredResult } from '../../ledger/index.js'
 import type { ConsensusConfig, Hash, Proposal } from '../../model/index.js'
 import { JournalError, type JournalRecord, parseJournal } from '../../replication/driver/journal-format.js'
 import { seqOfRecord } from '../../replication/driver/journaled.js'
-import { NodeError } from '../../replication/errors.js'
 
 export interface LastVotes {
   /** The highest ledger that the validator has worked on; 0 without a journal. */

@@ -8,17 +8,18 @@
  * repeated after a crash.
  */
 
-import { hasLedgers, withCommandLock } from '../../admin/index.js'
 import { withLedgerStore, withStoppedLedgers } from '../../backup/stores.js'
 import { commandLog } from '../../base/command-log.js'
+import { NodeError } from '../../base/node-error.js'
 import { SetAside } from '../../base/set-aside.js'
 import { shellWord } from '../../base/shell-word.js'
 import { contractPaths, readRecoveries, writeRecoveries } from '../../config/index.js'
 import type { LedgerLink, LedgerStore } from '../../ledger/index.js'
 import type { AgreedResult, Hash, PublicKey } from '../../model/index.js'
 import { restoreResultFromFile } from '../../replication/driver/journaled-result.js'
-import { NodeError } from '../../replication/errors.js'
 import { listRecoveries } from '../../replication/recovery/recoveries.js'
+import { withCommandLock } from '../../system/directory-lock.js'
+import { hasLedgers } from '../../system/directory-owner.js'
 import { planRecovery } from './recovery-plan.js'
 
 export interface RecoveryReport {
@@ -45,7 +46,7 @@ export interface RecoveryReport {
 /**
  * Reports the recovery that continues this node's chain with `unl`. It is written only if `accepted` names it.
  *
- * @throws NodeError; AdminError if the node runs; LedgerStoreError; ConfigError
+ * @throws NodeError; DirectoryError if the node runs; LedgerStoreError; ConfigError
  */
 export async function recover(
   dir: string,
@@ -118,7 +119,7 @@ export interface AcceptReport {
  *
  * @param discard sets the stored ledgers aside, unless they hold these recoveries. The recoveries of that abandoned
  *   branch are then removed from hp.cfg.
- * @throws AdminError if the node runs; LedgerStoreError; ConfigError
+ * @throws DirectoryError if the node runs; LedgerStoreError; ConfigError
  */
 export async function acceptRecoveries(dir: string, accepted: Hash[], discard: boolean): Promise<AcceptReport> {
   return await withCommandLock(dir, async () => {

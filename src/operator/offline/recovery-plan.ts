@@ -5,6 +5,7 @@
  * state that this node does not have.
  */
 
+import { NodeError } from '../../base/node-error.js'
 import { shellWord } from '../../base/shell-word.js'
 import {
   ATTEMPTS_MAX,
@@ -15,7 +16,6 @@ import {
 } from '../../ledger/index.js'
 import type { Certificate, ConsensusConfig, ExecutionResult, Ledger, PublicKey } from '../../model/index.js'
 import { readConfig, readToExecute } from '../../replication/driver/read-chain.js'
-import { NodeError } from '../../replication/errors.js'
 import { failedRun, isSkipped, skippedRun } from '../../replication/execution/run.js'
 import { readVotes } from './last-votes.js'
 

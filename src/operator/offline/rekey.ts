@@ -3,12 +3,13 @@
  * journal for that key. Otherwise the node would assume that it had lost its journal, and would abstain from voting.
  */
 
-import { hasLedgers } from '../../admin/index.js'
+import { rethrowAsAdminError } from '../../admin/index.js'
 import { withLedgerStore } from '../../backup/stores.js'
 import { contractPaths, type RekeyResult, replaceKey } from '../../config/index.js'
 import type { PublicKey } from '../../model/index.js'
 import { beginJournal } from '../../replication/driver/journal-note.js'
 import { restoreResultFromFile } from '../../replication/driver/journaled-result.js'
+import { hasLedgers } from '../../system/directory-owner.js'
 
 /**
  * Gives a contract directory a new key pair, and drops the old key's journal. The caller ensures that no
@@ -16,7 +17,7 @@ import { restoreResultFromFile } from '../../replication/driver/journaled-result
  */
 export async function rekeyContractDir(dir: string): Promise<RekeyResult> {
   // The old key's journal may hold the only copy of a result that users were told.
-  if (await hasLedgers(dir))
+  if (await hasLedgers(dir).catch(rethrowAsAdminError))
     await withLedgerStore(dir, (ledgers) => restoreResultFromFile(ledgers, contractPaths(dir).journal))
   // After a crash between these steps, either key counts as having lost its journal.
   const result = await replaceKey(dir)

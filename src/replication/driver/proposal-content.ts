@@ -1,4 +1,4 @@
-import type { Selection } from '../../users/index.js'
+import type { Selection } from '../../mempool/types.js'
 import type { Forward } from './forward-book.js'
 
 /** What a proposal contains: own users with their inputs, and what observers have forwarded. */

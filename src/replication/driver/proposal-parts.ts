@@ -15,9 +15,9 @@ import {
   proposalHashOf,
   SIGNING_DOMAINS
 } from '../../codec/index.js'
+import type { Selection } from '../../mempool/types.js'
 import type { Hash, Proposal, ProposalInput, ProposalUser, PublicKey } from '../../model/index.js'
 import { hasSession } from '../../model/inputs/index.js'
-import type { Selection } from '../../users/index.js'
 import { contentBytesOf, type Forward, type ForwardBook, isInTime } from './forward-book.js'
 
 /** The allowance for users and encoding overhead in all forwards of a proposal. */

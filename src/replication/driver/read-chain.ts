@@ -4,11 +4,11 @@
  */
 
 import type { Logger } from 'pino'
+import { NodeError } from '../../base/node-error.js'
 import { LIMITS } from '../../codec/index.js'
 import { type LedgerTip, tipOf } from '../../consensus/close-ledger.js'
 import { isDamage, type LedgerLink, type LedgerStore } from '../../ledger/index.js'
 import type { ConsensusConfig, Hash, Ledger } from '../../model/index.js'
-import { NodeError } from '../errors.js'
 
 /** Header and hash of the last ledger. */
 async function readTipLink(ledgers: LedgerStore): Promise<LedgerLink> {

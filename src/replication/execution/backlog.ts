@@ -6,8 +6,8 @@
  * whether copying a newer state from peers would be quicker than executing the rest.
  */
 
+import { pause } from '../../base/pause.js'
 import type { Ledger } from '../../model/index.js'
-import { pause } from '../pause.js'
 import { CopyOrReplay, FEW_LEDGERS, USUAL_BACKLOG } from './copy-or-replay.js'
 
 export { USUAL_BACKLOG }

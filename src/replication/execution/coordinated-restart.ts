@@ -13,6 +13,7 @@
  */
 
 import type { Logger } from 'pino'
+import { pause } from '../../base/pause.js'
 import { TokenBucket } from '../../base/rates/token-bucket.js'
 import { ledgerSecretOf } from '../../codec/ledger-secret.js'
 import { decodeRequestBatch, encodeRequestBatch, REQUEST_BATCH } from '../../codec/request-batch.js'
@@ -21,7 +22,6 @@ import { createKeyPair, type KeyPair, Signer, taggedHash } from '../../crypto/in
 import { type LedgerStore, orNull } from '../../ledger/index.js'
 import type { Hash, Ledger, LedgerHeader, LedgerInput, PublicKey } from '../../model/index.js'
 import { workOf } from '../../model/retry.js'
-import { pause } from '../pause.js'
 
 const KEY_DOMAIN = 'hp-p2p/common-start/1'
 const MESSAGE = /^hp-p2p common start (\d{16})$/

@@ -3,10 +3,10 @@
  * by which the node limits what it proposes. See "Load" in protocols/retries.md.
  */
 
+import { COST_LIMITS, type Spent } from '../../mempool/cost-book.js'
 import type { Ledger, LedgerHeader, PublicKey } from '../../model/index.js'
 import { requestsIn } from '../../model/inputs/index.js'
 import { runningGroupOf, standsForJobs, workOf } from '../../model/retry.js'
-import { COST_LIMITS, type Spent } from '../../users/cost-book.js'
 import type { Run } from './run.js'
 
 type Timed = Pick<Run, 'ledger' | 'result' | 'costs'>

@@ -3,10 +3,10 @@
  * this node's result, because the other nodes would not share it.
  */
 
+import { pause } from '../../base/pause.js'
 import { ContractError, type ContractRunner, type Execution, type ExecutionOutcome } from '../../contract/index.js'
 import { executeUndoing } from '../../contract/run/undo.js'
 import type { Lifecycle } from '../lifecycle.js'
-import { pause } from '../pause.js'
 import type { StateRepair } from './state-repair.js'
 
 interface Parts {

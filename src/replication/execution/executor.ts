@@ -14,13 +14,13 @@
  * result as certain. When the backlog is long, the executor copies a newer state and fast-forwards to it.
  */
 
+import { NodeError } from '../../base/node-error.js'
+import { pause } from '../../base/pause.js'
 import { isDamage, orNull } from '../../ledger/index.js'
 import type { AgreedResult, ExecutionResult, Ledger, PublicKey } from '../../model/index.js'
 import { workOf } from '../../model/retry.js'
 import type { LedgerListener } from '../driver/chain.js'
 import { readToExecute } from '../driver/read-chain.js'
-import { NodeError } from '../errors.js'
-import { pause } from '../pause.js'
 import { AgreedState } from './agreed-state.js'
 import { CoordinatedRestart } from './coordinated-restart.js'
 import { lostIn, spentIn } from './costs.js'

@@ -8,12 +8,12 @@
  */
 
 import type { Logger } from 'pino'
+import { pause } from '../../base/pause.js'
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import { isDamage, type LedgerStore, orNull } from '../../ledger/index.js'
 import { readToExecute } from '../driver/read-chain.js'
 import type { PeerChoice } from '../fetch/peer-choice.js'
 import type { Lifecycle } from '../lifecycle.js'
-import { pause } from '../pause.js'
 import type { Answers, Settlement } from './answers.js'
 
 export interface FastForwardOptions {

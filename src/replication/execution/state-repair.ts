@@ -6,6 +6,7 @@
  */
 
 import type { Logger } from 'pino'
+import { pause } from '../../base/pause.js'
 import { isDiskFull, messageOf } from '../../base/thrown.js'
 import { type LedgerStore, orNull } from '../../ledger/index.js'
 import type { Hash, Ledger } from '../../model/index.js'
@@ -21,7 +22,6 @@ import {
 import { readToExecute } from '../driver/read-chain.js'
 import { copyState } from '../fetch/state-copy.js'
 import { findRoots } from '../fetch/state-sources.js'
-import { pause } from '../pause.js'
 import type { Backlog } from './backlog.js'
 import { FEW_LEDGERS, USUAL_BACKLOG } from './copy-or-replay.js'
 

@@ -4,8 +4,8 @@
  */
 
 import type { Logger } from 'pino'
+import { pause } from '../../base/pause.js'
 import type { StateCopy, StateStore } from '../../state/index.js'
-import { pause } from '../pause.js'
 import type { Executor } from './executor.js'
 import type { StateRepair } from './state-repair.js'
 

@@ -7,6 +7,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
+import { pause } from '../../base/pause.js'
 import { messageOf } from '../../base/thrown.js'
 import { HASH_BYTES, hexToBytes } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
@@ -21,7 +22,6 @@ import {
   rootOfChunk,
   rootWant
 } from '../../state/index.js'
-import { pause } from '../pause.js'
 import { Demotions, Fetch, optionsOf } from './fetch.js'
 import type { Ask, Turn } from './race.js'
 

@@ -7,8 +7,9 @@
  */
 
 import { PROPOSAL_LIMITS } from '../../codec/index.js'
+import type { PendingInputs } from '../../mempool/pending-inputs.js'
+import type { Selection } from '../../mempool/types.js'
 import type { ProposalUser } from '../../model/index.js'
-import type { PendingInputs, Selection } from '../../users/index.js'
 import type { ProposalContent } from '../driver/proposal-content.js'
 import { sizeOf } from './forward-selection.js'
 import type { ForwardInbox } from './inbox.js'

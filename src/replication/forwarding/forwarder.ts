@@ -20,8 +20,9 @@ import {
   signPayload
 } from '../../codec/index.js'
 import type { Signer } from '../../crypto/index.js'
+import type { PendingInputs } from '../../mempool/pending-inputs.js'
+import type { PendingInput } from '../../mempool/types.js'
 import type { Hash, Ledger, ProposalUser, PublicKey } from '../../model/index.js'
-import type { PendingInput, PendingInputs } from '../../users/index.js'
 import { indexInputs } from '../driver/forward-book.js'
 import { Delivery, type DeliveryOptions, type OutgoingForward } from './delivery.js'
 import { ValidatorChoice } from './validator-choice.js'

@@ -12,6 +12,7 @@
 
 import { pipe } from 'it-pipe'
 import type { Logger } from 'pino'
+import { pause } from '../../base/pause.js'
 import { LIMITS } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
 import type { PublicKey } from '../../model/index.js'
@@ -19,7 +20,6 @@ import { RequestError, type RequestOptions } from '../../network/index.js'
 import { ANSWER_MS_MAX, Demotions, Fetch, optionsOf } from '../fetch/fetch.js'
 import type { Turn } from '../fetch/race.js'
 import { LEDGERS_PER_REQUEST } from '../fetch/services.js'
-import { pause } from '../pause.js'
 import { BadLedger, type ChainEnd, decodeLedgers, type Stored, storeLedgers, verifyLedgers } from './ledger-stages.js'
 
 /**

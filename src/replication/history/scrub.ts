@@ -6,11 +6,11 @@
 
 import type { Logger } from 'pino'
 import { DAY_MS } from '../../base/duration.js'
+import { pause } from '../../base/pause.js'
 import { LIMITS } from '../../codec/index.js'
 import { type LedgerProblem, type LedgerStore, TrustChain, verifyChain } from '../../ledger/index.js'
 import type { Genesis, PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
-import { pause } from '../pause.js'
 import { LedgerRepair } from './ledger-repair.js'
 
 /** The scrub waits until a starting node has found its peers. */

@@ -7,6 +7,7 @@
  */
 
 import { durationMs } from '../../base/duration.js'
+import { NodeError } from '../../base/node-error.js'
 import { CodecError, LIMITS } from '../../codec/index.js'
 import * as pb from '../../codec/pb/join.js'
 import { LedgersRequest } from '../../codec/pb/sync.js'
@@ -14,7 +15,6 @@ import { decodeLinkRecord, LINK_RECORD_BYTES } from '../../ledger/index.js'
 import type { History } from '../../model/history.js'
 import { WIRE } from '../../model/wire.js'
 import { type Network, RequestError } from '../../network/index.js'
-import { NodeError } from '../errors.js'
 import { optionsOf } from '../fetch/fetch.js'
 import type { Turn } from '../fetch/race.js'
 import { JOIN_SERVICES, SERVICES } from '../fetch/services.js'

@@ -12,9 +12,9 @@
  * See "Load" in protocols/retries.md.
  */
 import { BoundedMap } from '../../base/collections/index.js'
+import type { CostBook, Pool } from '../../mempool/cost-book.js'
+import type { LedgerTime } from '../../mempool/ledger-time.js'
 import type { Input, PublicKey } from '../../model/index.js'
-import type { CostBook, Pool } from '../../users/cost-book.js'
-import type { LedgerTime } from '../../users/ledger-time.js'
 
 /** The part of a queue that a single address may fill. */
 const ORIGIN_SHARE = 0.8

@@ -1,4 +1,4 @@
-import { DEFAULT_PENDING_LIMITS } from '../../users/limits.js'
+import { DEFAULT_PENDING_LIMITS } from '../../mempool/limits.js'
 
 interface Load {
   batches: number

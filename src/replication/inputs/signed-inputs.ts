@@ -11,10 +11,11 @@ import { BoundedMap } from '../../base/collections/index.js'
 import { CodecError, decodeInputContainer, isForged, LIMITS } from '../../codec/index.js'
 import { advanceNonces, isStale, type NonceWindow } from '../../consensus/nonces.js'
 import { blake3Hex } from '../../crypto/index.js'
+import type { InputOutcome } from '../../mempool/input-outcomes.js'
+import type { PendingInputs } from '../../mempool/pending-inputs.js'
+import type { InputSource } from '../../mempool/types.js'
 import type { Hash, Input, Ledger, PublicKey } from '../../model/index.js'
 import { isSigned } from '../../model/inputs/index.js'
-import type { InputSource, PendingInputs } from '../../users/index.js'
-import type { InputOutcome } from '../../users/input-outcomes.js'
 
 const UNREPORTED_MAX = 4096
 

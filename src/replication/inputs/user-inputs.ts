@@ -10,6 +10,8 @@
 import type { Logger } from 'pino'
 import { PROPOSAL_LIMITS } from '../../codec/index.js'
 import type { NodeConfig } from '../../config/index.js'
+import { type InputOutcome, STOPPING } from '../../mempool/input-outcomes.js'
+import { PendingInputs } from '../../mempool/pending-inputs.js'
 import type { Hash, Input, Ledger, LedgerInput, ProposalUser } from '../../model/index.js'
 import { carriedIn, waitingIn, workOf } from '../../model/retry.js'
 import { WIRE, wireOf } from '../../model/wire.js'
@@ -20,12 +22,10 @@ import {
   followCertificate,
   type HotPocketPort,
   type OrderedReads,
-  PendingInputs,
   type RequestTerms,
   readCertificate,
   UserServer
 } from '../../users/index.js'
-import { type InputOutcome, STOPPING } from '../../users/input-outcomes.js'
 import type { CallService } from '../../users/websocket/calls.js'
 import type { Chain } from '../driver/chain.js'
 import { BatchIntake } from './batch-intake.js'

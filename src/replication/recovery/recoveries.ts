@@ -9,12 +9,12 @@
 import type { Logger } from 'pino'
 import { BoundedMap } from '../../base/collections/index.js'
 import { abbreviate } from '../../base/format.js'
+import { NodeError } from '../../base/node-error.js'
 import { type LedgerStore, orNull, type Recovery } from '../../ledger/index.js'
 import type { Hash, Ledger, PublicKey } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
 import type { HelloInfo, Network } from '../../network/index.js'
 import type { Chain, LedgerListener } from '../driver/chain.js'
-import { NodeError } from '../errors.js'
 import { describeGap, findGap } from './gap.js'
 
 type RecoveryNetwork = Pick<Network, 'peer' | 'disconnect'>

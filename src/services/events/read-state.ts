@@ -5,7 +5,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import { fitsJsonBounds, isJson } from '../../base/json.js'
-import { answerOfRead, encodeLine } from '../../client/frames.js'
+import { answerOfRead, toLine } from '../../codec/frames.js'
 import type { PublicKey } from '../../model/index.js'
 import type { ReadState, Refusal } from '../../users/events/types.js'
 import type { ReadError } from '../../users/index.js'
@@ -22,7 +22,7 @@ export async function readState(
   signal: AbortSignal,
   after?: number
 ): Promise<ReadState | Refusal> {
-  const answer = await reads.readWithSeq(user, encodeLine(message), signal, after).catch((error: ReadError) => error)
+  const answer = await reads.readWithSeq(user, toLine(message), signal, after).catch((error: ReadError) => error)
   if (answer instanceof Error) return { code: answer.code, reason: answer.message, isFinal: answer.code === 'failed' }
   const { kind, payload } = answerOfRead(Buffer.concat(answer.outputs))
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length)

@@ -6,6 +6,7 @@
 
 import type { Logger } from 'pino'
 import { FairQueue } from '../../base/collections/index.js'
+import { pause } from '../../base/pause.js'
 import { TimeShare } from '../../base/rates/time-share.js'
 import { messageOf } from '../../base/thrown.js'
 import { EMPTY_OUTPUTS_ROOT, inputMessageOf, splitOutput } from '../../codec/index.js'
@@ -15,7 +16,6 @@ import type { Ledger, LedgerInput, PublicKey, UserOutput } from '../../model/ind
 import { usersOutputsOf } from '../../model/reserved-keys.js'
 import { workOf } from '../../model/retry.js'
 import type { Chain } from '../../replication/driver/chain.js'
-import { pause } from '../../replication/pause.js'
 import type { LedgerQuery } from '../../users/hotpocket/types.js'
 import { hashBytes, keyBytes, type Message } from '../../users/hotpocket/values.js'
 import { ledgerFields, NO_HASH, shownIdOf } from './ledger-fields.js'

@@ -6,7 +6,7 @@
  * program itself if it has the http adapter, and last to the page's deep links.
  */
 
-import { answerOfRead } from '../../client/frames.js'
+import { answerOfRead } from '../../codec/frames.js'
 import type { Signer } from '../../crypto/index.js'
 import type { Programs } from '../../governance/deploy/programs.js'
 import type { Hash } from '../../model/index.js'

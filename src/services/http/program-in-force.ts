@@ -4,13 +4,13 @@
  * expects framed messages.
  */
 
+import { NodeError } from '../../base/node-error.js'
 import { contractPaths, type NodeConfig } from '../../config/index.js'
 import type { Installed, Programs } from '../../governance/deploy/programs.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { Hash } from '../../model/index.js'
 import type { Chain } from '../../replication/driver/chain.js'
 import { readConfig } from '../../replication/driver/read-chain.js'
-import { NodeError } from '../../replication/errors.js'
 import type { AgreedState } from '../../replication/execution/agreed-state.js'
 import { HttpError } from '../../users/http/errors.js'
 import type { OrderedReads, Reads } from '../../users/index.js'

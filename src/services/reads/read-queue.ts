@@ -12,8 +12,8 @@
 
 import { setMaxListeners } from 'node:events'
 import { setActiveTimeout } from '../../base/active-clock.js'
+import { COST_LIMITS, CostBook } from '../../mempool/cost-book.js'
 import type { PublicKey } from '../../model/index.js'
-import { COST_LIMITS, CostBook } from '../../users/cost-book.js'
 import { READS_PER_USER, ReadError } from '../../users/index.js'
 import { Offenders } from './offenders.js'
 

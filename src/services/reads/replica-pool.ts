@@ -9,10 +9,10 @@
  */
 
 import type { Logger } from 'pino'
+import { pause } from '../../base/pause.js'
 import { messageOf } from '../../base/thrown.js'
 import type { AgreedState, Position, StateVersion } from '../../replication/execution/agreed-state.js'
 import { isStateError } from '../../replication/execution/state-repair.js'
-import { pause } from '../../replication/pause.js'
 import { costOfCopy, Replica, removeReplicas, roomForReplicas, type StateStore } from '../../state/index.js'
 import { ReadError } from '../../users/index.js'
 import type { Lease } from './lease.js'

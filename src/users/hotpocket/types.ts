@@ -2,9 +2,9 @@
  * The interface between the HotPocket 0.6 wire protocol and the node. `src/services/hotpocket` implements the backend.
  */
 import type { Signer } from '../../crypto/index.js'
+import type { InputSource } from '../../mempool/types.js'
 import type { Hash, PublicKey } from '../../model/index.js'
 import type { Reads } from '../reads.js'
-import type { InputSource } from '../user-protocol.js'
 import type { Message } from './values.js'
 
 export const CHANNELS = ['ledger_event', 'unl_change', 'health_event'] as const

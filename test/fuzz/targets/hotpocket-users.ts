@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { deserialize } from 'bson'
 import { CodecError, decodeInputContainer } from '../../../src/codec/index.js'
+import type { InputSource } from '../../../src/mempool/types.js'
 import {
   decodeOutputSignature,
   decodeSignaturesRequest,
@@ -13,7 +14,6 @@ import { jsonCodec } from '../../../src/users/hotpocket/json-codec.js'
 import { createHotPocketProtocol } from '../../../src/users/hotpocket/protocol.js'
 import { parseRequest } from '../../../src/users/hotpocket/requests.js'
 import { Content, type Message } from '../../../src/users/hotpocket/values.js'
-import type { InputSource } from '../../../src/users/index.js'
 import { echoBackend } from '../../helpers/hotpocket-backend.js'
 import type { Random } from '../../sim/random.js'
 import { claim, target } from '../engine/target.js'

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { answerOfRead } from '../../../src/client/frames.js'
+import { answerOfRead } from '../../../src/codec/frames.js'
 import { encodeRequestBatch } from '../../../src/codec/request-batch.js'
 import { toHex, verifySignature } from '../../../src/crypto/index.js'
 import { HttpCalls } from '../../../src/users/http/api/calls.js'

@@ -1,3 +1,4 @@
+import { NodeError } from '../../../src/base/node-error.js'
 import {
   CodecError,
   type ConsensusMessage,
@@ -36,7 +37,6 @@ import { GossipIntake } from '../../../src/replication/driver/gossip-intake.js'
 import { Journal, JournalError } from '../../../src/replication/driver/journal.js'
 import { addProposal, restoreJournaled } from '../../../src/replication/driver/journaled.js'
 import { ProposalPool } from '../../../src/replication/driver/proposal-pool.js'
-import { NodeError } from '../../../src/replication/errors.js'
 import { NplBridge } from '../../../src/replication/execution/npl-bridge.js'
 import { serve } from '../../../src/replication/fetch/services.js'
 import { MemoryFile } from '../../helpers/memory-file.js'

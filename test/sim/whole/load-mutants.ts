@@ -17,7 +17,7 @@ const TWO_BUDGETS: Replacement[] = [
   { file: MARKS, from: "return failure === 'limit' && isLate ? 'full'", to: "return this.isFull ? 'full'" }
 ]
 const NO_CAP: Replacement = {
-  file: 'users/ledger-time.ts',
+  file: 'mempool/ledger-time.ts',
   from: 'if (this.#costs.isEmpty && room.any === Number.POSITIVE_INFINITY) return',
   to: 'return'
 }
@@ -48,7 +48,7 @@ export const LOAD_MUTANTS: WholeMutant[] = [
     name: 'load: the quickest of three executions decides what is refused',
     replacements: [
       {
-        file: 'users/cost-book.ts',
+        file: 'mempool/cost-book.ts',
         from: 'Math.max(lowestMs, meanMs)',
         to: 'lowestMs'
       }

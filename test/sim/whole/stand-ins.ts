@@ -1,4 +1,4 @@
-import { AdminError } from '../../../src/admin/errors.js'
+import { AdminError, rethrowAsAdminError } from '../../../src/admin/errors.js'
 import { type PeerShare, PeerTimes } from '../../../src/base/rates/peer-rates.js'
 import { contractPaths } from '../../../src/config/paths.js'
 import * as settings from '../../../src/config/program-settings.js'
@@ -51,7 +51,8 @@ const createAdminServer = async (): Promise<object> => ({ stop: async () => {} }
 /** What a simulated node has in place of libp2p, sockets, child processes and the admin API, by path below src. */
 export const STAND_INS: ReadonlyMap<string, object> = new Map(
   Object.entries({
-    'admin/index': { acquireNodeLock, createAdminServer, AdminError },
+    'admin/index': { createAdminServer, AdminError, rethrowAsAdminError },
+    'system/directory-lock': { acquireNodeLock },
     'base/command-log': { commandLog: () => ({}) },
     'config/index': { ...settings, contractPaths, isDeployed, findOriginalRoot },
     'contract/index': { ContractRunner: SimRunner, ContractError, DEFAULT_LIMITS: CONTRACT_LIMITS },

@@ -20,6 +20,7 @@ import {
 import { closeLedger, type LedgerTip, tipOf } from '../../../src/consensus/close-ledger.js'
 import { advanceDedupLog, type DedupLog, dedupLogAt } from '../../../src/consensus/dedup-log.js'
 import type { Signer } from '../../../src/crypto/index.js'
+import { inputIdOf } from '../../../src/mempool/input-id.js'
 import type {
   Candidate,
   ConsensusConfig,
@@ -31,7 +32,7 @@ import type {
   PublicKey,
   Vote
 } from '../../../src/model/index.js'
-import { challengeOf, inputIdOf } from '../../../src/users/proof.js'
+import { challengeOf } from '../../../src/users/proof.js'
 import type { Message } from '../messages.js'
 import type { Scene } from '../scene.js'
 import { keyPairOf, SimSigner } from './quick-keys.js'

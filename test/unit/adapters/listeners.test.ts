@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { findTcpListeners } from '../../../src/adapters/http/machine.js'
+import { findTcpListeners } from '../../../src/adapters/machine.js'
 import { NEEDS_LINUX } from '../../helpers/needs.js'
 
 const readPaths = vi.hoisted((): string[] => [])

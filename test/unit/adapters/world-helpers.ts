@@ -1,7 +1,7 @@
 import { cpSync, existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { expect } from 'vitest'
-import { encodeFrame, isFrame, splitFrames } from '../../../src/client/frames.js'
+import { encodeFrame, isFrame, splitFrames } from '../../../src/codec/frames.js'
 import type { Execution } from '../../../src/contract/index.js'
 import type { ConsensusConfig } from '../../../src/model/index.js'
 import { WIRE } from '../../../src/model/wire.js'

@@ -11,13 +11,12 @@ import {
   AdminError,
   type AdminServer,
   type AdminServerOptions,
-  acquireNodeLock,
   adminPost,
   adminRequest,
-  createAdminServer,
-  readNodePid
+  createAdminServer
 } from '../../../src/admin/index.js'
 import { shortSocketPath } from '../../../src/admin/socket-path.js'
+import { acquireNodeLock, readNodePid } from '../../../src/system/directory-lock.js'
 import { CONFIG, createFakeSource, HASH, STATUS, TIP, UNL } from './fake-source.js'
 
 // Processes are started here, which takes its time on a busy machine.
@@ -429,7 +428,7 @@ describe('one node for a directory', () => {
   })
 
   it('gives the lock of a killed process back', async () => {
-    const lockModule = new URL('../../../src/admin/lock.ts', import.meta.url).href
+    const lockModule = new URL('../../../src/system/directory-lock.ts', import.meta.url).href
     const script = `import(${JSON.stringify(lockModule)}).then(async (m) => { globalThis.lock = await m.acquireNodeLock(${JSON.stringify(dir)}); console.log('held'); setInterval(() => {}, 1000) })`
     const child = spawn(process.execPath, ['--import', 'tsx', '-e', script], { stdio: ['ignore', 'pipe', 'inherit'] })
     try {

@@ -3,7 +3,7 @@ import { chmod, chown, lstat, mkdir, mkdtemp, readdir, rename, rm, writeFile } f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { acquireNodeLock } from '../../../src/admin/index.js'
+import { acquireNodeLock } from '../../../src/system/directory-lock.js'
 import { needs, TRUE } from '../../helpers/needs.js'
 import { BIN, type CliResult, callCli, finishCli, runCli } from './run-cli.js'
 

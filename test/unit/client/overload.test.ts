@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { encodeFrame, isFrame, splitFrames } from '../../../src/client/frames.js'
 import { QuorumClient } from '../../../src/client/node.js'
+import { encodeFrame, isFrame, splitFrames } from '../../../src/codec/frames.js'
 import { STOP_REASONS } from '../../../src/model/stop.js'
 import { usersOf } from '../../../src/replication/execution/ledger-requests.js'
 import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.js'

@@ -1,9 +1,10 @@
 import fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { encodeFrame, type Frame, splitFrames } from '../../../src/client/frames.js'
 import { type ClientOptions, HotPocketClient, QuorumClient, type WebSocketLike } from '../../../src/client/node.js'
 import { PendingReads } from '../../../src/client/reads.js'
-import { inputIdOf, type UserServer } from '../../../src/users/index.js'
+import { encodeFrame, type Frame, splitFrames } from '../../../src/codec/frames.js'
+import { inputIdOf } from '../../../src/mempool/input-id.js'
+import type { UserServer } from '../../../src/users/index.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { startServer } from '../users/helpers.js'
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { encodeFrame, type Frame, isFrame, splitFrames } from '../../../src/client/frames.js'
+import { encodeFrame, type Frame, isFrame, splitFrames } from '../../../src/codec/frames.js'
 import {
   ANSWERS_RECORD_BYTES,
   decodeOutputList,

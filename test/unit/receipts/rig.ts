@@ -1,6 +1,6 @@
 /** A network on paper: real ledgers, records and certificates, without nodes or a disk. */
 
-import { encodeFrame, isFrame, splitFrames } from '../../../src/client/frames.js'
+import { encodeFrame, isFrame, splitFrames } from '../../../src/codec/frames.js'
 import { configHashOf, genesisLedger, ledgerHashOf, openBatch, outputsRootOf } from '../../../src/codec/index.js'
 import { answerHashes } from '../../../src/codec/receipts/answers-record.js'
 import { buildReceipts } from '../../../src/codec/receipts/receipt.js'

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { pause } from '../../../src/base/pause.js'
 import type { Ledger } from '../../../src/model/index.js'
 import { Backlog } from '../../../src/replication/execution/backlog.js'
-import { pause } from '../../../src/replication/pause.js'
 
 const PERIOD_MS = 400
 

@@ -2,8 +2,8 @@ import { pino } from 'pino'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { HotPocketClientError } from '../../../src/client/errors.js'
 import { PendingRequests, sendRequest } from '../../../src/client/requests.js'
+import { PendingInputs } from '../../../src/mempool/pending-inputs.js'
 import { DRAIN_MS, drainInputs } from '../../../src/replication/inputs/drain.js'
-import { PendingInputs } from '../../../src/users/index.js'
 
 const USER = 'ab'.repeat(32)
 const proof = { expiryMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }

@@ -8,6 +8,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { EMPTY_OUTPUTS_ROOT, inputsHashOf, outputsRootOf } from '../../../src/codec/index.js'
 import type { ExecutionOutcome } from '../../../src/contract/index.js'
 import { LedgerStoreError } from '../../../src/ledger/index.js'
+import { PendingInputs } from '../../../src/mempool/pending-inputs.js'
 import type { AgreedResult, Hash, Ledger, LedgerInput, UserOutput } from '../../../src/model/index.js'
 import type { Settlement } from '../../../src/replication/execution/answers.js'
 import { Backlog } from '../../../src/replication/execution/backlog.js'
@@ -16,7 +17,6 @@ import { FastForward, type FastForwardOptions } from '../../../src/replication/e
 import { StateRepair, type StateRepairOptions } from '../../../src/replication/execution/state-repair.js'
 import { Lifecycle } from '../../../src/replication/lifecycle.js'
 import { StateError } from '../../../src/state/index.js'
-import { PendingInputs } from '../../../src/users/index.js'
 
 const USER = 'ab'.repeat(32)
 const hashOf = (seq: number): Hash => seq.toString(16).padStart(64, '0')

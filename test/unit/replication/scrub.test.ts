@@ -21,7 +21,7 @@ vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
 useInlineReads()
 
 // The scrub pauses for seconds to spare a running node. These tests check what it repairs, so its pauses are shortened.
-vi.mock(import('../../../src/replication/pause.js'), async (original) => {
+vi.mock(import('../../../src/base/pause.js'), async (original) => {
   const { pause } = await original()
   return { pause: (ms: number, signal: AbortSignal) => pause(ms / 10, signal) }
 })

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
+import { PendingInputs } from '../../../src/mempool/pending-inputs.js'
 import type { Ledger } from '../../../src/model/index.js'
 import { openProposal } from '../../../src/replication/driver/proposal-parts.js'
 import { ProposalPool } from '../../../src/replication/driver/proposal-pool.js'
 import { ForwardInbox } from '../../../src/replication/forwarding/inbox.js'
 import { SignedInputs } from '../../../src/replication/inputs/signed-inputs.js'
-import { PendingInputs } from '../../../src/users/index.js'
 import { signInput } from '../../helpers/signed-input.js'
 import { RESULT, TIP, Validator } from '../consensus/helpers.js'
 import {

@@ -12,8 +12,8 @@ import { BLOCK_BYTES, hashState } from '../../../src/state/index.js'
 import { DISK_DIR, makeBytes, Sandbox } from '../state/helpers.js'
 
 // Only the day between two passes is kept.
-vi.mock('../../../src/replication/pause.js', async (original) => {
-  const { pause } = await original<typeof import('../../../src/replication/pause.js')>()
+vi.mock('../../../src/base/pause.js', async (original) => {
+  const { pause } = await original<typeof import('../../../src/base/pause.js')>()
   return { pause: (ms: number, signal: AbortSignal) => pause(ms > 3_600_000 ? ms : 0, signal) }
 })
 vi.setConfig({ testTimeout: 60_000 })

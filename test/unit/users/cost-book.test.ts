@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { ADAPTER_FILE } from '../../../src/adapters/options.js'
+import { PendingInputs } from '../../../src/mempool/pending-inputs.js'
 import { requestsPerLedger } from '../../../src/programs/budget.js'
-import { PendingInputs } from '../../../src/users/index.js'
 
 const keyOf = (number: number): string => number.toString(16).padStart(64, '0')
 const PROOF = { expiryMs: 0, nonce: new Uint8Array(16), signature: new Uint8Array(64) }

@@ -1,13 +1,9 @@
 import type { Socket } from 'node:net'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createKeyPair } from '../../../src/crypto/index.js'
-import {
-  type ClosedInput,
-  FAIR_SHARE,
-  type InputSource,
-  PendingInputs,
-  type Selection
-} from '../../../src/users/index.js'
+import { FAIR_SHARE } from '../../../src/mempool/fair-share.js'
+import { PendingInputs } from '../../../src/mempool/pending-inputs.js'
+import type { ClosedInput, InputSource, Selection } from '../../../src/mempool/types.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { RawUser, startServer } from './helpers.js'
 

@@ -6,13 +6,8 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { WebSocket } from 'ws'
 import { createKeyPair, type KeyPair, Signer } from '../../../src/crypto/index.js'
-import {
-  DEFAULT_USER_LIMITS,
-  type InputSource,
-  type UserLimits,
-  UserServer,
-  type UserServerOptions
-} from '../../../src/users/index.js'
+import type { InputSource } from '../../../src/mempool/types.js'
+import { DEFAULT_USER_LIMITS, type UserLimits, UserServer, type UserServerOptions } from '../../../src/users/index.js'
 
 export const NETWORK_ID = '0f'.repeat(32)
 

@@ -1,7 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { inputIdOf } from '../../../src/mempool/input-id.js'
+import { PendingInputs } from '../../../src/mempool/pending-inputs.js'
+import type { InputSource, PendingInput } from '../../../src/mempool/types.js'
 import type { ProposalUser } from '../../../src/model/index.js'
-import { type InputSource, inputIdOf, type PendingInput, PendingInputs } from '../../../src/users/index.js'
 
 /** Six users with two sessions each; keys and challenges in no special order. */
 const USERS = ['9', '1', 'c', '4', 'e', '7'].map((digit) => digit.repeat(64))

@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest'
-import { type InputSource, PendingInputs } from '../../../src/users/index.js'
+import { PendingInputs } from '../../../src/mempool/pending-inputs.js'
+import type { InputSource } from '../../../src/mempool/types.js'
 
 const KEYS = Array.from({ length: 200 }, (_, index) => index.toString(16).padStart(64, '0'))
 const LEDGER_MS = 100

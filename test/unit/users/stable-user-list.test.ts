@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
+import { PendingInputs } from '../../../src/mempool/pending-inputs.js'
+import { StableUserList } from '../../../src/mempool/stable-user-list.js'
 import type { ProposalUser, PublicKey } from '../../../src/model/index.js'
-import { PendingInputs } from '../../../src/users/index.js'
-import { StableUserList } from '../../../src/users/stable-user-list.js'
 
 const keyOf = (index: number): PublicKey => index.toString(16).padStart(64, '0')
 

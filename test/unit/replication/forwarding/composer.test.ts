@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
+import { PendingInputs } from '../../../../src/mempool/pending-inputs.js'
 import { ForwardBook } from '../../../../src/replication/driver/forward-book.js'
 import { UserProofs } from '../../../../src/replication/driver/user-proofs.js'
 import { Composer } from '../../../../src/replication/forwarding/composer.js'
 import { ForwardInbox } from '../../../../src/replication/forwarding/inbox.js'
-import { PendingInputs } from '../../../../src/users/index.js'
 import { log, makeSigner, makeTip, NETWORK, signInputs, TestUser, textsOf } from './helpers.js'
 
 const validator = makeSigner().publicKey

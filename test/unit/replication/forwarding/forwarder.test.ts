@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { PendingInputs } from '../../../../src/mempool/pending-inputs.js'
 import type { ProposalUser } from '../../../../src/model/index.js'
 import { type Forward, ForwardBook } from '../../../../src/replication/driver/forward-book.js'
 import { UserProofs } from '../../../../src/replication/driver/user-proofs.js'
 import { Forwarder } from '../../../../src/replication/forwarding/forwarder.js'
 import type { ForwardAnswer } from '../../../../src/replication/forwarding/wire.js'
-import { PendingInputs } from '../../../../src/users/index.js'
 import { log, makeLedger, makeSigner, NETWORK, TestUser, textsOf } from './helpers.js'
 
 type Conduct = 'take' | 'refuse' | 'silent' | 'fail'

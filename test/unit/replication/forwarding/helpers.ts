@@ -10,9 +10,11 @@ import {
 import type { LedgerTip } from '../../../../src/consensus/close-ledger.js'
 import { dedupLogAt } from '../../../../src/consensus/dedup-log.js'
 import { blake3Hex, createKeyPair, Signer } from '../../../../src/crypto/index.js'
+import type { PendingInputs } from '../../../../src/mempool/pending-inputs.js'
+import type { InputSource } from '../../../../src/mempool/types.js'
 import type { Ledger, ProposalUser } from '../../../../src/model/index.js'
 import type { Forward } from '../../../../src/replication/driver/forward-book.js'
-import { challengeOf, type InputSource, type PendingInputs } from '../../../../src/users/index.js'
+import { challengeOf } from '../../../../src/users/index.js'
 
 export const NETWORK = 'ab'.repeat(32)
 export const log = pino({ level: 'silent' })

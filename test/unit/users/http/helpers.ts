@@ -3,7 +3,7 @@ import { type IncomingHttpHeaders, type OutgoingHttpHeaders, request } from 'nod
 import { request as requestTls } from 'node:https'
 import { connect } from 'node:net'
 import { onTestFinished } from 'vitest'
-import { answerOfRead } from '../../../../src/client/frames.js'
+import { answerOfRead } from '../../../../src/codec/frames.js'
 import { decodeRequestBatch, encodeRequestBatch } from '../../../../src/codec/request-batch.js'
 import { createKeyPair, Signer, toHex } from '../../../../src/crypto/index.js'
 import { HttpCalls } from '../../../../src/users/http/api/calls.js'

@@ -9,20 +9,20 @@ import { join, resolve } from 'node:path'
 import { statOrNull } from '../base/files.js'
 import { shellWord } from '../base/shell-word.js'
 import { errorCodeOf } from '../base/thrown.js'
-import { AdminError } from './errors.js'
+import { DirectoryError } from './directory-error.js'
 
-function belongsTo(dir: string, uid: number | null): AdminError {
+function belongsTo(dir: string, uid: number | null): DirectoryError {
   const words =
     uid === null
       ? 'belongs to another user: run the command as that user'
       : `belongs to user ${uid}: \`sudo -u '#${uid}' hp-p2p ...\``
-  return new AdminError('not-reachable', `${resolve(dir)} ${words}`)
+  return new DirectoryError('not-reachable', `${resolve(dir)} ${words}`)
 }
 
 const ownerOf = async (path: string): Promise<number | null> => (await statOrNull(path))?.uid ?? null
 
 /** Builds the error for a directory that this user may not access. */
-export async function closedError(dir: string): Promise<AdminError> {
+export async function closedError(dir: string): Promise<DirectoryError> {
   return belongsTo(dir, (await ownerOf(resolve(dir, 'hist'))) ?? (await ownerOf(dir)))
 }
 
@@ -36,7 +36,7 @@ export async function refuseAsRoot(dir: string): Promise<void> {
   if (uid !== null && uid !== 0) throw belongsTo(dir, uid)
 }
 
-/** @throws AdminError if another user owns the node's files, for example after root has run the node */
+/** @throws DirectoryError if another user owns the node's files, for example after root has run the node */
 export async function checkHistory(dir: string): Promise<void> {
   const hist = resolve(dir, 'hist')
   for (const name of ['.', ...(await readdir(hist).catch(() => []))]) {
@@ -46,11 +46,11 @@ export async function checkHistory(dir: string): Promise<void> {
     if (uid === null || uid === process.getuid?.()) continue
     if ((await ownerOf(resolve(dir))) !== process.getuid?.()) throw await closedError(dir)
     const remedy = `\`sudo chown -R ${process.getuid?.()} ${shellWord(resolve(dir))}\` gives it back`
-    throw new AdminError('failed', `${path} belongs to user ${uid}, who ran this node in between: ${remedy}`)
+    throw new DirectoryError('failed', `${path} belongs to user ${uid}, who ran this node in between: ${remedy}`)
   }
 }
 
-/** Returns true if a node has ever run in the directory. Throws AdminError 'not-reachable' if this user has no access. */
+/** Returns true if a node has ever run in the directory. Throws DirectoryError 'not-reachable' if this user has no access. */
 export async function hasLedgers(dir: string): Promise<boolean> {
   try {
     await access(resolve(dir, 'hist', 'ledgers'))

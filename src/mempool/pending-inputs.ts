@@ -3,6 +3,15 @@
  * has a FIFO queue. `select` draws the next proposal from the queues round-robin, and `ledgerClosed` removes what a
  * ledger has included.
  *
+ * After its handshake, a signed request meets these limits, in this order:
+ * - its connection's message size and rate (src/users/limits.ts);
+ * - the waiters of its address (src/services/signed-requests/request-service.ts);
+ * - its address's share of the queue's batches and bytes (src/replication/inputs/batch-intake.ts);
+ * - the time that the queued work will take (src/replication/inputs/load-shedder.ts, by cost-book.ts);
+ * - the inputs and bytes that may wait, for its user and in all (limits.ts);
+ * - on its way into a proposal: the throttle on pipelining (pipelining-throttle.ts), its user's fair share
+ *   (fair-share.ts), and the ledger's time (ledger-time.ts).
+ *
  * Terms:
  * - A closed-loop user waits for each answer before sending again. A pipelining user does not, and is throttled while
  *   closed-loop users are active (see pipelining-throttle.ts).
@@ -20,11 +29,11 @@ import type { Hash, ProposalUser, PublicKey } from '../model/index.js'
 import { hasSession, requestsIn, rulesOf } from '../model/inputs/index.js'
 import { CostBook } from './cost-book.js'
 import { createShareFilter, FAIR_SHARE, type FairShare } from './fair-share.js'
+import { inputIdOf } from './input-id.js'
 import { type InputOutcome, InputWatchers } from './input-outcomes.js'
 import { LedgerTime } from './ledger-time.js'
 import { DEFAULT_PENDING_LIMITS, type PendingLimits } from './limits.js'
 import { PipeliningThrottle } from './pipelining-throttle.js'
-import { inputIdOf } from './proof.js'
 import { StableUserList } from './stable-user-list.js'
 import type { ClosedInput, InputSource, PendingInput, QueueAdmission, Selection } from './types.js'
 import { type Entry, inputsOfOldestSession, oldestSessionOf, type Session, type UserQueue } from './user-queue.js'

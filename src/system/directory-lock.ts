@@ -10,10 +10,10 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { makeDirs, statOrNull, withOpen } from '../base/files.js'
 import { checkFormat, readFormatFile } from '../base/storage-format.js'
 import { errorCodeOf, isDiskFull } from '../base/thrown.js'
-import { tryLock } from '../system/file-lock.js'
-import { usesLinux } from '../system/platform.js'
-import { AdminError } from './errors.js'
-import { checkHistory, refuseAsRoot } from './owner.js'
+import { DirectoryError } from './directory-error.js'
+import { checkHistory, refuseAsRoot } from './directory-owner.js'
+import { tryLock } from './file-lock.js'
+import { usesLinux } from './platform.js'
 
 /** A starting node waits this long for a command that holds the lock, such as `ledger ls`. */
 const COMMAND_WAIT_MS = 10_000
@@ -25,7 +25,7 @@ function takeLock(fd: number): boolean {
   } catch (error) {
     const name = errorCodeOf(error)
     const remedy = name === 'ENOLCK' || name === 'ENOTSUP' ? ': move it to a file system that has locks' : ''
-    throw new AdminError('failed', `the node's directory cannot be locked (${name})${remedy}`)
+    throw new DirectoryError('failed', `the node's directory cannot be locked (${name})${remedy}`)
   }
 }
 
@@ -93,11 +93,11 @@ export async function findNodeProcess(dir: string): Promise<number | null> {
   return null
 }
 
-/** @throws AdminError 'refused' if a newer release has used the directory */
+/** @throws DirectoryError 'refused' if a newer release has used the directory */
 export async function refuseNewerFormat(dir: string): Promise<void> {
   const hist = resolve(dir, 'hist')
   const problem = checkFormat(hist, await readFormatFile(hist))
-  if (problem !== null) throw new AdminError('refused', problem)
+  if (problem !== null) throw new DirectoryError('refused', problem)
 }
 
 async function lockFile(dir: string, file: FileHandle, kind: LockHolder): Promise<NodeLock> {
@@ -108,10 +108,10 @@ async function lockFile(dir: string, file: FileHandle, kind: LockHolder): Promis
     const isOver = kind === 'command' || performance.now() > endMs
     // A command that has just taken the lock may not have overwritten a killed node's pid yet.
     if (holder?.kind === 'node' && (isOver || (await holdsLock(dir, holder.pid)))) {
-      throw new AdminError('already-running', `a node runs on ${resolve(dir)} already${who}: stop it first`)
+      throw new DirectoryError('already-running', `a node runs on ${resolve(dir)} already${who}: stop it first`)
     }
     if (isOver) {
-      throw new AdminError('refused', `a command works on ${resolve(dir)}${who}: try again when it has ended`)
+      throw new DirectoryError('refused', `a command works on ${resolve(dir)}${who}: try again when it has ended`)
     }
     await delay(POLL_MS)
   }
@@ -129,7 +129,7 @@ async function lockFile(dir: string, file: FileHandle, kind: LockHolder): Promis
 /**
  * Locks a contract directory until the lock is released or this process ends.
  *
- * Throws `AdminError` 'already-running' if a node holds the lock, and 'refused' if a command does. A node first waits
+ * Throws `DirectoryError` 'already-running' if a node holds the lock, and 'refused' if a command does. A node first waits
  * for the command to end. Root gets 'not-reachable' on another user's directory. A directory of a newer release
  * is 'refused' too.
  */
@@ -142,10 +142,10 @@ export async function acquireNodeLock(dir: string, kind: LockHolder = 'node'): P
     await refuseNewerFormat(dir)
     file = await open(pidPath(dir), 'a+', 0o600)
   } catch (error) {
-    if (error instanceof AdminError || isDiskFull(error)) throw error
+    if (error instanceof DirectoryError || isDiskFull(error)) throw error
     const code = errorCodeOf(error)
     const remedy = code === 'EACCES' || code === 'EPERM' ? ': check the owner of hist/' : ''
-    throw new AdminError('failed', `${pidPath(dir)} cannot be opened (${code})${remedy}`)
+    throw new DirectoryError('failed', `${pidPath(dir)} cannot be opened (${code})${remedy}`)
   }
   try {
     return await lockFile(dir, file, kind)
