@@ -2,7 +2,8 @@
 // them as copies, not from a registry.
 //
 // The modules of a package then share one namespace. So they import each other only as `from .module import names`,
-// never in a circle, and no two define the same name.
+// never in a circle, and no two define the same name. `from python_other.module import names` copies a module of
+// another package.
 //
 // Python compiles the whole file at each start, and a contract may be restarted for each ledger. A module that is
 // imported only inside of functions is therefore "late": its code goes into a string, which is compiled at first use.
@@ -14,7 +15,7 @@ const PACKAGES = {
   'dist/sdk/hp_testing.py': 'src/sdk/python_testing'
 }
 const DOCSTRING = /^""".*?"""\n/s
-const OWN_IMPORT = /^from \.(\w+) import (?:\([^)]*\)|.*)\n/gm
+const OWN_IMPORT = /^from (python_\w+)?\.(\w+) import (?:\([^)]*\)|.*)\n/gm
 const LATE_IMPORT = /^( +)from \.(\w+) import (.*)\n/gm
 const IMPORT = /^(?:from ([\w.]+) )?import (.*)\n/gm
 const TYPE_IMPORTS = /^TYPE_CHECKING = False\nif TYPE_CHECKING:\n((?:(?: {4}.*)?\n)+)/m
@@ -59,8 +60,8 @@ function join(folder) {
     if (bodies.has(module)) return
     const body = read(module)
       .replace(DOCSTRING, '')
-      .replace(OWN_IMPORT, (_, other) => {
-        add(other, [...importers, module], imports)
+      .replace(OWN_IMPORT, (_, itsPackage, other) => {
+        add(itsPackage === undefined ? other : `../${itsPackage}/${other}`, [...importers, module], imports)
         return ''
       })
       .replace(IMPORT, (_, from = '', names) => {

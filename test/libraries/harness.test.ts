@@ -1,9 +1,12 @@
 import { spawnSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
 import { cpSync, mkdirSync, readFileSync, readlinkSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { PACKAGE_DIR } from '../../src/base/package.js'
 import { renderLibraries } from '../../src/cli/project/libraries.js'
+import { seal, unseal } from '../../src/client/seal.js'
+import type { TestUser } from '../../src/sdk/testing.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { needsLanguage } from '../helpers/projects.js'
 import { readSample } from '../helpers/samples.js'
@@ -46,6 +49,29 @@ describe('the test harness for Node.js', () => {
     const source = `import { serve } from './hp-contract.mjs'\nserve(({ user }, { state }) => user === state.get('admin'))`
     const network = await startNetwork(write('bin/admin.mjs', source), { state: { admin } })
     expect([await network.user(admin).request(''), await network.user('admin').request('')]).toEqual([true, false])
+  })
+
+  it('gives users real keys, for which a test can seal', async () => {
+    const network = await startNetwork(CONTRACT)
+    const [alice, bob, carol] = ['alice', 'bob', 'carol'].map((name) => network.user(name)) as [
+      TestUser,
+      TestUser,
+      TestUser
+    ]
+    const sealed = await seal('terms', [alice.key, bob.key])
+    expect(await unseal(sealed, network.user(bob.key).keyPair)).toBe('terms')
+    await expect(unseal(sealed, carol.keyPair)).rejects.toMatchObject({ code: 'not_for_you' })
+    expect(() => network.user('ad'.repeat(32)).keyPair).toThrow('has no key pair')
+    // Python's harness has the same keys.
+    expect(alice.key).toBe('d3b046ba2870e361e3feced4779973ae86e7dc9f0dcf1ec563b77e028a6c2121')
+  })
+
+  it('serves named users in the order of release 0.5', async () => {
+    const source = "import { serve } from './hp-contract.mjs'\nlet count = 0\nserve(() => count++)"
+    const network = await startNetwork(write('bin/order.mjs', source))
+    const oldKeyOf = (name: string) => createHash('sha256').update(`user ${name}`).digest('hex')
+    const names = [...'abcdefgh'].sort((a, b) => (oldKeyOf(a) < oldKeyOf(b) ? -1 : 1))
+    expect(await Promise.all(names.map((name) => network.user(name).request('')))).toEqual([...names.keys()])
   })
 
   it('moves the clock only when told', async () => {
@@ -160,6 +186,6 @@ describe('the test harness for Node.js', () => {
 
 it('the test harness for Python passes its tests', needsLanguage('python'), () => {
   const { status, stderr } = spawnSync('python3', ['-B', '-m', 'unittest', 'bin/test_harness.py'], { cwd: project })
-  expect(String(stderr)).toMatch(/Ran 9 tests.*OK/s)
+  expect(String(stderr)).toMatch(/Ran 10 tests.*OK/s)
   expect(status).toBe(0)
 })

@@ -6,11 +6,14 @@ outputs and states. A difference fails the test as nondeterminism.
 
 from __future__ import annotations
 
+import functools
 import json
 import os
 import re
 from collections.abc import Callable
 from pathlib import Path
+
+from python_client.ed25519 import _make_signer
 
 from .folders import _in_folders, _read_files
 from .messages import LedgerFailed, Refused, _bytes_of, _parse_answers, _value_or_refusal
@@ -22,12 +25,18 @@ _START_OF_2030 = 1893456000
 _JOB_LEDGERS_MAX = 1000
 
 
+@functools.lru_cache(maxsize=None)
+def _public_key_of(seed: bytes) -> str:
+    return _make_signer(seed)[0].hex()
+
+
 class User:
     """A user who sends messages: text, bytes or JSON values. `Network.user` makes one."""
 
     def __init__(self, network: Network, key: str) -> None:
         self._network = network
         self.key: str = key  # The user's public key, which the contract sees as `request.user`.
+        self.seed: bytes | None = None  # The secret for the client's `Key(seed)`. None if the user was named by a public key.
         self.messages: list[object] = []  # What `ledger.send` has sent to this user.
 
     def request(self, message: object) -> object:
@@ -106,8 +115,11 @@ class Network:
 
         A public key stands for itself, so a test can act as a user whom the program or its first state names.
         """
-        key = name if re.fullmatch("[0-9a-f]{64}", str(name)) else _hash_of(f"user {name}")
-        return self._users.setdefault(key, User(self, key))
+        seed = None if re.fullmatch("[0-9a-f]{64}", str(name)) else bytes.fromhex(_hash_of(f"user {name}"))
+        key = name if seed is None else _public_key_of(seed)
+        user = self._users.setdefault(key, User(self, key))
+        user.seed = seed or user.seed
+        return user
 
     def advance(self, seconds: int = 0) -> None:
         """Moves the clock forward, and runs a ledger without requests.
@@ -206,7 +218,9 @@ class Network:
         if self.time < self._last_time:
             raise ValueError(f"a network's time never goes back, and it was {self._last_time}")
         self._seq, self._last_time = self._seq + 1, self.time
-        stage = _Stage(self.validators)
+        stage, users = _Stage(self.validators), sorted(self._users)
+        # Named users are served in the order of their seeds. Tests that were written for release 0.5 may rely on it.
+        order = sorted(range(len(users)), key=lambda place: self._users[users[place]].seed or bytes.fromhex(users[place]))
         with _in_folders(self._program.bin, self._state, len(self.validators)) as folders:
 
             def enter(index: int) -> None:
@@ -214,8 +228,8 @@ class Network:
                 os.chdir(folders[index])
 
             def run(seat: _Seat) -> tuple[dict, dict]:
-                facts = {**self._facts_of(seat.index), "events": True, "privateEvents": 1}
-                outputs = self._program.execute(facts, sorted(self._users), inputs, seat, instead)
+                facts = {**self._facts_of(seat.index), "events": True, "privateEvents": 1, "order": order}
+                outputs = self._program.execute(facts, users, inputs, seat, instead)
                 return outputs, _read_files(folders[seat.index] / "state")
 
             stage.perform(enter, run)

@@ -49,6 +49,8 @@ export interface TestNetwork {
 export interface TestUser {
   /** The user's public key, which the contract sees as `request.user`. */
   readonly key: string
+  /** The user's keys, as `unseal` and the client library take them. Throws for a user who was named by a public key. */
+  readonly keyPair: { publicKey: string; secretKey: Uint8Array }
   /** What `ledger.send` has sent to this user. */
   readonly messages: unknown[]
   /**

@@ -16,6 +16,7 @@ import type { Line } from '../node/party.js'
 import { UPLOAD_MARK } from '../node/uploads.js'
 import type { TestNetwork, TestOptions, TestUser, TestValidator } from './api.js'
 import { type Files, inFolders, inTurn, readFiles } from './folders.js'
+import { keyPairOf } from './keys.js'
 import { type Answer, bytesOfMessage, frameRequest, parseAnswers, parseEvents, valueOrRefusal } from './messages.js'
 import { loadProgram, type Program, pathOf, placeOf } from './program.js'
 import { perform } from './stage.js'
@@ -62,6 +63,8 @@ export class SimulatedNetwork implements TestNetwork {
   readonly events: TestNetwork['events'] = []
   readonly validators: TestValidator[]
   readonly #users = new Map<string, TestUser>()
+  /** The keys of the users who were named, by public key. */
+  readonly #keyPairs = new Map<string, TestUser['keyPair']>()
   #program: Program
   #state: Files
   #seq = 0
@@ -92,8 +95,21 @@ export class SimulatedNetwork implements TestNetwork {
   }
 
   user(name: string): TestUser {
-    const key = /^[0-9a-f]{64}$/.test(name) ? name : hashOf(`user ${name}`)
-    const user: TestUser = this.#users.get(key) ?? {
+    const keyPair = /^[0-9a-f]{64}$/.test(name) ? null : keyPairOf(name)
+    const key = keyPair?.publicKey ?? name
+    if (keyPair !== null) this.#keyPairs.set(key, keyPair)
+    const user = this.#users.get(key) ?? this.#createUser(key)
+    this.#users.set(key, user)
+    return user
+  }
+
+  #createUser(key: string): TestUser {
+    const getKeyPair = (): TestUser['keyPair'] => {
+      const keyPair = this.#keyPairs.get(key)
+      if (keyPair === undefined) throw new Error('a user who is named by a public key has no key pair: use a name')
+      return keyPair
+    }
+    const user: Omit<TestUser, 'keyPair'> = {
       key,
       messages: [],
       request: async <Value>(message: unknown) => (await this.#request(key, bytesOfMessage(message))) as Value,
@@ -104,8 +120,17 @@ export class SimulatedNetwork implements TestNetwork {
       },
       upload: async <Value>(file: Blob, message: unknown = '') => (await this.#upload(key, file, message)) as Value
     }
-    this.#users.set(key, user)
-    return user
+    // It is not enumerable, so that `{ ...user }` works for every user.
+    return Object.defineProperty(user, 'keyPair', { get: getKeyPair }) as TestUser
+  }
+
+  /** Named users are served in the order of their seeds. Tests that were written for release 0.5 may rely on it. */
+  #orderOf(users: string[]): number[] {
+    const ranks = users.map((key) => {
+      const seed = this.#keyPairs.get(key)?.secretKey.subarray(0, 32)
+      return seed === undefined ? key : Buffer.from(seed).toString('hex')
+    })
+    return [...users.keys()].sort((a, b) => ((ranks[a] as string) < (ranks[b] as string) ? -1 : 1))
   }
 
   async advance(seconds = 0): Promise<void> {
@@ -238,7 +263,7 @@ export class SimulatedNetwork implements TestNetwork {
           process.chdir(folder)
         },
         run: async (line: Line): Promise<Outcome> => {
-          const facts: Facts = { ...this.#factsOf(index), events: true, privateEvents: 1 }
+          const facts: Facts = { ...this.#factsOf(index), events: true, privateEvents: 1, order: this.#orderOf(users) }
           const outputs = await this.#program.execute(
             { facts, users, inputOf, line, onLedgerError, onJobError },
             instead
