@@ -55,6 +55,16 @@ for (const { language, interpreter, program } of LIBRARIES) {
         expect(await contract.run([['range', '', {}]])).toEqual([[entries, null]])
       })
 
+      it('logs an error with its time, request, user and ledger', async () => {
+        const { contract } = await startEmpty()
+        await contract.send([`["lossy",\n"é${'a'.repeat(70)}"]`])
+        await waitUntil('the error', () => contract.log.includes('failed in'))
+        const request = `request a '["lossy",\\x0a"\\xc3\\xa9${'a'.repeat(67)}...'`
+        const [, time = '', rest] = /^(\S+) (.*)/.exec(contract.log) ?? []
+        expect(new Date(time).toISOString()).toBe(time)
+        expect(rest).toBe(`${request} of user ${contract.user} failed in ledger ${'f'.repeat(64)}:`)
+      })
+
       it('refuses a value of which JSON would keep nothing', async () => {
         const { contract } = await startEmpty()
         expect(

@@ -21,6 +21,37 @@ import (
 // panics, the request's changes of the State are undone, and the ledger's other requests go on.
 type Handler func(request *Request, ledger *Ledger) (any, error)
 
+// loggedRequest names a request or a read in the log. The quote is printable ASCII, so that a user cannot forge a line.
+type loggedRequest struct {
+	user string
+	message
+	isRead bool
+}
+
+// This much of a message is quoted.
+const quotedBytes = 80
+
+func (r loggedRequest) String() string {
+	kind, quote := "request", ""
+	if r.isRead {
+		kind = "read"
+	} else if r.id != "" && r.id != "-" {
+		kind += " " + r.id
+	}
+	for index, char := range []byte(r.payload) {
+		if index == quotedBytes {
+			quote += "..."
+			break
+		}
+		if char < ' ' || char > '~' {
+			quote += fmt.Sprintf(`\x%02x`, char)
+		} else {
+			quote += string(rune(char))
+		}
+	}
+	return fmt.Sprintf("%s '%s' of user %s", kind, quote, r.user)
+}
+
 func (l *Ledger) serveUser(user string, place int, input string, handle Handler) {
 	messages := []message{{id: "-", payload: input}}
 	if !l.raw && l.State.readOnly {
@@ -29,7 +60,7 @@ func (l *Ledger) serveUser(user string, place int, input string, handle Handler)
 		messages = splitMessages(input)
 	}
 	for index, m := range messages {
-		failure := l.transact(func() {
+		failure := l.transact(loggedRequest{user, m, l.State.readOnly}, func() {
 			if reason := l.Party.marks.request(user, place, index); reason != "" {
 				panic(Refusal(reason))
 			}
@@ -182,7 +213,7 @@ func (l *Ledger) migrate(migrations []func(*Ledger) error) bool {
 		return done >= len(migrations)
 	}
 	for ; done < len(migrations); done++ {
-		if failure := l.transact(func() { check(migrations[done](l)) }); failure != nil {
+		if failure := l.transact(fmt.Sprint("migration ", done+1), func() { check(migrations[done](l)) }); failure != nil {
 			fmt.Fprintf(os.Stderr, "migration %d failed, and the ledger with it: %v\n", done+1, failure)
 			os.Exit(1)
 		}
@@ -249,7 +280,7 @@ func (l *Ledger) execute(inputOf func(user string) string, handle Handler, optio
 		return
 	}
 	if options.OnLedger != nil {
-		if failure := l.transact(func() { check(options.OnLedger(l)) }); failure != nil {
+		if failure := l.transact("OnLedger", func() { check(options.OnLedger(l)) }); failure != nil {
 			// The hash tells the node that no user has written this line.
 			fmt.Fprintf(os.Stderr, "ledger %.16s: OnLedger is undone: %v\n", l.Hash, failure)
 		}

@@ -146,7 +146,7 @@ func (j *jobs) runDue(l *Ledger, senders []int) {
 	j.isRunning = true
 	for count := int64(0); count < most && len(keys) > 0; count++ {
 		name, at, every, due := j.entryOf(keys[0])
-		failure := l.transact(func() {
+		failure := l.transact("a job", func() {
 			// The schedule moves on first, so that the job can replace or remove itself.
 			if every == 0 {
 				j.remove(name)

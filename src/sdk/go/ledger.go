@@ -123,8 +123,8 @@ func (l *Ledger) write(user, data string, eighths int) bool {
 	return true
 }
 
-// transact runs work, and undoes its effects if it panics. The error is always a Refusal.
-func (l *Ledger) transact(work func()) (failure error) {
+// transact runs work, and undoes its effects if it panics. The error is always a Refusal. what names the work in the log.
+func (l *Ledger) transact(what any, work func()) (failure error) {
 	outputBytes, events, eventCount := l.outputBytes, l.events, l.eventCount
 	l.before, l.State.isInRequest = map[string][]byte{}, true
 	l.Party.request, l.Party.round, l.Party.Timeout = l.Party.request+1, 0, 5*time.Second
@@ -132,7 +132,8 @@ func (l *Ledger) transact(work func()) (failure error) {
 		if thrown := recover(); thrown != nil {
 			refusal := Refusal("the contract failed on this request")
 			if err, _ := thrown.(error); !errors.As(err, &refusal) {
-				fmt.Fprintf(os.Stderr, "%v\n%s", thrown, debug.Stack())
+				now := time.Now().UTC().Format("2006-01-02T15:04:05.000Z")
+				fmt.Fprintf(os.Stderr, "%s %v failed in ledger %s:\n%v\n%s", now, what, l.Hash, thrown, debug.Stack())
 			}
 			for user, output := range l.before {
 				l.outputs[user] = output

@@ -14,6 +14,7 @@ import { type Handler, type Ledger, limits, Refusal, type ServeOptions, type Upl
 import { fs, loadBuiltin } from './builtins.js'
 import type { Cache } from './cache.js'
 import { Transaction } from './database.js'
+import { describeRequest, logError } from './error-log.js'
 import { encodeEvent, encodeReaders } from './events.js'
 import { FileAnswer } from './file-answer.js'
 import { FileDisk } from './file-disk.js'
@@ -198,7 +199,7 @@ export class Execution {
     marks.endRequests()
     const { onLedger } = this.#contract
     if (!this.#readOnly) {
-      const refusal = await this.#transact(() => onLedger?.(this.#ledger))
+      const refusal = await this.#transact('onLedger', () => onLedger?.(this.#ledger))
       if (refusal !== null) warnings.push(`onLedger is undone: ${refusal.message}`)
       if (refusal?.message === UNEXPECTED) this.#job.onLedgerError?.(refusal.cause)
       warnings.push(...this.#jobs.warnings())
@@ -225,7 +226,7 @@ export class Execution {
       for (const [index, step] of migrations.entries()) {
         if (index < done) continue
         const migrate = (): unknown => (typeof step === 'string' ? this.#ledger.db.exec(step) : step(this.#ledger))
-        const refusal = await this.#transact(migrate)
+        const refusal = await this.#transact(`migration ${index + 1}`, migrate)
         if (refusal === null) continue
         // Only the operator reads this, so it may hold the error's text, which no user gets.
         const { message } = refusal.cause instanceof Error ? refusal.cause : refusal
@@ -239,7 +240,7 @@ export class Execution {
   #runJobs(sender: number | undefined): Promise<void> {
     return this.#jobs.runDue(
       sender,
-      (work) => this.#transact(() => work(this.#ledger)),
+      (work) => this.#transact('a job', () => work(this.#ledger)),
       (name, refusal) => {
         console.error(`job ${name} is undone: ${refusal.message}`)
         this.#job.onJobError?.(name, refusal.cause ?? refusal)
@@ -265,7 +266,8 @@ export class Execution {
         checkUse = check
         return this.#contract.handle(request, this.#ledger)
       }
-      const refusal = await this.#transact(ask, (answer) => {
+      const describe = (): string => describeRequest(user, id, payload, readOnly)
+      const refusal = await this.#transact(describe, ask, (answer) => {
         if (answer instanceof Error) throw answer
         checkUse()
         const isFile = readOnly && !isRaw && answer instanceof FileAnswer
@@ -294,8 +296,12 @@ export class Execution {
     return this.#uploads.serve(user, payload, withFile(mayUpload), withFile(handle))
   }
 
-  /** Runs one request, and undoes its effects if `work` or `finish` fails. */
-  async #transact(work: () => unknown, finish?: (result: unknown) => void): Promise<Refusal | null> {
+  /** Runs one request, and undoes its effects if `work` or `finish` fails. `what` names it in the log. */
+  async #transact(
+    what: string | (() => string),
+    work: () => unknown,
+    finish?: (result: unknown) => void
+  ): Promise<Refusal | null> {
     const written = this.#outputs.count
     let refusal: Refusal | null = null
     this.#party.nextRequest()
@@ -307,7 +313,7 @@ export class Execution {
       this.#transaction.confirmRequest()
     } catch (error) {
       this.#outputs.withdraw(written)
-      refusal = this.#refusalOf(error)
+      refusal = this.#refusalOf(error, what)
     }
     this.#request = null
     this.#state.endRequest(refusal === null)
@@ -317,13 +323,12 @@ export class Execution {
     return refusal
   }
 
-  #refusalOf(error: unknown): Refusal {
+  #refusalOf(error: unknown, what: string | (() => string)): Refusal {
     if (error instanceof Refusal) return error
     if (this.#readOnly && error instanceof Error && error.message === 'attempt to write a readonly database') {
       return new Refusal('a read cannot change the state')
     }
-    // A user's text must not be the log's last line, where older libraries report to the node.
-    console.error(typeof error === 'string' ? `${error}\n` : error)
+    logError(error, typeof what === 'string' ? what : what(), this.#job.facts.lcl)
     return Object.assign(new Refusal(UNEXPECTED), { cause: error })
   }
 }

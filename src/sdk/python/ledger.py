@@ -9,6 +9,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Iterable, Sequence
 
+from .error_log import _describe_request, _log_error
 from .file_answer import FileAnswer, _encode_file_of_read, _open_part_question
 from .files import Files, _FileDisk
 from .framing import _encode, _encode_event, _encode_readers, _split_messages
@@ -146,7 +147,7 @@ class Ledger:
             if isinstance(result := _refuse_coroutine(function(job, self)), Exception):
                 raise result
 
-        self._jobs.run_due(self._marks, sender, self._transact, call, lambda line: print(line, file=sys.stderr, flush=True))
+        self._jobs.run_due(self._marks, sender, lambda work: self._transact("a job", work), call, lambda line: print(line, file=sys.stderr, flush=True))
 
     def _add_event(self, line: bytes) -> None:
         room = min(Limits.all_event_bytes - len(self._events), _SEND_SHARE * Limits.output_bytes - self._output_bytes)
@@ -173,7 +174,7 @@ class Ledger:
 
         def run_steps() -> None:
             for number, step in enumerate(migrations[done:], done + 1):
-                if refusal := self._transact(lambda: migrate(step)):
+                if refusal := self._transact(f"migration {number}", lambda: migrate(step)):
                     sys.exit(f"migration {number} failed, and the ledger with it: {refusal}")
 
         self._transaction.migrate(run_steps)
@@ -190,8 +191,8 @@ class Ledger:
         output += data
         return True
 
-    def _transact(self, work: Callable[[], object]) -> Refusal | None:
-        """Runs one request, and undoes its effects if it fails."""
+    def _transact(self, what: str | Callable[[], str], work: Callable[[], object]) -> Refusal | None:
+        """Runs one request, and undoes its effects if it fails. `what` names it in the log."""
         output_bytes, self._writes, refusal = self._output_bytes, [], None
         event_bytes, event_count = len(self._events), self._event_count
         self.party._request, self.party._round = self.party._request + 1, 0
@@ -205,7 +206,7 @@ class Ledger:
             del self._events[event_bytes:]
             for user, length in reversed(self._writes):
                 del self._outputs[user][length:]
-            refusal = self._refusal_of(error)
+            refusal = self._refusal_of(error, what)
         self._is_in_request = False
         self.state._end_request(refusal is None)
         self._jobs.end_request(refusal is None)
@@ -213,16 +214,13 @@ class Ledger:
         self._transaction.end_request(refusal is None)
         return refusal
 
-    def _refusal_of(self, error: BaseException) -> Refusal:
+    def _refusal_of(self, error: BaseException, what: str | Callable[[], str]) -> Refusal:
         if isinstance(error, Refusal):
             # The error's traceback would keep the handler's cursors open, and SQLite undoes nothing beside a half-read change.
             return Refusal(str(error))
         if self._read_only and error.args == ("attempt to write a readonly database",):
             return Refusal("a read cannot change the state")
-        import traceback
-
-        # The empty line keeps a user's text from being the log's last line, where older libraries report to the node.
-        print(traceback.format_exc(), file=sys.stderr, flush=True)
+        _log_error(what if isinstance(what, str) else what(), self.hash)
         return Refusal("the contract failed on this request")
 
     def _serve_user(self, user: str, place: int, data: bytes, handle: Callable, may_upload: Callable | None) -> None:
@@ -264,5 +262,5 @@ class Ledger:
         if self._raw or self._read_only:
             messages = iter([(question[0] if question else b"-", data[:-1] if data.endswith(b"\n") and not self._raw else data, b"")])
         for count, (request_id, payload, quote) in zip(range(1, Limits.user_messages + 2), messages):
-            if refusal := self._transact(answer):
+            if refusal := self._transact(lambda: _describe_request(user, request_id, payload, self._read_only), answer):
                 self._write(user, quote + _encode(request_id, refusal, self._raw), _ERROR_SHARE)

@@ -54,7 +54,7 @@ def _execute(
         ledger._serve_user(users[place], place, data, handle, may_upload)
     ledger._marks.write(_Marks.END)
     if not ledger._read_only:
-        if on_ledger and (refusal := ledger._transact(lambda: _refuse_coroutine(on_ledger(ledger)))):
+        if on_ledger and (refusal := ledger._transact("on_ledger", lambda: _refuse_coroutine(on_ledger(ledger)))):
             ledger._on_ledger_failure = str(refusal)
             warnings.append(f"on_ledger is undone: {refusal}")
         # The node reads only the end of what was printed. The hash tells these lines from any that a user has written.
