@@ -5,7 +5,7 @@
  */
 import { genesisLedger, networkIdOf } from '../codec/index.js'
 import type { AcceptedRecoveries, LedgerStore, Recovery } from '../ledger/index.js'
-import type { Genesis, Hash } from '../model/index.js'
+import type { Genesis, Hash, LedgerHeader } from '../model/index.js'
 import { ArchiveReader, type ArchiveWriter, type Written, writeArchive } from './archive.js'
 import { ArchiveError } from './errors.js'
 import {
@@ -132,21 +132,28 @@ export async function importLedgers(
   return await readExport(path, reading, (frames) => importFrames(store, frames, path, options))
 }
 
-/** Like `importLedgers`, but for the frames within a backup. */
+/**
+ * Like `importLedgers`, but for the frames within a backup.
+ *
+ * @param isWanted the first ledger that it refuses ends the import. The rest is still verified.
+ */
 export async function importFrames(
   store: LedgerStore,
   frames: LedgerFrames,
   path: string,
-  { onProgress, signal }: LedgerProgress
+  { onProgress, signal }: LedgerProgress,
+  isWanted: (header: LedgerHeader) => boolean = () => true
 ): Promise<ImportReport> {
   await openChain(store, frames, path)
   const before = store.tip().seq
   let added = 0
+  let hasEnded = false
   for await (const { ledger, certificate, outputsBefore } of frames.ledgers()) {
     signal?.throwIfAborted()
     const { header, hash } = ledger
+    hasEnded ||= !isWanted(header)
     if (header.seq <= before) await checkSame(store, header.seq, hash, path)
-    else {
+    else if (!hasEnded) {
       if (added === 0) await checkJoint(store, header.seq, header.prevHash, path)
       added += 1
       await store.append(ledger, certificate, { sync: added % SYNC_EVERY === 0 })

@@ -1,6 +1,9 @@
 /**
  * Implements `hp-p2p restore`. It reads what write-backup.ts wrote, and trusts none of it: the ledgers must be
  * certified from the genesis on, and the state must hash to the root that one of them agreed on.
+ *
+ * The restored chain ends with the ledger that builds on the saved state. A later ledger names a state that only a
+ * repeated execution could bring back, and a node whose execution came out otherwise could never go on.
  */
 import { randomBytes } from 'node:crypto'
 import { lstat, mkdir, readdir, realpath, rename, stat } from 'node:fs/promises'
@@ -8,7 +11,7 @@ import { dirname, resolve } from 'node:path'
 import { syncFolder, syncUpwards } from '../base/durable-file.js'
 import { makeDirs, removeAll, statOrNull } from '../base/files.js'
 import { errorCodeOf } from '../base/thrown.js'
-import { networkIdOf } from '../codec/index.js'
+import { hasWork, networkIdOf } from '../codec/index.js'
 import {
   contractPaths,
   ensureContractDirs,
@@ -21,15 +24,21 @@ import {
 } from '../config/index.js'
 import { createKeyPair } from '../crypto/index.js'
 import { type LedgerStore, verifyChain } from '../ledger/index.js'
-import type { Hash, PublicKey } from '../model/index.js'
+import type { Hash, LedgerHeader, PublicKey } from '../model/index.js'
 import { StateError } from '../state/index.js'
 import { ArchiveReader } from './archive.js'
 import { BACKUP_FRAMES, EntryWriter, JSON_BYTES_MAX, PIECE_BYTES_MAX, readEntry, readJson } from './entries.js'
 import { ArchiveError, toArchiveError } from './errors.js'
 import { importFrames } from './ledger-file.js'
 import { FrameQueue, LedgerFrames, type LedgerProgress, ledgerFrameBytes } from './ledger-frames.js'
+import { findProgramFaults, type ProgramCheck } from './needed-programs.js'
 import { withLedgerStore, withStateStore } from './stores.js'
 import { type Manifest, METAS } from './write-backup.js'
+
+export interface RestoreOptions extends LedgerProgress, ProgramCheck {
+  /** Also restores the ledgers beyond the saved state. The node must then execute them with their agreed results. */
+  replay?: boolean | undefined
+}
 
 export interface RestoreReport {
   /** The directory, absolute. */
@@ -42,8 +51,11 @@ export interface RestoreReport {
   /** Validators in that UNL. */
   validators: number
   networkId: Hash
-  /** The ledger that agreed on the state. */
+  /** The newest ledger that agreed on the state. The state has the effects of all earlier ledgers. */
   seq: number
+  timeMs: number
+  /** True if that ledger has inputs, which the node executes anew. */
+  hasOpenInputs: boolean
   stateRoot: Hash
   /** Ledgers restored. */
   first: number
@@ -59,7 +71,7 @@ export interface RestoreReport {
  * @throws ArchiveError 'exists' if `dir` has content or is a mount point; 'no-archive', 'damaged', 'not-proven' or 'io'
  * @throws ConfigError for an invalid hp.cfg
  */
-export async function restoreBackup(path: string, dir: string, options: LedgerProgress = {}): Promise<RestoreReport> {
+export async function restoreBackup(path: string, dir: string, options: RestoreOptions = {}): Promise<RestoreReport> {
   const place = await findPlace(resolve(dir))
   await checkPlace(place)
   const archive = await ArchiveReader.open(path, 'backup', options.signal)
@@ -139,13 +151,28 @@ function frameBytes(type: number): number | undefined {
   return isJson ? JSON_BYTES_MAX : ledgerFrameBytes(type)
 }
 
+interface RestoredChain {
+  first: number
+  tip: number
+  /** The newest ledger that builds on the saved state. */
+  agreeing: LedgerHeader
+  warnings: string[]
+}
+
+function describeLater(first: number, last: number, isRestored: boolean): string {
+  const later = `the backup holds ${first === last ? `ledger ${last}` : `ledgers ${first} to ${last}`} beyond its state`
+  return isRestored
+    ? `${later}, which the node must execute again: if \`hp-p2p status\` then stays at diverged, restore without --replay`
+    : `${later}, which are left out, and which the node fetches if a peer has them; if none does, and the program always repeats its results, restore with --replay to get their writes back`
+}
+
 class Restore {
   readonly #archive: ArchiveReader
   readonly #frames: FrameQueue
   readonly #dir: string
-  readonly #options: LedgerProgress
+  readonly #options: RestoreOptions
 
-  constructor(archive: ArchiveReader, frames: FrameQueue, dir: string, options: LedgerProgress) {
+  constructor(archive: ArchiveReader, frames: FrameQueue, dir: string, options: RestoreOptions) {
     this.#archive = archive
     this.#frames = frames
     this.#dir = dir
@@ -157,13 +184,16 @@ class Restore {
     await this.#restoreFiles()
     const { publicKey, notes } = await this.#restoreConfig(manifest)
     return await withLedgerStore(this.#dir, async (store) => {
-      const chain = await this.#restoreLedgers(store, manifest)
-      await this.#restoreState(store, manifest)
+      const { first, tip, agreeing, warnings } = await this.#restoreLedgers(store, manifest)
+      await this.#restoreState(manifest)
       await this.#restoreMetas(store)
       const unl = (await store.configAt(store.tip().seq + 1))?.unl ?? []
-      const { networkId, seq, stateRoot, keys } = manifest
+      const { networkId, stateRoot, keys } = manifest
+      const { seq, timeMs } = agreeing
+      notes.push(...warnings, ...(await findProgramFaults(this.#dir, store, seq, this.#options)))
+      const place = { seq, timeMs, hasOpenInputs: hasWork(agreeing), stateRoot, first, tip }
       const role = { isValidator: unl.includes(publicKey), validators: unl.length, isNewKey: !keys }
-      return { publicKey, ...role, networkId, seq, stateRoot, ...chain, notes }
+      return { publicKey, ...role, networkId, ...place, notes }
     })
   }
 
@@ -198,19 +228,34 @@ class Restore {
     return { publicKey: config.keys.publicKey, notes }
   }
 
-  async #restoreLedgers(store: LedgerStore, { networkId }: Manifest): Promise<{ first: number; tip: number }> {
+  async #restoreLedgers(store: LedgerStore, { networkId, seq, stateRoot }: Manifest): Promise<RestoredChain> {
     const ledgers = await LedgerFrames.open(this.#archive, this.#frames, store.recoveries)
     if (networkIdOf(ledgers.genesis) !== networkId) throw this.#archive.damaged('its ledgers are of another network')
-    const { tip } = await importFrames(store, ledgers, this.#archive.path, this.#options)
+    let newest = seq
+    const isWanted = (header: LedgerHeader): boolean => {
+      // Ledgers that have left the state as it was need no execution.
+      if (header.seq === newest + 1 && header.result.stateRoot === stateRoot) newest = header.seq
+      return header.seq <= newest || this.#options.replay === true
+    }
+    const { tip, last } = await importFrames(store, ledgers, this.#archive.path, this.#options, isWanted)
     const { ok, problem } = await verifyChain(store, { from: Math.max(1, tip), signal: this.#options.signal })
     if (!ok) throw this.#archive.damaged(`ledger ${problem?.seq}: ${problem?.what}`)
-    return { first: store.first(), tip }
+    const agreeing = await store.header(newest)
+    if (agreeing?.result.stateRoot !== stateRoot) {
+      throw this.#archive.damaged(`ledger ${seq} did not agree on the state that it holds`)
+    }
+    const warnings = last > newest ? [describeLater(newest + 1, last, tip === last)] : []
+    if ((await store.configAt(tip + 1))?.unl.join() !== ledgers.config.unl.join()) {
+      warnings.push('those ledgers change the validators: let this node fetch them from a peer, if any is left')
+    }
+    if (newest > 0 && newest < store.first()) {
+      warnings.push(`the backup has only the header of ledger ${newest}: the node must copy a newer state from a peer`)
+    }
+    return { first: store.first(), tip, agreeing, warnings }
   }
 
   /** The state must have the root that its ledger agreed on. */
-  async #restoreState(store: LedgerStore, { seq, stateRoot }: Manifest): Promise<void> {
-    const agreed = (await store.header(seq))?.result.stateRoot
-    if (agreed !== stateRoot) throw this.#archive.damaged(`ledger ${seq} did not agree on the state that it holds`)
+  async #restoreState({ seq, stateRoot }: Manifest): Promise<void> {
     await withStateStore(this.#dir, async (state) => {
       try {
         const { root } = await state.scan()

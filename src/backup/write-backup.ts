@@ -1,25 +1,32 @@
 /**
  * Implements `hp-p2p backup`, also while the node runs. It pins the last agreed state and the stored ledgers, so that
  * neither commits nor pruning change them while they are written. restore.ts reads the file. See protocols/backup.md.
+ *
+ * A backup shows the moment at which its state was pinned. Ledgers that close later are left out, because only an
+ * execution with the same result could bring the state up to them, and an execution need not be repeatable.
  */
 import { open, readdir, readlink, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import type { BackupResult } from '../admin/index.js'
 import { listIfThere, readPieces, withOpen } from '../base/files.js'
 import { VERSION } from '../base/package.js'
 import { errorCodeOf } from '../base/thrown.js'
+import { hasWork } from '../codec/index.js'
 import { contractPaths, findOriginalRoot, loadConfig, parseConfigText, readConfigText } from '../config/index.js'
 import type { LedgerStore } from '../ledger/index.js'
-import type { Hash } from '../model/index.js'
+import type { Hash, LedgerHeader } from '../model/index.js'
 import { type DirNode, type FileNode, type PinnedState, StateError, type StateStore } from '../state/index.js'
 import { checkLinkTarget } from '../state/tree/tree.js'
 import { type ArchiveWriter, writeArchive } from './archive.js'
 import { BACKUP_FRAMES, checkEntryPath, PIECE_BYTES_MAX, PROGRAMS, writeEntry, writeFileEntry } from './entries.js'
 import { ArchiveError, toArchiveError } from './errors.js'
 import { type LedgerProgress, writeLedgerFrames } from './ledger-frames.js'
+import { findProgramFaults, type ProgramCheck } from './needed-programs.js'
 
 /** This many ledgers below the tip are searched for the state's root. */
 const ROOTS_TRIED = 10_000
+const POLL_MS = 25
 const NO_AGREED_STATE =
   'there is no agreed state of a kept ledger here: run the node until it is in sync, and try again'
 const DEPLOYED_MEANWHILE = 'a program was deployed during the backup: try again'
@@ -34,7 +41,9 @@ export interface BackupParts {
   state: StateStore
 }
 
-export interface BackupOptions extends LedgerProgress {
+export interface BackupOptions extends LedgerProgress, ProgramCheck {
+  /** How long a running node may take to commit what it has answered so far. The default is 0. */
+  patienceMs?: number | undefined
   /** False leaves the key pair out, and a restore then creates a new pair. The default is true. */
   keys?: boolean | undefined
 }
@@ -65,9 +74,11 @@ export async function writeBackup(
   const unpin = await ledgers.pin()
   let pinned: PinnedState | undefined
   try {
+    const tip = ledgers.tipLink().header
+    await awaitCommit(parts, hasWork(tip) ? tip.seq + 1 : tip.seq, options)
     pinned = await state.pin()
     if (pinned === undefined) throw new ArchiveError('missing', NO_AGREED_STATE)
-    return await writePinned(parts, path, options, pinned)
+    return await writePinned(parts, path, options, pinned, tip.seq)
   } catch (error) {
     if (!(error instanceof StateError)) throw error
     if (error.code !== 'snapshot-damaged') throw new ArchiveError('io', error.message, { cause: error })
@@ -78,33 +89,55 @@ export async function writeBackup(
   }
 }
 
-/** Returns the newest ledger that agreed on this state. */
-async function findLedger(ledgers: LedgerStore, root: Hash): Promise<number> {
-  const tip = ledgers.tip().seq
-  for (let seq = tip; seq > Math.max(-1, tip - ROOTS_TRIED); seq--) {
+/** Returns the newest ledger from `oldest` on that agreed on this state. */
+async function findLedger(ledgers: LedgerStore, root: Hash, oldest: number): Promise<LedgerHeader | null> {
+  for (let seq = ledgers.tip().seq; seq >= oldest; seq--) {
     const header = await ledgers.header(seq)
-    if (header === null) break
-    if (header.result.stateRoot === root) return seq
+    if (header === null || header.result.stateRoot === root) return header
   }
-  throw new ArchiveError('missing', NO_AGREED_STATE)
+  return null
 }
 
+/**
+ * Users are answered before the next ledger commits their writes. This waits until the state of ledger `seq` is
+ * committed. A node that is behind, or whose network has halted, is backed up as it is.
+ */
+async function awaitCommit({ ledgers, state }: BackupParts, seq: number, options: BackupOptions): Promise<void> {
+  const endMs = performance.now() + (options.patienceMs ?? 0)
+  while (performance.now() < endMs && (await findLedger(ledgers, state.committedRoot, seq)) === null) {
+    await delay(POLL_MS)
+    options.signal?.throwIfAborted()
+  }
+}
+
+/** @param closed the last ledger when the backup was asked for */
 async function writePinned(
   { dir, ledgers }: BackupParts,
   path: string,
   options: BackupOptions,
-  pinned: PinnedState
+  pinned: PinnedState,
+  closed: number
 ): Promise<BackupResult> {
   const { root, tree } = pinned
-  const seq = await findLedger(ledgers, root)
+  // Of the ledger before the first, only the header is kept, so a restored node could not execute it.
+  const oldest = ledgers.first() > 1 ? ledgers.first() : 0
+  const header = await findLedger(ledgers, root, Math.max(oldest, ledgers.tip().seq - ROOTS_TRIED))
+  if (header === null) throw new ArchiveError('missing', NO_AGREED_STATE)
+  const { seq, timeMs } = header
+  // Ledgers that the node has not executed are saved all the same, because it may have their last copy.
+  const last = Math.max(seq, closed)
   const keys = options.keys ?? true
-  const programAfter = async (tip: number) => (await ledgers.configAt(tip + 1))?.program
   const networkId = (await ledgers.header(0))?.networkId as Hash
   const written = await writeArchive(path, 'backup', async (archive) => {
     const manifest: Manifest = { version: VERSION, networkId, seq, stateRoot: root, keys }
     await archive.write(BACKUP_FRAMES.manifest, Buffer.from(JSON.stringify(manifest)))
-    const program = await programAfter(ledgers.tip().seq)
     const notes = await writeConfigEntry(archive, dir, keys)
+    if (last > seq) {
+      notes.push(
+        `this node has ledgers up to ${last}, but its state has only reached ledger ${seq}: a restore ends there, so make another backup when \`hp-p2p status\` says synced`
+      )
+    }
+    notes.push(...(await findProgramFaults(dir, ledgers, seq, options)))
     const left = await writePrograms(archive, dir).catch((error: unknown) => {
       throw toArchiveError(error, 'bin/ cannot be read')
     })
@@ -113,8 +146,6 @@ async function writePinned(
     // Release the state before the slow writing of ledgers, so that commits need not preserve its old blocks any
     // longer.
     pinned.release()
-    const last = ledgers.tip().seq
-    if (program !== (await programAfter(last))) throw new ArchiveError('io', DEPLOYED_MEANWHILE)
     await writeLedgerFrames(archive, ledgers, { first: Math.min(ledgers.first(), last + 1), last }, options)
     for (const name of METAS) {
       const value = await ledgers.getMeta(name)
@@ -122,10 +153,10 @@ async function writePinned(
       const text = JSON.stringify({ name, value: Buffer.from(value).toString('base64') })
       await archive.write(BACKUP_FRAMES.meta, Buffer.from(text))
     }
-    return { notes, last }
+    return notes
   })
-  const { notes, last } = written.result
-  return { path: written.path, bytes: written.bytes, seq, tip: last, stateRoot: root, notes }
+  const place = { seq, timeMs, hasOpenInputs: hasWork(header), tip: last }
+  return { path: written.path, bytes: written.bytes, ...place, stateRoot: root, notes: written.result }
 }
 
 async function writeConfigEntry(archive: ArchiveWriter, dir: string, keys: boolean): Promise<string[]> {

@@ -17,6 +17,7 @@ import {
 import { ArchiveError, exportLedgers as exportChain, writeBackup } from '../backup/index.js'
 import { errorCodeOf } from '../base/thrown.js'
 import { peerToMultiaddr } from '../config/index.js'
+import { isProgramWhole } from '../governance/deploy/store.js'
 import type { PublicKey } from '../model/index.js'
 import { NetworkError, toPublicKey } from '../network/index.js'
 import { describeProgram, viewDeployments } from './deploys.js'
@@ -26,6 +27,8 @@ import type { NodeView } from './node-view.js'
 import { compareStates } from './state-diff.js'
 
 const DAY_S = 24 * 3600
+/** A healthy network commits an answered write within a second. */
+const BACKUP_PATIENCE_MS = 10_000
 /** Digits of a key that name a known peer. */
 const PREFIX = /^[0-9a-f]{6,63}$/
 
@@ -129,7 +132,8 @@ async function backup(
 ): Promise<BackupResult> {
   const { config, ledgers, state } = node
   return await writeFile(node, path, asking, async (signal) => {
-    const result = await writeBackup({ dir: config.dir, ledgers, state }, path, { keys, signal })
+    const options = { keys, signal, patienceMs: BACKUP_PATIENCE_MS, isProgramWhole }
+    const result = await writeBackup({ dir: config.dir, ledgers, state }, path, options)
     node.log.info({ path, bytes: result.bytes, seq: result.seq }, 'a backup is written')
     return result
   })

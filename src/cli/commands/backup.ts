@@ -4,7 +4,7 @@
  */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import { adminPost } from '../../admin/index.js'
+import { adminPost, type BackupResult } from '../../admin/index.js'
 import type { RestoreReport } from '../../backup/index.js'
 import { shellWord } from '../../base/shell-word.js'
 import { parseConfigText, readConfigText } from '../../config/index.js'
@@ -13,7 +13,20 @@ import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
 import { adviseOnEntry, loadRekey } from '../operator/new-key.js'
 import { loadBackup, orOffline } from '../operator/node-api.js'
 import { type JsonOption, requireContractDir } from '../options.js'
-import { formatRange, printFields, printLine, printNote, printValue } from '../terminal/output.js'
+import { formatRange, formatTime, printFields, printLine, printNote, printValue } from '../terminal/output.js'
+
+const loadPrograms = () => import('../../governance/deploy/store.js')
+
+/** Says which answered writes a backup holds. */
+function describeWrites({
+  seq,
+  timeMs,
+  hasOpenInputs
+}: Pick<BackupResult, 'seq' | 'timeMs' | 'hasOpenInputs'>): string {
+  if (seq === 0) return 'The state is the first one, without any write.'
+  const held = `The state has every write of the ledgers before ${seq}${timeMs ? ` (${formatTime(timeMs)})` : ''}.`
+  return hasOpenInputs ? `${held} The inputs of ledger ${seq} will run anew, and their results may differ.` : held
+}
 
 async function runBackup(dir: string, file: string, options: JsonOption & { keys: boolean }): Promise<void> {
   await requireContractDir(dir)
@@ -22,7 +35,8 @@ async function runBackup(dir: string, file: string, options: JsonOption & { keys
   const online = adminPost(dir, '/v1/backup', { path, keys }, { timeoutMs: LONG_TASK_TIMEOUT_MS })
   const result = await orOffline(online, async () => {
     const { backupDirectory } = await loadBackup()
-    return await runLongTask(options, (task) => backupDirectory(dir, path, { keys, ...task }))
+    const { isProgramWhole } = await loadPrograms()
+    return await runLongTask(options, (task) => backupDirectory(dir, path, { keys, isProgramWhole, ...task }))
   })
   for (const note of result.notes ?? []) printNote(`note: ${note}`)
   if (options.json) return printValue(result)
@@ -32,6 +46,8 @@ async function runBackup(dir: string, file: string, options: JsonOption & { keys
     ['ledger', String(result.seq)],
     ['state root', result.stateRoot]
   ])
+  printNote(describeWrites(result))
+  printNote('Not checked: that the file reads back. `hp-p2p restore` into a spare directory shows that.')
   if (options.keys) printNote('The backup contains the secret key: whoever reads the file can vote as this node.')
 }
 
@@ -56,9 +72,11 @@ async function adviceOf(report: RestoreReport): Promise<string[]> {
   return lines
 }
 
-async function runRestore(file: string, dir: string, options: JsonOption): Promise<void> {
+async function runRestore(file: string, dir: string, options: JsonOption & { replay?: boolean }): Promise<void> {
   const { restoreBackup } = await loadBackup()
-  const report = await runLongTask(options, (task) => restoreBackup(file, dir, task))
+  const { isProgramWhole } = await loadPrograms()
+  const { replay } = options
+  const report = await runLongTask(options, (task) => restoreBackup(file, dir, { replay, isProgramWhole, ...task }))
   if (report.isNewKey) await withCommandLock(dir, async () => (await loadRekey()).adoptNewKey(dir, report.publicKey))
   for (const note of report.notes) printNote(`note: ${note}`)
   if (options.json) return printValue(report)
@@ -70,6 +88,10 @@ async function runRestore(file: string, dir: string, options: JsonOption): Promi
     ['state of ledger', String(report.seq)],
     ['state root', report.stateRoot]
   ])
+  printNote(describeWrites(report))
+  printNote(
+    'The ledgers and the state are verified. Not checked: that the program runs on this machine, and whether other nodes have later ledgers.'
+  )
   for (const line of await adviceOf(report)) printNote(line)
   printLine(`Next: \`hp-p2p run ${shellWord(dir)}\`.`)
 }
@@ -85,6 +107,7 @@ export function addBackupCommands(program: Command): void {
   program
     .command('restore <file> <dir>')
     .description('Verify a backup, and make a contract directory from it.')
+    .option('--replay', 'also restore ledgers beyond the saved state; the program must repeat their results')
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p restore ./node1.hpb ./node1')
     .action(runRestore)

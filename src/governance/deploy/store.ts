@@ -19,6 +19,7 @@ import { SetAside } from '../../base/set-aside.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { CodecError } from '../../codec/index.js'
 import { contractPaths, findOriginalRoot, isDeployed, type NodeConfig } from '../../config/index.js'
+import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import type { Hash } from '../../model/index.js'
 import { findDeployedBinary } from '../../programs/command.js'
 import { copyFiles, describeFiles, forEachFile, holds } from '../../programs/files.js'
@@ -173,6 +174,11 @@ function findChangedFiles(found: ContractFile[], wanted: ContractFile[]): Contra
     path === found[index]?.path && link === found[index].link
   if (found.length !== wanted.length || !wanted.every(isAlike)) return null
   return wanted.filter((file, index) => !isDeepStrictEqual(file, found[index]))
+}
+
+/** The original program has no hash to be compared with, and counts as whole. */
+export async function isProgramWhole(dir: string, hash: Hash): Promise<boolean> {
+  return hash === ORIGINAL_PROGRAM || (await new ProgramStore(dir).verified(hash)) !== null
 }
 
 export interface FoundProgram {

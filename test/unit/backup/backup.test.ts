@@ -37,6 +37,7 @@ import {
   writeConfig
 } from '../../../src/config/index.js'
 import { blake3, createKeyPair } from '../../../src/crypto/index.js'
+import { isProgramWhole } from '../../../src/governance/deploy/store.js'
 import { type LedgerLink, LedgerStore, verifyChain } from '../../../src/ledger/index.js'
 import type { Genesis, Hash } from '../../../src/model/index.js'
 import { StateStore } from '../../../src/state/index.js'
@@ -233,8 +234,8 @@ describe('a backup', () => {
       await working
     })
     const { stateRoot, seq, tip } = await writeBackup(node, fileOf('backup'))
-    expect({ stateRoot, seq, tip, commits }).toEqual({ stateRoot: before, seq: 10, tip: 19, commits: 3 })
-    expect(await restoreBackup(fileOf('backup'), fileOf('restored'))).toMatchObject({ stateRoot: before, tip: 19 })
+    expect({ stateRoot, seq, tip, commits }).toEqual({ stateRoot: before, seq: 10, tip: 10, commits: 3 })
+    expect(await restoreBackup(fileOf('backup'), fileOf('restored'))).toMatchObject({ stateRoot: before, tip: 10 })
   })
 
   it('succeeds at the first attempt, although the whole state is rewritten after each piece that it reads', async () => {
@@ -256,10 +257,53 @@ describe('a backup', () => {
       nowMs += 3_600_000
       await rewrite()
     })
-    expect(await writeBackup(node, fileOf('backup'))).toMatchObject({ stateRoot, seq: 1, tip: 4 })
+    expect(await writeBackup(node, fileOf('backup'))).toMatchObject({ stateRoot, seq: 1, tip: 1 })
     expect(await readdir(join(snapshot, 'pinned'))).toEqual([])
-    expect(await restoreBackup(fileOf('backup'), fileOf('restored'))).toMatchObject({ stateRoot, tip: 4 })
+    expect(await restoreBackup(fileOf('backup'), fileOf('restored'))).toMatchObject({ stateRoot, tip: 1 })
     expect(await listTree(contractPaths(fileOf('restored')).state)).toEqual(files)
+  })
+
+  it('is restored up to the last ledger that builds on its state, and further only on request', async () => {
+    await close(6)
+    await close(3, 'ab'.repeat(32))
+    const { stateRoot, ...made } = await writeBackup(node, fileOf('backup'))
+    expect(made).toMatchObject({ seq: 6, tip: 9, hasOpenInputs: true })
+    expect(made.notes).toContainEqual(expect.stringContaining('has only reached ledger 6'))
+    expect(await restoreBackup(fileOf('backup'), fileOf('restored'))).toMatchObject({
+      ...{ seq: 6, tip: 6, stateRoot, hasOpenInputs: true },
+      notes: [expect.stringMatching(/ledgers 7 to 9 beyond its state, which are left out.*--replay/)]
+    })
+    expect(await restoreBackup(fileOf('backup'), fileOf('whole'), { replay: true })).toMatchObject({ seq: 6, tip: 9 })
+    // Release 0.5 restores every ledger of a file, so going back to it relies on this.
+    expect(await backupDirectory(fileOf('restored'), fileOf('again'))).toMatchObject({ seq: 6, tip: 6, stateRoot })
+  })
+
+  it('waits for the commit of what was answered before it began', async () => {
+    await close(2)
+    await changeState('answered')
+    const { root: answered } = await node.state.scan()
+    const header = vi.spyOn(node.ledgers, 'header')
+    const tip = vi.spyOn(node.ledgers, 'tip')
+    const writing = writeBackup(node, fileOf('backup'), { patienceMs: 100_000 })
+    await waitUntil('a look at the ledgers', () => header.mock.calls.length + tip.mock.calls.length > 0)
+    await close(1, answered)
+    await node.state.commit(answered)
+    expect(await writing).toMatchObject({ seq: 3, tip: 3, stateRoot: answered })
+  })
+
+  it('is made all the same if the network has halted, and says that inputs will run anew', async () => {
+    await close(2)
+    expect(await writeBackup(node, fileOf('backup'), { patienceMs: 50 })).toMatchObject({ seq: 2, hasOpenInputs: true })
+  })
+
+  it('says that it lacks the program in force, and so does its restore', async () => {
+    const program = 'cd'.repeat(32)
+    const config = { ...makeConfig(), program }
+    const ledger = makeLedger(node.last, { config, result: { stateRoot: node.state.committedRoot } })
+    await node.ledgers.append(ledger, certify(ledger))
+    const lacks = expect.stringContaining(`program ${program} is missing or damaged`)
+    expect((await writeBackup(node, fileOf('backup'), { isProgramWhole })).notes).toContainEqual(lacks)
+    expect((await restoreBackup(fileOf('backup'), fileOf('restored'), { isProgramWhole })).notes).toEqual([lacks])
   })
 
   it('names a damaged file of the state, and leaves nothing', async () => {
@@ -283,7 +327,7 @@ describe('a backup', () => {
       await close(3, await commit(node.state))
       return await configAt(seq)
     })
-    expect(await writeBackup(node, fileOf('backup'))).toMatchObject({ stateRoot: before, seq: 10, tip: 13 })
+    expect(await writeBackup(node, fileOf('backup'))).toMatchObject({ stateRoot: before, seq: 10, tip: 10 })
   })
 
   it('of a stopped node works, without its keys gives new ones', async () => {
