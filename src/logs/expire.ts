@@ -5,6 +5,8 @@ import { join } from 'node:path'
 
 /** A log, or one of its rotated files, which are numbered from the newest on. */
 const LOG_NAME = /^(.+\.log)(?:\.([1-9]\d{0,5}))?$/
+/** A log that another program has rotated, such as logrotate's node.log-20260101 or node.log.1.gz. */
+const FOREIGN_NAME = /^.+\.log[-._].+$/
 /** The logs of reads are in log/reads/<runner>. */
 const DEPTH_MAX = 2
 
@@ -22,6 +24,8 @@ export function expireLogs(dir: string, maxAgeMs: number, depth = 0): void {
     const path = join(dir, entry.name)
     if (entry.isDirectory() && depth < DEPTH_MAX) expireLogs(path, maxAgeMs, depth + 1)
     const [, log, number = '0'] = LOG_NAME.exec(entry.name) ?? []
+    // A copy does not say when its first line was written. The rotation below keeps that within half the age of its last.
+    if (log === undefined && entry.isFile() && FOREIGN_NAME.test(entry.name)) removeIfUnwritten(path, maxAgeMs / 2)
     if (log === undefined || !entry.isFile()) continue
     const { size, birthtimeMs, mtimeMs } = fs.lstatSync(path)
     if (size === 0) continue
@@ -35,4 +39,10 @@ export function expireLogs(dir: string, maxAgeMs: number, depth = 0): void {
     if (toRotate.has(log))
       fs.renameSync(join(dir, number === 0 ? log : `${log}.${number}`), join(dir, `${log}.${number + 1}`))
   }
+}
+
+/** The other program may remove the file at any time. */
+function removeIfUnwritten(path: string, forMs: number): void {
+  const mtimeMs = fs.lstatSync(path, { throwIfNoEntry: false })?.mtimeMs
+  if (mtimeMs !== undefined && Date.now() - mtimeMs > forMs) fs.rmSync(path, { force: true })
 }
