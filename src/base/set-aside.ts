@@ -79,6 +79,8 @@ export class SetAside {
     await syncDir(this.#folder)
     await syncDir(dirname(this.#folder))
     this.#log.warn({ setAside: entry }, `${why}; the old data is kept in ${entry}`)
+    // Only an operator abandons ledgers, so they cannot pile up, and each entry may hold a history that no peer has.
+    if (kind === 'abandoned-ledgers') return
     // The first entry always stays. After a repair that fails again and again, it alone holds the original.
     await prune(numbers.slice(1).map((number) => this.#pathOf(kind, number)))
   }

@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { SetAside } from '../../src/base/set-aside.js'
+import { BYTES_MAX, SetAside } from '../../src/base/set-aside.js'
 import { expireLogs } from '../../src/logs/index.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { writeTree } from '../helpers/trees.js'
@@ -28,6 +28,34 @@ it('rotates logs at half their greatest age, and removes them at that age', asyn
   later(5 * HOUR_MS)
   expireLogs(dir, 10 * HOUR_MS)
   expect(list(dir)).toEqual(['contract.pid', 'reads', 'reads/1'])
+})
+
+it('removes the logs that logrotate has rotated, before any line in them is too old', async () => {
+  const rotated = [
+    'node.log-20260101',
+    'node.log-20260102.gz',
+    'node.log.1.gz',
+    'reads/1/contract.stdout.log.2026-01-03'
+  ]
+  const dir = writeTree(await makeTempDir(), Object.fromEntries([...rotated, 'notes.logic'].map((name) => [name, 'x'])))
+  const before = list(dir)
+  later(4 * HOUR_MS)
+  expireLogs(dir, 10 * HOUR_MS)
+  expect(list(dir)).toEqual(before)
+  later(2 * HOUR_MS)
+  expireLogs(dir, 10 * HOUR_MS)
+  expect(list(dir)).toEqual(['notes.logic', 'reads', 'reads/1'])
+})
+
+it('lets no later recovery displace the ledgers that an earlier one has abandoned', async () => {
+  const dir = await makeTempDir()
+  const aside = new SetAside(join(dir, 'ledgers'), { warn: () => {} })
+  for (let count = 0; count < 3; count++) {
+    fs.writeFileSync(join(dir, 'ledgers'), '')
+    fs.truncateSync(join(dir, 'ledgers'), BYTES_MAX + 1)
+    await aside.move('abandoned-ledgers', join(dir, 'ledgers'), 'abandoned')
+  }
+  expect(list(join(dir, 'set-aside'))).toHaveLength(3)
 })
 
 it('removes what was set aside long ago, however old the file itself is', async () => {

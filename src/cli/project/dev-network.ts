@@ -1,8 +1,7 @@
 /** The local network that `hp-p2p dev` keeps in a project's .devnet folder, so that the state lasts between runs. */
 
-import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { removeAll } from '../../base/files.js'
+import { listIfThere, removeAll } from '../../base/files.js'
 import { formatCount } from '../../base/format.js'
 import { messageOf } from '../../base/thrown.js'
 import { CONFIG_KEYS, isContractDir } from '../../config/index.js'
@@ -55,7 +54,7 @@ export async function openDevNetwork(
   signal: AbortSignal
 ): Promise<Network> {
   const dir = join(project.folder, DEV_NETWORK)
-  const names = await readdir(dir).catch((): string[] => [])
+  const names = await listIfThere(dir)
   const kept = names.filter((name) => /^node\d+$/.test(name))
   for (const name of kept) await requireStopped(join(dir, name))
   const isNew = options.reset === true || names.length === 0
