@@ -239,6 +239,8 @@ export interface VerifyResult {
   milestones: number
   /** The recoveries among them; absent if there are none. */
   recoveries?: { seq: number; hash: string }[]
+  /** The sound ledgers before gaps, which the other fields do not count; absent if there are none. */
+  earlier?: { first: number; last: number }[]
   /** The first ledger at fault and what is wrong with it. */
   problem: { seq: number; what: string } | null
 }

@@ -3,17 +3,55 @@
 import type { Duration } from '../model/history.js'
 
 export const DAY_MS = 86_400_000
-const UNIT_MS: Record<string, number> = { s: 1000, m: 60_000, h: 3_600_000, d: DAY_MS }
 
-export const DURATION = /^0*([1-9]\d{0,6})([smhd])$/
+/** Months and years have their greatest length, so that what must be kept for "6 months" never goes a day early. */
+const UNITS: [ms: number, names: string[]][] = [
+  [1000, ['s', 'sec', 'second']],
+  [60_000, ['m', 'min', 'minute']],
+  [3_600_000, ['h', 'hr', 'hour']],
+  [DAY_MS, ['d', 'day']],
+  [7 * DAY_MS, ['w', 'wk', 'week']],
+  [31 * DAY_MS, ['mo', 'mon', 'mth', 'month']],
+  [366 * DAY_MS, ['y', 'yr', 'year']]
+]
+const UNIT_MS = new Map(
+  UNITS.flatMap(([ms, names]) =>
+    names.flatMap((name) => (name.length > 1 ? [name, `${name}s`] : name)).map((name) => [name, ms])
+  )
+)
+/** Sums of this and a date are still exact. */
+const DURATION_MAX_MS = 9_999_999 * DAY_MS
 
-/** Returns the milliseconds of a `Duration`, and null for any other value. */
+/** The form of a duration. It does not check the unit. */
+export const DURATION = /^ *0*(\d{1,7}(?:\.\d{1,3})?) *([A-Za-z]{1,7}) *$/
+
+/** Returns the milliseconds of a `Duration`, which are whole seconds, and null for any other value. */
 export function durationMs(value: unknown): number | null {
   const [, count, unit = ''] = (typeof value === 'string' && DURATION.exec(value)) || []
-  return count === undefined ? null : Number(count) * (UNIT_MS[unit] as number)
+  // Some programs write months as a capital M, and others minutes.
+  const unitMs = unit === 'M' ? undefined : UNIT_MS.get(unit.toLowerCase())
+  if (unitMs === undefined) return null
+  const ms = 1000 * Math.round((Number(count) * unitMs) / 1000)
+  return ms > 0 && ms <= DURATION_MAX_MS ? ms : null
 }
 
 export const isDuration = (value: unknown): value is Duration => durationMs(value) !== null
+
+/** True for a number with the unit `m` or `M`, by which people mean months as well as minutes. */
+export const isBareM = (value: unknown): value is string => typeof value === 'string' && /^[ \d.]*\d *m *$/i.test(value)
+
+/** Offers both readings of a value that `isBareM`. */
+export function spellOutM(value: string): string {
+  const count = Number.parseFloat(value)
+  return `write "${count}min" for minutes, or "${count}mo" for months`
+}
+
+/** The opposite of `durationMs`. Returns null if no duration has this length. */
+export function toDuration(ms: number): Duration | null {
+  const unit = ['d', 'h', 'min'].find((name) => ms % (UNIT_MS.get(name) as number) === 0) ?? 's'
+  const text = `${ms / (UNIT_MS.get(unit) as number)}${unit}`
+  return durationMs(text) === ms ? (text as Duration) : null
+}
 
 /** Rounds down to the largest unit of which there are at least two: 30 days, 36 hours, 5 minutes, 90 s. */
 export function describeSpan(ms: number): string {

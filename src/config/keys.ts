@@ -257,7 +257,7 @@ const nodeKeys = {
   }),
   stun: stunKey({ max: 16, doc: 'STUN servers for WebRTC, as `host:port`.' }),
   history: historyKey({
-    doc: 'Which ledgers the node keeps: `full`, those of a time such as `30d` or `12h`, or a number from 16. It always keeps the newest 192, for peers that return.'
+    doc: 'Which ledgers the node keeps: `full`, those of a time such as `30d` or `6 months`, or a number from 16. It always keeps the newest 192, for peers that return.'
   }),
   recoveries: hashesKey({
     max: LIMITS.recoveries,

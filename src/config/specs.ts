@@ -6,7 +6,7 @@
 
 import { isIP } from 'node:net'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { DURATION, isDuration } from '../base/duration.js'
+import { DURATION, isBareM, isDuration, spellOutM } from '../base/duration.js'
 import { messageOf } from '../base/thrown.js'
 import { checkKey } from '../crypto/index.js'
 import type { History } from '../model/history.js'
@@ -268,9 +268,11 @@ export function historyKey(options: KeyOptions): KeySpec<History> {
   return spec<History>(options, json, 'full', (value) => {
     if (value === 'full') return 'full'
     if (isDuration(value)) return value
+    if (isBareM(value) && isDuration(value.toLowerCase()))
+      throw new WrongValue(`is ${showValue(value)}: ${spellOutM(value)}`)
     const number = readInteger(value)
     if (number === null || number < HISTORY_MIN || number > 1e9) {
-      throw wrong(`"full", a time such as "30d" or "12h", or a number of ledgers, ${HISTORY_MIN} or more`, value)
+      throw wrong(`"full", a time such as "30d" or "6 months", or a number of ledgers, ${HISTORY_MIN} or more`, value)
     }
     return number
   })

@@ -8,6 +8,7 @@ import type { Hash } from '../model/index.js'
  *     /genesis           Genesis
  *     /tip               seq (8 bytes, big-endian), hash
  *     /first             seq (8 bytes) of the oldest ledger kept; absent while that is 1
+ *     /earlier/<seq>     seq (8 bytes) of the first ledger of a range that is kept before a gap, and ends with <seq>
  *     /ledger/<seq>      LedgerRecord with an empty body; below first: of first - 1, the base, and of milestones
  *     /milestone/<seq>   hash of the config that ledger seq puts in force, for each ledger that changes it
  *     /inputs/<seq>      LedgerBody without users; absent when the ledger has no inputs
@@ -32,6 +33,7 @@ export const KEYS = {
   genesis: key('/genesis'),
   tip: key('/tip'),
   first: key('/first'),
+  earlier: (seq: number) => key(`/earlier/${seqDigits(seq)}`),
   ledger: (seq: number) => key(`/ledger/${seqDigits(seq)}`),
   inputs: (seq: number) => key(`/inputs/${seqDigits(seq)}`),
   execution: (seq: number) => key(`/execution/${seqDigits(seq)}`),
@@ -43,6 +45,7 @@ export const KEYS = {
   usersUntil: (hash: Hash) => key(`/users-until/${hash}`),
   config: (hash: Hash) => key(`/config/${hash}`),
   meta: (name: string) => key(`/meta/${name}`),
+  allEarlier: key('/earlier'),
   allLedgers: key('/ledger'),
   allInputs: key('/inputs'),
   allExecutions: key('/execution'),

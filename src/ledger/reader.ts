@@ -4,7 +4,7 @@
  * A node may prune old ledgers. It holds whole ledgers from `first()` to the tip. Below that it keeps only link records
  * (header, certificate, config) of the base, which is the ledger before `first()`, and of the milestones, which are the
  * ledgers that changed the config. Pruning runs concurrently with reads, so a read that fails checks whether its ledger
- * has just been pruned before it reports damage.
+ * has just been pruned before it reports damage. Ledgers that are kept before a gap (earlier.ts) count as pruned here.
  */
 
 import { outputsRootOf } from '../codec/index.js'
@@ -205,6 +205,7 @@ export abstract class LedgerReader {
   /** Returns the link record of a kept ledger, the base or a milestone. Other ledgers and the genesis have none. */
   async linkRecord(seq: number): Promise<Uint8Array | null> {
     if (!Number.isSafeInteger(seq) || seq < 1 || seq > this.tip().seq) return null
+    if (this.#isBeforeGap(seq + 1) && !(await this.db.has(KEYS.milestone(seq)))) return null
     return await this.table.linkRecord(seq)
   }
 
@@ -232,7 +233,7 @@ export abstract class LedgerReader {
 
   /** The agreed outputs of ledger `seq`. Null when they are not stored, and for the tip, on which nothing has agreed yet. */
   async getOutputs(seq: number): Promise<UserOutput[] | null> {
-    const outputs = seq < this.tip().seq ? await this.table.outputs(seq) : null
+    const outputs = seq < this.tip().seq && !this.#isBeforeGap(seq) ? await this.table.outputs(seq) : null
     if (outputs === null) return null
     const agreed = (await this.header(seq + 1))?.result
     if (agreed?.status === 'ok' && outputsRootOf(outputs) !== agreed.outputsRoot) {
@@ -243,7 +244,7 @@ export abstract class LedgerReader {
 
   /** False when the outputs of `seq` were never put, or are pruned. */
   async hasOutputs(seq: number): Promise<boolean> {
-    return await this.db.has(KEYS.outputs(seq))
+    return !this.#isBeforeGap(seq) && (await this.db.has(KEYS.outputs(seq)))
   }
 
   async getMeta(name: string): Promise<Uint8Array | null> {
@@ -252,7 +253,13 @@ export abstract class LedgerReader {
 
   async #entry(seq: number): Promise<LedgerEntry | null> {
     if (!Number.isSafeInteger(seq) || seq < 1 || seq > this.started().tip.header.seq) return null
+    if (this.#isBeforeGap(seq + 1) && !(await this.db.has(KEYS.milestone(seq)))) return null
     return await this.table.entry(seq)
+  }
+
+  #isBeforeGap(seq: number): boolean {
+    const { earlier, first } = this.started()
+    return earlier.length > 0 && seq < first
   }
 
   async #unlOf(seq: number): Promise<PublicKey[]> {

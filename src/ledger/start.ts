@@ -7,6 +7,7 @@ import type { LedgerLink } from './check.js'
 import { readGenesisFile } from './genesis-file.js'
 import { decodeSeq, KEYS } from './keys.js'
 import type { LedgerDb } from './leveldb/db.js'
+import { type KeptRange, readEarlier } from './ranges.js'
 import type { LedgerTable } from './records.js'
 import { findTip, type StartState } from './repair.js'
 
@@ -15,8 +16,10 @@ export interface Chain {
   genesis: Genesis
   genesisLedger: Ledger
   tip: LedgerLink
-  /** The oldest ledger kept. */
+  /** The oldest ledger from which the chain has no gap. */
   first: number
+  /** The ledgers that are kept before gaps, oldest first. */
+  earlier: KeptRange[]
   repaired: StartState['repaired']
 }
 
@@ -42,7 +45,7 @@ export async function loadChain(db: LedgerDb, table: LedgerTable): Promise<Chain
   if (tip.header.seq >= first && !(await db.has(KEYS.ledger(first)))) {
     throw table.damaged(`ledger ${first}`, 'it should be the oldest that is kept, and is missing')
   }
-  return { genesis, genesisLedger: start.genesisLedger, first, tip, repaired }
+  return { genesis, genesisLedger: start.genesisLedger, first, earlier: await readEarlier(db, table), tip, repaired }
 }
 
 /** Restores the genesis from its copy beside the database, if that copy exists. */

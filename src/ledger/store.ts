@@ -15,6 +15,7 @@ import {
 import type { History } from '../model/history.js'
 import type { Certificate, ConsensusConfig, Genesis, Hash, Ledger, UserOutput } from '../model/index.js'
 import { DedupRecords } from './dedup-records.js'
+import { EarlierLedgers, type KeptLedgers } from './earlier.js'
 import { LedgerStoreError } from './errors.js'
 import { Executions } from './executions.js'
 import { checkFormatFile, FORMAT_MARK, readFormatMark, writeFormatMarks } from './format-mark.js'
@@ -22,6 +23,8 @@ import { readGenesisFile, writeGenesisFile } from './genesis-file.js'
 import { encodeSeq, KEYS } from './keys.js'
 import { LedgerDb, type WriteOp, type WriteOptions } from './leveldb/db.js'
 import { decodeLinkRecord } from './link-record.js'
+import { isInDoubt } from './minutes.js'
+import { type KeptRange, rangeOp } from './ranges.js'
 import { LedgerReader } from './reader.js'
 import { Reclaimer } from './reclaimer.js'
 import { LedgerTable } from './records.js'
@@ -29,7 +32,7 @@ import { NamedRecoveries } from './recovery.js'
 import { setAsideValues } from './set-aside-values.js'
 import { loadChain } from './start.js'
 import { checkStart, type Start, writeStart } from './start-from.js'
-import { appendOps, assertNext, dropUsersOps, pruneOps, replaceOps, usersBefore } from './writing.js'
+import { appendOps, assertNext, dropUsersOps, endRangeOps, pruneOps, replaceOps, usersBefore } from './writing.js'
 
 export interface LedgerStoreOptions {
   log: Logger
@@ -67,7 +70,7 @@ export class LedgerStore extends LedgerReader {
   readonly executions = new Executions(this.db, this.table, this, (write) => this.#exclusive(write))
   readonly taken = new DedupRecords(this.db, (write) => this.#exclusive(write))
   readonly #log: Logger
-  readonly #history: History
+  #history: History
   #writes: Promise<unknown> = Promise.resolve()
   #pruning: Promise<void> | null = null
   #heldFrom = Number.POSITIVE_INFINITY
@@ -110,7 +113,9 @@ export class LedgerStore extends LedgerReader {
       if (repaired !== null) {
         options.log.warn(repaired, 'The ledger files were damaged: ledgers were dropped and must be fetched again')
       }
-      const kept = () => ({ first: store.chain?.first ?? 1, last: store.chain?.tip.header.seq ?? 0 })
+      if (store.chain !== null && (await isInDoubt(store.#history, store, await store.rangeOf(0), KEPT_FOR_OTHERS)))
+        store.#history = 'full'
+      const kept = () => ({ first: store.chain === null ? 1 : store.oldest(), last: store.chain?.tip.header.seq ?? 0 })
       store.#reclaimer = new Reclaimer(db, kept, options.log)
       if (format < STORAGE_FORMAT) db.addToNextWrite(FORMAT_MARK)
       return store
@@ -118,6 +123,28 @@ export class LedgerStore extends LedgerReader {
       await db.close()
       throw error
     }
+  }
+
+  /** What the store keeps. That is 'full' while it is in doubt whether the option means minutes (minutes.ts). */
+  get history(): History {
+    return this.#history
+  }
+
+  /** The ledgers that are kept before gaps, oldest first. */
+  earlier(): KeptRange[] {
+    return this.started().earlier.map((range) => ({ ...range }))
+  }
+
+  /** Like `first`, but counts the earlier ranges. */
+  oldest(): number {
+    return this.started().earlier[0]?.first ?? this.first()
+  }
+
+  /** Returns the range that has ledger `seq`, or else the next range. The newest range is the store itself. */
+  async rangeOf(seq: number): Promise<KeptLedgers> {
+    const chain = this.started()
+    const range = chain.earlier.find(({ last }) => seq <= last)
+    return range === undefined ? this : await EarlierLedgers.open(this.db, this.table, this, chain, range)
   }
 
   /** Durably shuts out older releases. Call this before anything else in the node's directory is written. */
@@ -169,7 +196,7 @@ export class LedgerStore extends LedgerReader {
         { type: 'put' as const, key: KEYS.config(configHash), value: config }
       ]
       await this.db.write(ops, { sync: true })
-      this.chain = { genesis, genesisLedger: ledger, tip: ledger, first: 1, repaired: null }
+      this.chain = { genesis, genesisLedger: ledger, tip: ledger, first: 1, earlier: [], repaired: null }
     })
   }
 
@@ -194,8 +221,8 @@ export class LedgerStore extends LedgerReader {
   }
 
   /**
-   * Like `startFrom`, for a store that has fallen behind the history of all peers. It drops the stored ledgers except
-   * the milestones, and refuses a start that contradicts them.
+   * Like `startFrom`, for a store that has fallen behind the history of all peers. The stored ledgers become an
+   * earlier range, and a start that contradicts them is refused.
    *
    * @throws LedgerStoreError 'not-proven', also if the base is not above the tip
    */
@@ -203,8 +230,7 @@ export class LedgerStore extends LedgerReader {
     await this.#pruning
     await this.#exclusive(async () => {
       const chain = this.started()
-      const { header: last, hash: lastHash } = chain.tip
-      const { seq } = last
+      const { seq } = chain.tip.header
       await checkStart(chain, start, this.recoveries, (at) => this.link(at))
       if (decodeLinkRecord(start.base).header.seq <= seq) {
         throw new LedgerStoreError(
@@ -212,17 +238,9 @@ export class LedgerStore extends LedgerReader {
           `The ledger to go on from is not after ledger ${seq}, the last one here.`
         )
       }
-      while (chain.first <= seq) {
-        const to = Math.min(chain.first + PRUNE_BATCH - 1, seq)
-        await this.db.write(await pruneOps(this.db, this.table, chain.first, to), { sync: false })
-        chain.first = to + 1
-      }
-      const isMilestone = seq === 0 || (await this.table.entry(seq))?.config !== null
-      const drop = [
-        { type: 'del' as const, key: KEYS.ledger(seq) },
-        { type: 'del' as const, key: KEYS.hash(lastHash) }
-      ]
-      const { header, hash } = await writeStart(this.db, chain, start, this.recoveries, isMilestone ? [] : drop)
+      const ending = await endRangeOps(this.db, this.table, chain.first, chain.tip)
+      const { header, hash } = await writeStart(this.db, chain, start, this.recoveries, ending)
+      if (chain.first <= seq) chain.earlier.push({ first: chain.first, last: seq })
       chain.tip = { header, hash }
       chain.first = header.seq + 1
     })
@@ -349,7 +367,7 @@ export class LedgerStore extends LedgerReader {
 
   /** Removes the inputs and outputs of pruned ledgers from the files. Pruning only marks them as deleted. */
   async erasePruned(signal: AbortSignal): Promise<void> {
-    const first = this.first()
+    const first = this.oldest()
     if (first <= this.#erasedBelow) return
     await this.#reclaimer?.erase(first, (ops) => this.#exclusive(() => this.db.write(ops, { sync: false })), signal)
     this.#erasedBelow = first
@@ -362,7 +380,16 @@ export class LedgerStore extends LedgerReader {
     const spanMs = durationMs(history)
     if (spanMs === null) return 1
     // Pruning cannot be undone, so a ledger must be old by the agreed time and by this machine's clock.
-    return Math.min(await this.firstSince(Math.min(timeMs, Date.now()) - spanMs), seq - KEPT_FOR_OTHERS + 1)
+    return Math.min(await this.#oldestSince(Math.min(timeMs, Date.now()) - spanMs), seq - KEPT_FOR_OTHERS + 1)
+  }
+
+  async #oldestSince(timeMs: number): Promise<number> {
+    for (const { last } of this.earlier()) {
+      const range = await this.rangeOf(last)
+      const seq = await range.firstSince(timeMs)
+      if (seq <= range.tip().seq) return seq
+    }
+    return await this.firstSince(timeMs)
   }
 
   /** Runs one pruning at a time. */
@@ -380,24 +407,34 @@ export class LedgerStore extends LedgerReader {
 
   async #prune(keepFrom: number): Promise<void> {
     const target = Math.min(keepFrom, this.tip().seq - KEPT_MIN + 1, this.#heldFrom)
-    while (this.first() < target && this.#mayPrune()) {
-      await this.#exclusive(async () => {
-        const chain = this.started()
-        // A `skipTo` may have had its turn first.
-        if (!this.#mayPrune() || chain.first >= target) return
-        const last = Math.min(chain.first + PRUNE_BATCH, target) - 1
-        await this.db.write(await pruneOps(this.db, this.table, chain.first, last), { sync: false })
-        chain.first = last + 1
-      })
+    while (this.oldest() < target && this.#mayPrune()) {
+      await this.#exclusive(() => this.#pruneBatch(target))
       await nextTurn()
     }
-    const first = this.first()
+    const first = this.oldest()
     if (!this.#mayPrune()) return
     for (const hash of await usersBefore(this.db, first)) {
       if (!this.#mayPrune()) return
       await this.#exclusive(async () => this.db.write(await dropUsersOps(this.db, hash, first), { sync: false }))
       await nextTurn()
     }
+  }
+
+  /** Drops the oldest few ledgers below `target`. */
+  async #pruneBatch(target: number): Promise<void> {
+    const chain = this.started()
+    const [range] = chain.earlier
+    const first = this.oldest()
+    if (!this.#mayPrune() || first >= target) return
+    const last = Math.min(first + PRUNE_BATCH - 1, target - 1, range?.last ?? target)
+    const ops = await pruneOps(this.db, this.table, { first, last }, last !== range?.last)
+    ops.push(
+      range ? rangeOp({ ...range, first: last + 1 }) : { type: 'put', key: KEYS.first, value: encodeSeq(last + 1) }
+    )
+    await this.db.write(ops, { sync: false })
+    if (range === undefined) chain.first = last + 1
+    else range.first = last + 1
+    if (last === range?.last) chain.earlier.shift()
   }
 
   #mayPrune(): boolean {
@@ -412,7 +449,7 @@ export class LedgerStore extends LedgerReader {
     const report = (error: unknown): void => this.#log.error({ err: error }, 'Old ledgers could not be pruned')
     if (typeof history === 'number') {
       const keepFrom = Math.min(seq - Math.max(history, KEPT_FOR_OTHERS) + 1, this.#heldFrom)
-      if (keepFrom >= this.first() + PRUNE_SLACK) this.prune(keepFrom).catch(report)
+      if (keepFrom >= this.oldest() + PRUNE_SLACK) this.prune(keepFrom).catch(report)
     } else if (seq % PRUNE_SLACK === 0) this.pruneToHistory().catch(report)
   }
 

@@ -9,9 +9,11 @@ import { messageOf } from '../base/thrown.js'
 import { CodecError, EMPTY_OUTPUTS_ROOT } from '../codec/index.js'
 import type { Certificate, ConsensusConfig, Genesis, Ledger, LedgerHeader } from '../model/index.js'
 import { checkClosedLedger, type LedgerLink } from './check.js'
+import type { KeptLedgers } from './earlier.js'
 import { isDamage } from './errors.js'
 import { InputAudit } from './input-audit.js'
 import { decodeLinkRecord, type LedgerEntry } from './link-record.js'
+import type { KeptRange } from './ranges.js'
 import type { Recovery } from './recovery.js'
 import type { LedgerStore } from './store.js'
 import { TrustChain } from './trust.js'
@@ -51,6 +53,8 @@ export interface VerifyReport {
   milestones: number
   /** The recoveries among them; absent if there are none. */
   recoveries?: Recovery[]
+  /** The sound ledgers before gaps, which the other fields do not count; absent if there are none. */
+  earlier?: KeptRange[]
   problem: LedgerProblem | null
 }
 
@@ -60,10 +64,30 @@ const PROGRESS_EVERY = 256
  * Verifies the stored chain, and stops at the first problem. The milestones are followed from the genesis on. Each
  * ledger's hash, link, time, body and certificate are then checked. Stored outputs must have the agreed root.
  */
-export async function verifyChain(store: LedgerStore, options: VerifyOptions = {}): Promise<VerifyReport> {
+export async function verifyChain(store: KeptLedgers, options: VerifyOptions = {}): Promise<VerifyReport> {
   const unpin = await store.pin()
   try {
     return await new Verification(store, options).run()
+  } finally {
+    unpin()
+  }
+}
+
+/** Verifies all that a store keeps, which includes the ledgers before gaps. */
+export async function verifyKept(
+  store: LedgerStore,
+  options: Pick<VerifyOptions, 'onProgress'> = {}
+): Promise<VerifyReport> {
+  const unpin = await store.pin()
+  try {
+    const earlier = store.earlier()
+    for (const { first, last } of earlier) {
+      const report = await verifyChain(await store.rangeOf(last), options)
+      if (!report.ok) return report
+      const seq = Math.max(first, report.lastSeq + 1)
+      if (seq <= last) return { ...report, ok: false, problem: { seq, part: 'ledger', what: 'it is damaged' } }
+    }
+    return { ...(await verifyChain(store, options)), ...(earlier.length > 0 && { earlier }) }
   } finally {
     unpin()
   }
@@ -80,7 +104,7 @@ class Fault extends Error {
 }
 
 class Verification {
-  readonly #store: LedgerStore
+  readonly #store: KeptLedgers
   readonly #options: VerifyOptions
   readonly #report: VerifyReport
   /** Numbers of the ledgers that change the config, from the genesis on. */
@@ -92,7 +116,7 @@ class Verification {
   #seq = 0
   #part: LedgerProblem['part'] = 'ledger'
 
-  constructor(store: LedgerStore, options: VerifyOptions) {
+  constructor(store: KeptLedgers, options: VerifyOptions) {
     this.#store = store
     this.#options = options
     const tip = store.tip().seq

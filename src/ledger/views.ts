@@ -6,8 +6,7 @@
 import { decodeRequestBatch, EMPTY_OUTPUTS_ROOT, inputMessageOf, splitOutput } from '../codec/index.js'
 import type { Hash, Ledger, LedgerInput, PublicKey } from '../model/index.js'
 import { usersOutputsOf } from '../model/reserved-keys.js'
-import type { StoredLedger } from './reader.js'
-import type { LedgerStore } from './store.js'
+import type { LedgerReader, StoredLedger } from './reader.js'
 
 /** One line of `ledger ls`; plain JSON. */
 export interface LedgerSummary {
@@ -82,7 +81,7 @@ const NO_TEXT = /(?![\t\r\n\u00ad]|\u200c|\u200d)[\p{Cc}\p{Cf}\uFFFD]/u
 type Unwrap = (content: Uint8Array) => Uint8Array[]
 
 /** null when the ledger is not stored. */
-export async function summary(store: LedgerStore, seq: number): Promise<LedgerSummary | null> {
+export async function summary(store: LedgerReader, seq: number): Promise<LedgerSummary | null> {
   const stored = await store.get(seq)
   return stored === null ? null : summarise(stored)
 }
@@ -92,7 +91,7 @@ export async function summary(store: LedgerStore, seq: number): Promise<LedgerSu
  * @returns null when there is no such ledger, or it is pruned
  */
 export async function view(
-  store: LedgerStore,
+  store: LedgerReader,
   ref: number | string,
   unwrap: Unwrap = (content) => [content]
 ): Promise<LedgerView | null> {
@@ -117,7 +116,7 @@ export async function view(
   }
 }
 
-async function resolve(store: LedgerStore, ref: number | string): Promise<StoredLedger | null> {
+async function resolve(store: LedgerReader, ref: number | string): Promise<StoredLedger | null> {
   if (typeof ref === 'number') return await store.get(ref)
   const text = ref.trim().toLowerCase()
   if (text === 'tip') return await store.get(store.tip().seq)
@@ -175,7 +174,7 @@ function viewInputs(inputs: LedgerInput[], unwrap: Unwrap): InputView[] {
   })
 }
 
-async function viewOutputs(store: LedgerStore, seq: number, unwrap: Unwrap): Promise<LedgerView['outputs']> {
+async function viewOutputs(store: LedgerReader, seq: number, unwrap: Unwrap): Promise<LedgerView['outputs']> {
   const kept = await store.getOutputs(seq)
   const agreed = kept?.length ? undefined : (await store.header(seq + 1))?.result
   if (agreed?.status === 'state-only') return { users: 0, bytes: 0, firstOutputs: [], areDropped: true }

@@ -25,6 +25,7 @@ import { orNull } from './errors.js'
 import { decodeSeq, encodeSeq, KEYS } from './keys.js'
 import type { LedgerDb, WriteOp } from './leveldb/db.js'
 import { encodeLinkRecord, type LedgerEntry } from './link-record.js'
+import { type KeptRange, rangeOp } from './ranges.js'
 import type { LedgerTable } from './records.js'
 
 /** Appending anything but the next ledger is a bug in the caller. @throws AssertionError */
@@ -117,23 +118,45 @@ export function linkOps(entry: Pick<LedgerEntry, 'header' | 'hash' | 'config'>, 
 }
 
 /**
- * Returns the writes that prune the ledgers first..last. Milestones and `last`, the new base, keep their link records.
- * Damaged ledgers are pruned too, because no peer may still have a copy for their repair.
+ * Returns the writes that prune the ledgers first..last. Milestones keep their link records. Damaged ledgers are pruned
+ * too, because no peer may still have a copy for their repair.
+ *
+ * @param isBase a kept ledger follows `last`, whose link record therefore stays
  */
-export async function pruneOps(db: LedgerDb, table: LedgerTable, first: number, last: number): Promise<WriteOp[]> {
+export async function pruneOps(
+  db: LedgerDb,
+  table: LedgerTable,
+  { first, last }: KeptRange,
+  isBase: boolean
+): Promise<WriteOp[]> {
   const ops: WriteOp[] = []
   for (let seq = first - 1; seq <= last; seq++) {
     if (seq >= first) {
       for (const key of [KEYS.inputs(seq), KEYS.execution(seq), KEYS.outputs(seq)]) ops.push({ type: 'del', key })
     }
-    if (seq === last || seq === 0) continue
+    if ((seq === last && isBase) || seq === 0) continue
     const entry = await orNull(table.entry(seq))
     const isMilestone = entry === null ? await db.has(KEYS.milestone(seq)) : entry.config !== null
     if (isMilestone) continue
     if (entry !== null) ops.push({ type: 'del', key: KEYS.hash(entry.hash) })
     ops.push({ type: 'del', key: KEYS.ledger(seq) })
   }
-  ops.push({ type: 'put', key: KEYS.first, value: encodeSeq(last + 1) })
+  return ops
+}
+
+/** Returns the writes that end a range of ledgers at `tip`, because the chain goes on behind a gap. */
+export async function endRangeOps(
+  db: LedgerDb,
+  table: LedgerTable,
+  first: number,
+  tip: LedgerLink
+): Promise<WriteOp[]> {
+  const { seq, usersHash } = tip.header
+  // Nothing but a base is left.
+  if (first > seq) return await pruneOps(db, table, { first, last: seq }, false)
+  // No ledger here agrees on the outputs of the last one.
+  const ops: WriteOp[] = [rangeOp({ first, last: seq }), { type: 'del', key: KEYS.outputs(seq) }]
+  if (usersHash !== EMPTY_USERS_HASH) ops.push({ type: 'put', key: KEYS.usersUntil(usersHash), value: encodeSeq(seq) })
   return ops
 }
 

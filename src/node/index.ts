@@ -15,7 +15,7 @@ import {
   type LedgerSummary,
   type LedgerView,
   type VerifyReport,
-  verifyChain
+  verifyKept
 } from '../ledger/index.js'
 import type { ConsensusConfig, Hash } from '../model/index.js'
 import { listLedgers, searchLedgers, showLedger } from '../operator/ledger-reads.js'
@@ -108,7 +108,7 @@ export async function openOfflineLedgers(
     ledger: (ref) => showLedger(store, ref),
     ledgers: (from, count) => listLedgers(store, from, count),
     searchLedgers: (search) => searchLedgers(store, search),
-    verify: (onProgress) => verifyChain(store, { onProgress }),
+    verify: (onProgress) => verifyKept(store, { onProgress }),
     stateRoot: (root) => findStateRoot(store, root),
     config: async () => (store.getGenesis() === null ? null : await store.configAt(store.tip().seq + 1)),
     async fullNetworkId() {

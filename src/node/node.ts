@@ -53,6 +53,7 @@ import { Forwarding } from '../replication/forwarding/forwarding.js'
 import { Checkpoints } from '../replication/history/checkpoints.js'
 import { DedupLogKeeper } from '../replication/history/dedup-log-keeper.js'
 import { Eraser } from '../replication/history/eraser.js'
+import { withHistoryInForce } from '../replication/history/full-history.js'
 import { createCatchUp, createScrub } from '../replication/history/index.js'
 import { drainInputs } from '../replication/inputs/drain.js'
 import { LeftOutListeners } from '../replication/inputs/left-out-listeners.js'
@@ -91,12 +92,13 @@ export async function openNode(config: NodeConfig, log: Logger): Promise<HotPock
   }
 }
 
-async function assemble(config: NodeConfig, log: Logger, lifecycle: Lifecycle): Promise<HotPocketNode> {
+async function assemble(configured: NodeConfig, log: Logger, lifecycle: Lifecycle): Promise<HotPocketNode> {
   const startedAtMs = Date.now()
-  const signer = new Signer(config.keys)
+  const signer = new Signer(configured.keys)
 
   // Disk
-  const disk = await openDisk(config, log, lifecycle)
+  const disk = await openDisk(configured, log, lifecycle)
+  const config = withHistoryInForce(configured, disk.ledgers, log)
   const { networkId, genesis, ledgers, chain, state, runner, knownFrom } = disk
   const joinedId = await JoinedId.open(ledgers, log)
   const approvals = await Approvals.load(ledgers, chain.agreed, log)

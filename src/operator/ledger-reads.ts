@@ -4,7 +4,15 @@ import { AdminError, DEFAULT_LEDGERS, type LedgerRef, type LedgerSearch, type Le
 import { describeSpan } from '../base/duration.js'
 import { isFrame, splitFrames } from '../codec/frames.js'
 import { EMPTY_INPUTS_HASH } from '../codec/index.js'
-import { type LedgerStore, type LedgerSummary, type LedgerView, orNull, summary, view } from '../ledger/index.js'
+import {
+  describeRanges,
+  type LedgerStore,
+  type LedgerSummary,
+  type LedgerView,
+  orNull,
+  summary,
+  view
+} from '../ledger/index.js'
 
 /** One search reads no more than this, so that its caller can give up, and a long history cannot occupy the node. */
 const SEARCHED = { ledgers: 5000, bytes: 32 * 1024 * 1024 }
@@ -20,15 +28,25 @@ function unwrapFrames(content: Uint8Array): Uint8Array[] {
  * @throws AdminError 'not-found' with the reason why any other ledger is missing
  */
 export async function showLedger(store: LedgerStore, ref: LedgerRef): Promise<LedgerView | null> {
-  const found = await view(store, ref === 'latest' ? store.tip().seq : ref, unwrapFrames)
-  if (found !== null || ref === 'latest') return found
+  if (ref === 'latest') return await view(store, store.tip().seq, unwrapFrames)
+  const earlier = store.earlier()
+  for (const { last } of [...earlier, { last: Number.POSITIVE_INFINITY }]) {
+    const found = await view(await store.rangeOf(last), ref, unwrapFrames)
+    if (found !== null) return found
+  }
   const [first, last] = [store.first(), store.tip().seq]
-  const kept = first > last ? 'none is kept in full here yet' : `ledgers ${first} to ${last} are kept here`
+  const ranges = first > last ? earlier : [...earlier, { first, last }]
+  const kept = ranges.length === 0 ? 'none is kept in full here yet' : `ledgers ${describeRanges(ranges)} are kept here`
   // The hash of a pruned ledger is known only if that ledger changed the config.
   const seq = typeof ref === 'number' ? ref : await store.seqOf(ref)
+  if (seq !== null && seq < first && seq > store.oldest())
+    throw new AdminError('not-found', `this node has missed ledger ${ref}, which no peer kept: ${kept}`)
   if (seq !== null && seq < first) {
     const oldest = await orNull(store.header(first))
-    const span = oldest === null ? '' : `, which cover ${describeSpan(store.tipLink().header.timeMs - oldest.timeMs)}`
+    const span =
+      oldest === null || earlier.length > 0
+        ? ''
+        : `, which cover ${describeSpan(store.tipLink().header.timeMs - oldest.timeMs)}`
     throw new AdminError('not-found', `ledger ${ref} is no longer kept, see \`history\` in hp.cfg: ${kept}${span}`)
   }
   throw new AdminError('not-found', `there is no ledger ${ref}: ${kept}`)
@@ -38,8 +56,9 @@ export async function showLedger(store: LedgerStore, ref: LedgerRef): Promise<Le
 export async function listLedgers(store: LedgerStore, from: number, count: number): Promise<LedgerSummary[]> {
   const rows: LedgerSummary[] = []
   for (let seq = from; rows.length < count && seq <= store.tip().seq; seq++) {
-    if (seq > 0 && seq < store.first()) seq = store.first()
-    const row = await summary(store, seq)
+    const range = await store.rangeOf(seq)
+    if (seq > 0 && seq < range.first()) seq = range.first()
+    const row = await summary(range, seq)
     if (row !== null) rows.push(row)
   }
   return rows
@@ -48,7 +67,7 @@ export async function listLedgers(store: LedgerStore, from: number, count: numbe
 /** Finds the kept ledgers with inputs of a user. There is no index, so it reads each ledger that has inputs. */
 export async function searchLedgers(store: LedgerStore, search: LedgerSearch): Promise<LedgersFound> {
   const { user, from, upwards = false, count = DEFAULT_LEDGERS } = search
-  const oldest = Math.max(1, store.first())
+  const oldest = store.oldest()
   const newest = store.tip().seq
   const ledgers: LedgerSummary[] = []
   let seq = upwards ? Math.max(oldest, from ?? oldest) : Math.min(newest, from ?? newest)
@@ -56,10 +75,16 @@ export async function searchLedgers(store: LedgerStore, search: LedgerSearch): P
   for (let examined = 0; seq >= oldest && seq <= newest; examined++, seq += upwards ? 1 : -1) {
     if (ledgers.length === count || examined === SEARCHED.ledgers || bytes >= SEARCHED.bytes)
       return { ledgers, next: seq }
-    if ((await store.header(seq))?.inputsHash === EMPTY_INPUTS_HASH) continue
-    const inputs = (await store.get(seq))?.ledger.inputs ?? []
+    const range = await store.rangeOf(seq)
+    // The loop's next step leaves the gap.
+    if (seq < range.first()) {
+      seq = upwards ? range.first() - 1 : (store.earlier().findLast(({ last }) => last < seq)?.last ?? 0) + 1
+      continue
+    }
+    if ((await range.header(seq))?.inputsHash === EMPTY_INPUTS_HASH) continue
+    const inputs = (await range.get(seq))?.ledger.inputs ?? []
     for (const { content } of inputs) bytes += content.length
-    const row = inputs.some((input) => input.user.startsWith(user)) ? await summary(store, seq) : null
+    const row = inputs.some((input) => input.user.startsWith(user)) ? await summary(range, seq) : null
     if (row !== null) ledgers.push(row)
   }
   return { ledgers, next: null }

@@ -8,7 +8,7 @@ import { VERSION } from '../base/package.js'
 import { contractPaths } from '../config/index.js'
 import { describeAbstention } from '../consensus/abstention.js'
 import { BLAKE3_WARNINGS } from '../crypto/index.js'
-import { verifyChain } from '../ledger/index.js'
+import { verifyKept } from '../ledger/index.js'
 import { describeProgramFault } from '../model/program-fault.js'
 import { DUPLICATE_KEY_ADVICE } from '../network/index.js'
 import { formatFault } from '../programs/known-faults.js'
@@ -57,7 +57,7 @@ export function createAdminSource(node: NodeView): AdminSource {
     ledgers: (from, count) => listLedgers(node.ledgers, from, count),
     searchLedgers: (search) => searchLedgers(node.ledgers, search),
     query: (request, signal) => queries.start(request, signal),
-    verify: async () => await verifyChain(node.ledgers),
+    verify: async () => await verifyKept(node.ledgers),
     ...createOperations(node)
   }
 }

@@ -91,6 +91,10 @@ async function listAll(dir: string, options: ListOptions): Promise<LedgerSummary
   )
   const gap = findGap(rows, options.from)
   if (gap !== null) printNote(`ledgers ${gap} are no longer kept here: see \`history\` in hp.cfg`)
+  for (const [index, { seq }] of rows.entries()) {
+    const before = rows[index - 1]?.seq ?? 0
+    if (before > 0 && seq > before + 1) printNote(`this node has missed ledgers ${before + 1} to ${seq - 1}`)
+  }
   return rows
 }
 
@@ -228,8 +232,11 @@ async function verifyOnline(dir: string): Promise<VerifyResult> {
 }
 
 function describeVerified(result: VerifyResult): string {
-  const { checked, firstSeq, milestones } = result
-  const older = firstSeq > 1 ? `; ledgers before ${firstSeq} are no longer kept here` : ''
+  const { checked, firstSeq, milestones, earlier = [] } = result
+  const ranges = earlier.map(({ first, last }) => `${first} to ${last}`).join(' and ')
+  const pruned = firstSeq > 1 ? `; ledgers before ${firstSeq} are no longer kept here` : ''
+  const older =
+    ranges === '' ? pruned : `; they begin with ${firstSeq}, and before a gap, ledgers ${ranges} are sound too`
   return `${checked} ledgers are sound: hashes, links and certificates; ${formatCount(milestones, 'change')} of the config${older}`
 }
 

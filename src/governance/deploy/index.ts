@@ -39,7 +39,9 @@ export async function openPrograms(parts: DeployParts): Promise<Programs> {
     // The deployments are read last, because a ledger may deploy the approved program in the meantime.
     const approved = approvals.program === undefined ? [] : [approvals.program]
     const agreedMs = (await ledgers.header(ledgers.tip().seq))?.timeMs ?? 0
-    return { hashes: [...approved, ...selectKept(await readDeployments(ledgers), ledgers.first())], agreedMs }
+    // An operator who keeps everything may have older ledgers outside the store, as in hist/set-aside.
+    const firstSeq = config.history === 'full' ? 0 : ledgers.oldest()
+    return { hashes: [...approved, ...selectKept(await readDeployments(ledgers), firstSeq)], agreedMs }
   }
   const faults = new FaultWatch(config.dir, log)
   faults.rescan()

@@ -2,7 +2,7 @@
 
 import type { DoctorCheck } from '../../admin/index.js'
 import { isDamage } from '../../ledger/errors.js'
-import { type LedgerStore, LedgerStoreError, verifyChain } from '../../ledger/index.js'
+import { describeRanges, type LedgerStore, LedgerStoreError, verifyChain } from '../../ledger/index.js'
 import { adviseOnFiles, check } from './check.js'
 
 /** Only the newest ledgers are checked. `ledger verify` checks the whole chain. */
@@ -20,7 +20,9 @@ export async function examineLedgers(store: LedgerStore): Promise<DoctorCheck> {
       return check(name, 'problem', `ledger ${report.problem.seq}: ${report.problem.what}`, advice)
     }
     const kept = store.first() > seq ? `ledger ${seq}` : `ledgers ${store.first()} to ${seq}`
-    const found = `${kept} are here, the newest ${report.checked} are sound`
+    const earlier = store.earlier()
+    const before = earlier.length === 0 ? '' : `; before a gap, ledgers ${describeRanges(earlier)} are here too`
+    const found = `${kept} are here, the newest ${report.checked} are sound${before}`
     const repaired = store.repaired()
     if (repaired === null) return check(name, 'ok', found)
     const repair = 'damaged ones were dropped at the start and fetched again'

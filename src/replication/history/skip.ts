@@ -1,12 +1,12 @@
 /**
  * The last resort of the catch-up, for a node that was away so long that all peers have pruned its next ledger. The
- * node continues from a later ledger, which is proven through the config changes as in a join. The caller then restarts
- * the node, which copies the state from peers.
+ * node continues from a later ledger, which is proven through the config changes as in a join, and keeps the ledgers
+ * that it has. The caller then restarts the node, which copies the state from peers.
  */
 
 import type { Logger } from 'pino'
 import { messageOf } from '../../base/thrown.js'
-import { decodeLinkRecord, KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
+import { decodeLinkRecord, describeRanges, KEPT_MIN, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
 import type { History } from '../../model/history.js'
 import type { PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
@@ -15,10 +15,7 @@ import { Fetch } from '../fetch/fetch.js'
 import type { Turn } from '../fetch/race.js'
 import { type FetchedStart, fetchStart, wantedFor } from './start-records.js'
 
-/**
- * A node with full history searches this long for the next ledger before it drops its history, which may be the last
- * copy.
- */
+/** A node with full history searches this long for the next ledger before it accepts a gap. */
 export const ARCHIVE_PATIENCE_MS = 60_000
 
 export interface SkipOptions {
@@ -69,7 +66,11 @@ export async function skipLostLedgers(peers: readonly PublicKey[], options: Skip
   }
   const fetch = new Fetch({ sources: () => sources, log })
   if (await fetch.getAndUse('a later start', ask, skipTo, signal)) {
-    return `the ledgers from ${seq + 1} on are kept by no peer: the node goes on from ledger ${ledgers.tip().seq}`
+    const earlier = ledgers.earlier()
+    const limit = history === 'full' ? '' : ', as far as `history` covers them'
+    const kept =
+      earlier.length === 0 ? '' : `. It keeps its ledgers ${describeRanges(earlier)} for \`hp-p2p ledger\`${limit}`
+    return `the ledgers from ${seq + 1} on are kept by no peer: the node goes on from ledger ${ledgers.tip().seq}${kept}`
   }
   if (fetch.failure !== null && !signal.aborted) warn(fetch.failure.source, fetch.failure.error)
   return null

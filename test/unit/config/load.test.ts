@@ -368,12 +368,13 @@ const mistakes: [string, Record<string, unknown>, ConfigErrorCode, string, RegEx
     'useroutputbytes',
     /useroutputbytes .* is above outputbytes/
   ],
+  ['a history in a capital M', { history: '6M' }, 'wrong-value', 'history', /"6min" for minutes, or "6mo" for months/],
   [
     'too short a history',
     { history: 3 },
     'wrong-value',
     'history',
-    /history must be "full", a time such as "30d" or "12h", or a number of ledgers, 16 or more; it is 3/
+    /history must be "full", a time such as "30d" or "6 months", or a number of ledgers, 16 or more; it is 3/
   ],
   [
     'an unknown log level',

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { LedgerStore, verifyChain } from '../../../src/ledger/index.js'
+import { LedgerStore, verifyChain, verifyKept } from '../../../src/ledger/index.js'
+import { listLedgers, searchLedgers, showLedger } from '../../../src/operator/ledger-reads.js'
 import { certify, GENESIS, log, makeConfig, makeDir, makeLedger, SIGNERS, USERS, ZERO } from './chain.js'
 
 const FIVE = SIGNERS.slice(2)
@@ -52,7 +53,7 @@ describe('going on from a later ledger', () => {
     for (const dir of dirs) await dir.remove()
   })
 
-  it('drops what is here, keeps the changes of the config, and goes on', async () => {
+  it('hides what is here from the node, keeps the changes of the config, and goes on', async () => {
     const far = await open()
     await fill(far, 120)
     const store = await open()
@@ -75,6 +76,67 @@ describe('going on from a later ledger', () => {
       await next.append(stored.ledger, stored.certificate)
     }
     expect(await verifyChain(next)).toMatchObject({ ok: true, checked: 10 })
+  })
+
+  /** Has ledgers 1 to 30, 61 to 70 and 111 to 200. */
+  async function openWithGaps(): Promise<{ far: LedgerStore; store: LedgerStore }> {
+    const far = await open()
+    await fill(far, 200)
+    const store = await open()
+    await fill(store, 30)
+    for (const [base, last] of [[60, 70] as const, [110, 200] as const]) {
+      await store.skipTo(await startAt(far, base))
+      for (let seq = base + 1; seq <= last; seq++) {
+        const stored = await far.get(seq)
+        if (stored?.certificate == null) throw new Error(`ledger ${seq} is missing`)
+        await store.append(stored.ledger, stored.certificate, { sync: false })
+      }
+    }
+    return { far, store: await reopen(1) }
+  }
+
+  it('keeps the ledgers before each gap for the operator', async () => {
+    const { far, store } = await openWithGaps()
+    const earlier = [
+      { first: 1, last: 30 },
+      { first: 61, last: 70 }
+    ]
+    expect(await verifyKept(store)).toMatchObject({ ok: true, checked: 90, earlier })
+    for (const seq of [1, 5, 29, 61, 69, 111]) {
+      const expected = await showLedger(far, seq)
+      expect(await showLedger(store, seq)).toEqual(expected)
+      expect(await showLedger(store, expected?.hash as string)).toEqual(expected)
+    }
+    await expect(showLedger(store, 40)).rejects.toThrow('ledgers 1 to 30 and 61 to 70 and 111 to 200 are kept')
+    const isKept = ({ seq }: { seq: number }) => seq <= 30 || (seq > 60 && seq <= 70) || seq > 110
+    expect(await listLedgers(store, 0, 500)).toEqual((await listLedgers(far, 0, 500)).filter(isKept))
+    for (const upwards of [true, false]) {
+      const search = { user: '', upwards, count: 500 }
+      expect((await searchLedgers(store, search)).ledgers).toEqual(
+        (await searchLedgers(far, search)).ledgers.filter(isKept)
+      )
+    }
+  })
+
+  it('prunes the ledgers before gaps like any others, oldest first', async () => {
+    const { far } = await openWithGaps()
+    for (const [keepFrom, oldest] of [
+      [20, 20],
+      [40, 61],
+      [65, 65],
+      [120, 120]
+    ] as const) {
+      await (stores[1] as LedgerStore).prune(keepFrom)
+      const store = await reopen(1)
+      expect(store.oldest()).toBe(oldest)
+      expect(await verifyKept(store)).toMatchObject({ ok: true })
+      expect(await showLedger(store, oldest)).toEqual(await showLedger(far, oldest))
+    }
+    // Nothing is left that a store without gaps would not have.
+    const store = stores[1] as LedgerStore
+    await far.prune(120)
+    expect(store.earlier()).toEqual([])
+    for (let seq = 1; seq < 120; seq++) expect((await store.link(seq))?.hash).toBe((await far.link(seq))?.hash)
   })
 
   it('is not undone by a pruning that begins meanwhile', async () => {

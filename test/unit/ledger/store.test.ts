@@ -5,6 +5,7 @@ import { ClassicLevel } from 'classic-level'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { configHashOf, encodeGenesis, encodeLedgerRecord } from '../../../src/codec/index.js'
 import {
+  encodeLinkRecord,
   KEPT_FOR_OTHERS,
   KEPT_MIN,
   LedgerStore,
@@ -12,6 +13,7 @@ import {
   verifyChain
 } from '../../../src/ledger/index.js'
 import { LedgerDb } from '../../../src/ledger/leveldb/db.js'
+import type { History } from '../../../src/model/history.js'
 import {
   certify,
   GENESIS,
@@ -257,6 +259,64 @@ describe('LedgerStore', () => {
     await fill(store, 224)
     await store.prune(0).finally(() => clock.mockRestore())
     expect(store.first()).toBe(10)
+  })
+
+  describe('with a history in "m", which may mean months', () => {
+    const HOUR_MS = 3_600_000
+
+    /** Stores ledgers of these times, and opens the store again with the history `next`. */
+    async function change(timesMs: number[], before: History, next: History): Promise<LedgerStore> {
+      const store = await open({ history: before })
+      await store.putGenesis(GENESIS)
+      for (const timeMs of timesMs) {
+        const ledger = makeLedger(store.tipLink(), { timeMs })
+        await store.append(ledger, certify(ledger), { sync: false })
+      }
+      await store.prune(0)
+      await store.close()
+      const changed = await open({ history: next })
+      await changed.pruneToHistory()
+      return changed
+    }
+    const every = (stepMs: number, count: number, endMs = Date.now()) =>
+      Array.from({ length: count }, (_, index) => endMs - (count - index) * stepMs)
+
+    it.each([
+      ['full', '6m', 1],
+      ['12d', '6m', 32],
+      ['full', '6min', 330 - KEPT_FOR_OTHERS + 1]
+    ] as const)('that replaces %s by %s keeps ledgers of an hour each from %i on', async (before, next, first) => {
+      const store = await change(every(HOUR_MS, 330, Date.now() + HOUR_MS / 2), before, next)
+      expect([store.first(), store.history]).toEqual([first, next === '6m' ? 'full' : next])
+    })
+
+    it.each([
+      ['is young', 'full', every(45_000, 250)],
+      ['has pruned by it, and was stopped for a week', '6m', every(45_000, 250, Date.now() - 168 * HOUR_MS)],
+      [
+        'was stopped among the ledgers that are due',
+        '6m',
+        [...every(45_000, 45, Date.now() - 168 * HOUR_MS), ...every(45_000, 205)]
+      ]
+    ] as const)('goes on if the store %s', async (_, before, timesMs) => {
+      const store = await change([...timesMs], before, '6m')
+      expect([store.first(), store.history]).toEqual([250 - KEPT_FOR_OTHERS + 1, '6m'])
+    })
+  })
+
+  it('keeps the ledgers before a gap for as long as its history says', async () => {
+    const chain = makeChain(300)
+    const store = await open({ history: '290s' })
+    await fill(store, 30)
+    const base = chain[99] as (typeof chain)[number]
+    await store.skipTo({ milestones: [], base: encodeLinkRecord(base.ledger, base.certificate, GENESIS.config.unl) })
+    for (const { ledger, certificate } of chain.slice(100)) await store.append(ledger, certificate, { sync: false })
+    await store.pruneToHistory()
+    expect(store.earlier()).toEqual([{ first: 10, last: 30 }])
+    await store.prune(101)
+    await store.close()
+    const early = (await storedKeys()).filter((key) => /^\/[a-z]+\/0{14}\d\d$/.test(key))
+    expect(early).toEqual([])
   })
 
   it('prunes nothing while somebody reads', async () => {

@@ -183,7 +183,7 @@ describe.each(SLOW)('a first source that %s', (_, slow) => {
 
   it('does not hold up a skip of lost ledgers', async () => {
     const peers = new SlowSources(sources, startAt(500))
-    const ledgers = { tip: () => ({ seq: 1 }), skipTo: vi.fn() }
+    const ledgers = { tip: () => ({ seq: 1 }), skipTo: vi.fn(), earlier: () => [] }
     const options = { network: peers.network, ledgers, history: 500, chain: { isValidator: () => true }, log, signal }
     expect((await peers.time(skipLostLedgers(peers.names, options as unknown as SkipOptions))).ms).toBe(520)
     expect(ledgers.skipTo).toHaveBeenCalledOnce()

@@ -1,0 +1,39 @@
+/**
+ * People write `"history": "6m"` for six months as readily as for six minutes. It has always meant minutes, and nodes
+ * run with that, but pruning cannot be undone. So a store does not begin to prune by such a value if that would cost
+ * it days of ledgers.
+ */
+
+import { DAY_MS, durationMs, isBareM } from '../base/duration.js'
+import type { History } from '../model/history.js'
+import type { KeptLedgers } from './earlier.js'
+import { orNull } from './errors.js'
+
+/** A store that prunes by minutes has at most this many ledgers due, however long the node was stopped among them. */
+const DUE_MAX = 64
+
+/**
+ * True if the store must keep all ledgers until its operator has said what `m` means.
+ *
+ * @param oldest the range with the oldest ledger
+ * @param alwaysKept the number of the newest ledgers that no history prunes
+ */
+export async function isInDoubt(
+  history: History,
+  store: KeptLedgers,
+  oldest: KeptLedgers,
+  alwaysKept: number
+): Promise<boolean> {
+  const spanMs = durationMs(history)
+  const first = oldest.first()
+  if (spanMs === null || !isBareM(history) || first > store.tip().seq) return false
+  // A damaged ledger may be of any age.
+  const firstMs = (await orNull(oldest.header(first)))?.timeMs ?? 0
+  if (Date.now() - firstMs < spanMs + DAY_MS) return false
+  if (first === 1) return true
+  // The store has pruned before. If that was by these minutes, little was due when its last ledger closed.
+  const { seq, timeMs } = store.tipLink().header
+  const keepFrom = Math.min(await store.firstSince(timeMs - spanMs), seq - alwaysKept + 1)
+  if (keepFrom - first <= DUE_MAX) return false
+  return ((await orNull(store.header(keepFrom)))?.timeMs ?? timeMs) - firstMs >= DAY_MS
+}
