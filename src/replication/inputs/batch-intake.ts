@@ -20,11 +20,12 @@ import { CodecError, openBatch, REQUEST_BATCH } from '../../codec/index.js'
 import { coversExpiry, type DedupLog, findTaken, knowsLiveBatches, loggedIdOf } from '../../consensus/dedup-log.js'
 import { type BatchInput, findObstacle } from '../../consensus/request-batches.js'
 import { type DropCause, type InputOutcome, STOPPING } from '../../mempool/input-outcomes.js'
+import { DEFAULT_PENDING_LIMITS } from '../../mempool/limits.js'
+import { OriginShares } from '../../mempool/origin-shares.js'
 import type { PendingInputs } from '../../mempool/pending-inputs.js'
 import type { Hash, Input, Ledger, PublicKey } from '../../model/index.js'
 import { isBatch } from '../../model/inputs/index.js'
 import { type Charge, LoadShedder } from './load-shedder.js'
-import { OriginShares } from './origin-shares.js'
 
 /** A batch that expires too late for this many ledgers is dropped: this node's clock is then ahead of the network's. */
 const PREMATURE_LEDGERS = 16
@@ -32,6 +33,9 @@ const UPDATED = 'the network was updated while the request waited'
 
 const OVERLOADED = 'the network is overloaded, and the request was not run: send it again in a few seconds'
 const NOT_UPDATED = 'signed requests must wait until all validators are updated and connected'
+
+/** Batches leave a quarter of the node's queue to other inputs. */
+const QUEUE_SHARE = 0.75
 
 export type RefusalCode =
   | 'malformed'
@@ -126,7 +130,8 @@ export class BatchIntake {
   )
   readonly #options: BatchIntakeOptions
   readonly #waiting = new Map<Hash, Waiting>()
-  readonly #shares = new OriginShares()
+  readonly #batches = new OriginShares(() => QUEUE_SHARE * DEFAULT_PENDING_LIMITS.inputs)
+  readonly #bytes = new OriginShares(() => QUEUE_SHARE * DEFAULT_PENDING_LIMITS.bytes)
   readonly #shedder: LoadShedder
   #partners!: BatchPartners
   /** The last stored ledger. */
@@ -232,7 +237,7 @@ export class BatchIntake {
       const reason = `a batch may expire at most ${REQUEST_BATCH.lifeMs} ms from now, and it is ${nowMs} here: check the clock`
       return refuse('expiry_too_far', reason)
     }
-    return this.#shares.hasRoom(origin, length)
+    return this.#batches.headroom(origin) > 0 && this.#bytes.headroom(origin) >= length
       ? null
       : refuse('busy', 'too many requests from this address wait at this node: wait for answers')
   }
@@ -257,7 +262,8 @@ export class BatchIntake {
       return refuse('busy', added.reason)
     }
     this.#waiting.set(loggedIdOf(input), { origin, isOneTime, sinceSeq: this.#last.seq, charge })
-    this.#shares.count(origin, content.length, 1)
+    this.#batches.add(origin, 1)
+    this.#bytes.add(origin, content.length)
     this.#options.onQueued()
     return null
   }
@@ -282,7 +288,8 @@ export class BatchIntake {
     if (waiting === undefined) return
     this.#waiting.delete(id)
     this.#shedder.release(waiting.charge)
-    this.#shares.count(waiting.origin, input.content.length, -1)
+    this.#batches.add(waiting.origin, -1)
+    this.#bytes.add(waiting.origin, -input.content.length)
     if (outcome.status === 'taken') this.events.emit('taken', { id, seq: this.#last.seq })
     else if (outcome.status === 'expired') this.events.emit('expired', { id })
     else this.events.emit('dropped', { id, reason: this.#reasonOf(outcome.cause) })

@@ -11,13 +11,15 @@
  *
  * See "Load" in protocols/retries.md.
  */
+
 import { BoundedMap } from '../../base/collections/index.js'
 import type { CostBook, Pool } from '../../mempool/cost-book.js'
 import type { LedgerTime } from '../../mempool/ledger-time.js'
+import { OriginShares } from '../../mempool/origin-shares.js'
 import type { Input, PublicKey } from '../../model/index.js'
 
-/** The part of a queue that a single address may fill. */
-const ORIGIN_SHARE = 0.8
+/** An address may hold this many times what is still free. Alone, it reaches that bound at four fifths of a queue. */
+const ORIGIN_FACTOR = 4
 /** Half of the queue has drained by then, so the network does not run idle while its users back off. */
 const RETRY_AFTER_MS = 3000
 /** Charges are multiples of this power of two, so that their sums are exact and return to 0. */
@@ -35,18 +37,10 @@ export interface Charge {
 
 export type Admission = { charge: Charge } | { retryAfterMs: number }
 
-interface Queue {
-  ms: number
-  byOrigin: Map<string, number>
-}
-
-const createQueue = (): Queue => ({ ms: 0, byOrigin: new Map() })
-const createQueues = (): Record<Pool, Queue> => ({ known: createQueue(), new: createQueue(), slow: createQueue() })
-
 export class LoadShedder {
   readonly #costs: Pick<CostBook, 'sustained'>
   readonly #time: Pick<LedgerTime, 'queueMs'>
-  #queues = createQueues()
+  #queues = this.#createQueues()
   /** The waiting batches, oldest first. The queues hold the sums of their times. */
   readonly #charges = new Set<Charge>()
   #isOutdated = false
@@ -78,7 +72,7 @@ export class LoadShedder {
 
   release(charge: Charge): void {
     this.#charges.delete(charge)
-    this.#add(charge, -1)
+    this.#queues[charge.pool].add(charge.origin, -charge.ms)
   }
 
   /** The estimates may have changed. The next admission first charges the waiting batches anew. */
@@ -86,9 +80,14 @@ export class LoadShedder {
     this.#isOutdated = true
   }
 
+  #createQueues(): Record<Pool, OriginShares> {
+    const create = () => new OriginShares(() => this.#time.queueMs, ORIGIN_FACTOR)
+    return { known: create(), new: create(), slow: create() }
+  }
+
   #chargeAnew(): void {
     this.#isOutdated = false
-    this.#queues = createQueues()
+    this.#queues = this.#createQueues()
     for (const charge of this.#charges) this.#charge(charge)
   }
 
@@ -96,23 +95,14 @@ export class LoadShedder {
   #charge(charge: Charge): boolean {
     const { pool, ms } = this.#costs.sustained(charge.user)
     const queue = this.#queues[pool]
-    // The address may hold four times what is still free. Alone, it reaches that bound at four fifths of the room.
-    const ownMs = queue.byOrigin.get(charge.origin) ?? 0
-    const leftMs = ORIGIN_SHARE * (this.#time.queueMs - queue.ms + ownMs) - ownMs
+    // A charge raises what the address holds, and lowers its bound too.
+    const leftMs = queue.headroom(charge.origin) / (1 + ORIGIN_FACTOR)
     const hasRoom = leftMs >= 1
     // The cap keeps one huge batch from closing the queue to others.
     const chargeMs = hasRoom ? Math.min(ms * charge.requests, Math.max(leftMs, ms)) : 0
     charge.pool = pool
     charge.ms = Math.round(chargeMs / STEP_MS) * STEP_MS
-    this.#add(charge, 1)
+    queue.add(charge.origin, charge.ms)
     return hasRoom
-  }
-
-  #add({ pool, origin, ms }: Charge, sign: 1 | -1): void {
-    const queue = this.#queues[pool]
-    const ownMs = (queue.byOrigin.get(origin) ?? 0) + sign * ms
-    queue.ms += sign * ms
-    if (ownMs === 0) queue.byOrigin.delete(origin)
-    else queue.byOrigin.set(origin, ownMs)
   }
 }

@@ -24,6 +24,7 @@ import { RAW_MARK } from '../../codec/receipts/answer-hashes.js'
 import { answerHashes } from '../../codec/receipts/answers-record.js'
 import { toHex } from '../../crypto/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
+import { OriginShares } from '../../mempool/origin-shares.js'
 import type { AnswerPath, Hash, LedgerProof, PublicKey } from '../../model/index.js'
 import type { LedgerListener } from '../../replication/driver/chain.js'
 import type { BatchPlace, RecordedAnswers } from '../../replication/execution/ledger-requests.js'
@@ -91,7 +92,7 @@ const FORGOTTEN: Outcome = {
 export class RequestService implements Requests, LedgerListener {
   readonly #options: RequestServiceOptions
   readonly #waiters = new Set<Waiter>()
-  readonly #countsByOrigin = new Map<string, number>()
+  readonly #shares = new OriginShares(() => WAITER_LIMITS.all)
   /** The waiters whose batch no ledger has taken yet, by its id. */
   readonly #queued = new Map<Hash, Set<Waiter>>()
   /** What is to be done once the next ledger has closed. */
@@ -153,9 +154,7 @@ export class RequestService implements Requests, LedgerListener {
   #checkAdmission(origin: string): OfferResult | null {
     if (this.#options.signal.aborted)
       return { status: 'refused', code: 'stopping', reason: 'the node is stopping: send the batch to another node' }
-    const own = this.#countsByOrigin.get(origin) ?? 0
-    // The fuller the node is, the less one origin gets, so that a few origins cannot fill it.
-    if (own < Math.min(WAITER_LIMITS.ofOrigin, WAITER_LIMITS.all - this.#waiters.size)) return null
+    if (this.#shares.heldBy(origin) < WAITER_LIMITS.ofOrigin && this.#shares.headroom(origin) > 0) return null
     return { status: 'refused', code: 'busy', reason: 'too many requests wait for their answers here: try again soon' }
   }
 
@@ -170,7 +169,7 @@ export class RequestService implements Requests, LedgerListener {
       leave: () => {},
       end: (result) => {
         if (!this.#waiters.delete(waiter)) return
-        this.#count(waiter.origin, -1)
+        this.#shares.add(waiter.origin, -1)
         signal.removeEventListener('abort', cancel)
         waiter.leave()
         if (waiter.isResend && result.status === 'answered') this.#spendOn(waiter, bytesOf(result))
@@ -179,15 +178,9 @@ export class RequestService implements Requests, LedgerListener {
       }
     }
     this.#waiters.add(waiter)
-    this.#count(waiter.origin, 1)
+    this.#shares.add(waiter.origin, 1)
     signal.addEventListener('abort', cancel)
     return { waiter, outcome }
-  }
-
-  #count(origin: string, change: number): void {
-    const count = (this.#countsByOrigin.get(origin) ?? 0) + change
-    if (count === 0) this.#countsByOrigin.delete(origin)
-    else this.#countsByOrigin.set(origin, count)
   }
 
   #awaitLedger(waiter: Waiter): void {

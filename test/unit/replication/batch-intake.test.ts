@@ -9,7 +9,6 @@ import { ForwardBook, indexInputs } from '../../../src/replication/driver/forwar
 import { UserProofs } from '../../../src/replication/driver/user-proofs.js'
 import { ForwardInbox } from '../../../src/replication/forwarding/inbox.js'
 import { BatchIntake } from '../../../src/replication/inputs/batch-intake.js'
-import { OriginShares } from '../../../src/replication/inputs/origin-shares.js'
 import { type BatchParts, signRequests } from '../../helpers/request-batch.js'
 import { makeConfig, makeProposal } from '../consensus/helpers.js'
 import { log, makeSigner, makeTip, NETWORK, signForward, TestUser } from './forwarding/helpers.js'
@@ -178,18 +177,6 @@ describe('the intake', () => {
     const { users, inputs } = node.pending.select(1000, [])
     expect([users, inputs.map(({ id }) => id)]).toEqual([[user.entry], [plain, alone.id, own.id]])
   })
-})
-
-it('an origin with many keys leaves room for others', () => {
-  const shares = new OriginShares({ batches: 16, bytes: 1000 })
-  const fill = (origin: string, bytes: number): number => {
-    let count = 0
-    for (; shares.hasRoom(origin, bytes); count++) shares.count(origin, bytes, 1)
-    return count
-  }
-  expect([fill('a', 1), fill('b', 1), fill('c', 400)]).toEqual([8, 4, 1])
-  for (let count = 0; count < 8; count++) shares.count('a', 1, -1)
-  expect(fill('a', 1)).toBe(6)
 })
 
 describe('a forward', () => {
