@@ -11,6 +11,13 @@ long time_of(struct task *task) {
   return settings.clock_ns + (elapsed_ns < settings.frozen_ns ? 0 : elapsed_ns);
 }
 
+long read_logical_clock(struct task *task, int clock) {
+  follow_alarms();
+  long before_ns = monotonic_time(), time_ns = count_read(task, clock);
+  if (monotonic_time() > before_ns) wake_overdue();
+  return time_ns;
+}
+
 static long look(struct task *task, int clock) {
   if (IS_LOGICAL(task)) return read_logical_clock(task, clock);
   if (task->number) note_look(task);

@@ -101,12 +101,11 @@ static long read_wall_clock(struct credit *credit) {
 static long read_monotonic_clock(struct credit *credit) {
   long step_ns = ++credit->monotonic_reads % LUMP_READS ? 0 : LUMP_READS * SPIN_READ_NS;
   if (credit->monotonic_naps_ns >= LUMP_NAPS_NS) credit->monotonic_naps_ns -= LUMP_NAPS_NS, step_ns += LUMP_NAPS_NS;
-  if (step_ns > 0) monotonic_ns += step_ns, wake_overdue();
+  monotonic_ns += step_ns;
   return monotonic_ns + ++monotonic_added_ns;
 }
 
-long read_logical_clock(struct task *task, int clock) {
-  follow_alarms();
+long count_read(struct task *task, int clock) {
   if (task->is_monitor) task->credit = (struct credit){0};
   switch (clock) {
     case CLOCK_REALTIME: case CLOCK_REALTIME_COARSE: case CLOCK_REALTIME_ALARM: case CLOCK_TAI: return read_wall_clock(credit_of(task));

@@ -159,3 +159,12 @@ long read_clock(int clock) {
   SYS(clock_gettime, clock, &now);
   return now.tv_sec * SECOND_NS + now.tv_nsec;
 }
+
+/* Later times are cut to this one, in the year 2106, so that no sum overflows. */
+#define SECONDS_MAX (1L << 32)
+
+long peek_length(struct task *task, long address, long unit_ns) {
+  long parts[2];
+  if (!peek(task, address, parts, sizeof parts) || parts[0] < 0 || parts[1] < 0 || parts[1] >= SECOND_NS / unit_ns) return -1;
+  return (parts[0] < SECONDS_MAX ? parts[0] : SECONDS_MAX) * SECOND_NS + parts[1] * unit_ns;
+}

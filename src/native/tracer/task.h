@@ -84,6 +84,9 @@ int poke(struct task *task, long address, const void *bytes, long size);
 /* Reads as much of a text as fits. The text is empty if its address is wrong. */
 void peek_text(struct task *task, long address, char *text, long size);
 
+/* Reads a timespec, or with a unit of 1,000 a timeval. Returns -1 if the kernel would refuse it. */
+long peek_length(struct task *task, long address, long unit_ns);
+
 /* Gives the kernel other bytes than the program has passed, until `put_back`. Returns false if they cannot be written. */
 int replace(struct task *task, long address, const void *bytes, long size);
 

@@ -20,14 +20,14 @@
 #define NEVER __LONG_MAX__
 #define GO_MONITOR_NAP_NS 20000
 
-/* logical-clock.c. Only `read_logical_clock` counts as a read by the program. */
+/* logical-clock.c. Only `count_read` counts as a read by the program. */
 
 long wall_time(void);
 long wall_time_without_reads(void);
 long monotonic_time(void);
 /* The monotonic time since the program's start. It also stands for the processor time that the program has used. */
 long running_time(void);
-long read_logical_clock(struct task *task, int clock);
+long count_read(struct task *task, int clock);
 
 /* Returns how long it is until a deadline on either clock. */
 long time_until(long deadline_ns);
@@ -52,6 +52,11 @@ void forget_lead(void);
 long catch_up(long time_ns);
 long extend_horizon(long length_ns);
 
+/* clock.c */
+
+/* A read by the program. Alarms that have rung move the clocks first, and waits that the read has overtaken end. */
+long read_logical_clock(struct task *task, int clock);
+
 /* waits.c */
 
 int is_timed_wait(struct task *task);
@@ -59,9 +64,6 @@ int is_timed_wait(struct task *task);
 enum verdict before_wait(struct task *task);
 
 void after_wait(struct task *task, long result);
-
-/* Reads a timespec, or with a unit of 1,000 a timeval. Returns -1 if the kernel would refuse it. */
-long peek_length(struct task *task, long address, long unit_ns);
 
 /* timers.c */
 

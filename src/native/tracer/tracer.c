@@ -31,11 +31,6 @@
 /* Without close_range(2), descriptors are closed one by one up to this number. */
 #define DESCRIPTORS_MAX 4096
 
-struct settings settings;
-struct moment moment;
-long first_id, started_ns;
-int edition = 1;
-
 _Noreturn static void execute(char **command, char **environment) {
   SYS(execve, command[0], command, environment);
   end(CANNOT_EXECUTE);
@@ -106,10 +101,6 @@ static enum verdict serve_call(struct task *task, int event) {
   task->stack = info.stack_pointer;
   for (int index = 0; index < ARGUMENTS; index++) task->args[index] = info.seccomp.args[index];
   return before_call(task);
-}
-
-void release(struct task *task, enum verdict verdict) {
-  SYS(ptrace, verdict == FOLLOW ? PTRACE_SYSCALL : PTRACE_CONT, task->id);
 }
 
 static void resume(struct task *task, int status) {

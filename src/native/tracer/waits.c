@@ -21,8 +21,6 @@
 #define ERESTART_RESTARTBLOCK 516
 /* A timer cannot run out before the monitor's nap is over, so its naps are cut to this length. */
 #define MONITOR_NAP_NS_MAX MILLISECOND_NS
-/* Later times are cut to this one, in the year 2106, so that no sum overflows. */
-#define SECONDS_MAX (1L << 32)
 #define NONE -1
 /* The kernel must produce the result of this timeout itself, because it has to clear the sets of descriptors. */
 #define REPEAT 1
@@ -70,12 +68,6 @@ static int futex_operation(struct task *task) {
 
 static int has_deadline(struct task *task) {
   return task->call == SYS_clock_nanosleep ? task->args[1] & TIMER_ABSTIME : futex_operation(task) != FUTEX_WAIT;
-}
-
-long peek_length(struct task *task, long address, long unit_ns) {
-  long parts[2];
-  if (!peek(task, address, parts, sizeof parts) || parts[0] < 0 || parts[1] < 0 || parts[1] >= SECOND_NS / unit_ns) return -1;
-  return (parts[0] < SECONDS_MAX ? parts[0] : SECONDS_MAX) * SECOND_NS + parts[1] * unit_ns;
 }
 
 /* Lets the kernel end the call after this much real time. */
