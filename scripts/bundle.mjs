@@ -99,6 +99,17 @@ await build({
   logLevel: 'warning'
 })
 
+// `check` puts this beside the adapter for its survey.
+await build({
+  entryPoints: ['src/debug/check/visitor/visitor.ts'],
+  outfile: `${OUT}/hp-visitor.mjs`,
+  bundle: true,
+  platform: 'node',
+  format: 'esm',
+  target: 'node20',
+  logLevel: 'warning'
+})
+
 // An operator's query runs in a process of its own. SQLite looks for its WebAssembly beside the script.
 const query = await build({
   entryPoints: ['src/query/main.ts'],

@@ -3,6 +3,7 @@
  * records where and when it writes. `check` derives its proposals for contract.json from it.
  */
 import { writeFileSync } from 'node:fs'
+import type { HttpRequest, HttpResponse } from './http/message.js'
 
 export interface Survey {
   /** What the program has written beside its code, other than data. Folders end with a slash. */
@@ -32,4 +33,22 @@ export const SURVEY_FILE = '.hp-survey.json'
 
 export function saveSurvey(stateDir: string, survey: Survey): void {
   writeFileSync(`${stateDir}/${SURVEY_FILE}`, JSON.stringify(survey))
+}
+
+/** Carries cookies and hidden fields from a server's responses into its next requests, as a browser does. */
+export interface SurveyVisitor {
+  /** @param page the target of the request that got this response */
+  take(page: string, response: HttpResponse): void
+  addTo(request: HttpRequest): HttpRequest
+}
+
+/**
+ * A survey sends all its inputs in one ledger, so `check` cannot pass the cookies on by itself. It puts this module
+ * beside the adapter instead. Deployed programs do not have it.
+ */
+export const VISITOR_FILE = 'hp-visitor.mjs'
+
+export async function loadVisitor(): Promise<SurveyVisitor> {
+  const loaded: { Visitor: new () => SurveyVisitor } = await import(new URL(VISITOR_FILE, import.meta.url).href)
+  return new loaded.Visitor()
 }

@@ -10,6 +10,7 @@ import { LedgerBudget, toAnswer } from '../budget.js'
 import { isWritable } from '../files.js'
 import { makePrivateFolder } from '../machine.js'
 import type { AdapterOptions } from '../options.js'
+import { loadVisitor, type SurveyVisitor } from '../survey.js'
 import { callerHeaders } from './callers.js'
 import { headerOf, headersForServer } from './headers.js'
 import {
@@ -25,7 +26,6 @@ import {
 } from './message.js'
 import { ReadServer } from './reader.js'
 import { ownResponse } from './responses.js'
-import { Visitor } from './visitor.js'
 import { LedgerServer } from './writer.js'
 import { isWritingPath } from './writing-paths.js'
 
@@ -46,8 +46,7 @@ const placeCopy = (folder: string): string => (isWritable('.') ? 'adapter-copy' 
 export class HttpAdapter {
   readonly #requestsMax: number
   readonly #writes: string[] | undefined
-  /** The survey of `check` sends all its inputs in one ledger, so it cannot pass the cookies on by itself. */
-  readonly #visitor: Visitor | null
+  readonly #visitor: Promise<SurveyVisitor> | null
   readonly #folder = makePrivateFolder()
   readonly #writer: LedgerServer
   readonly #reader: ReadServer
@@ -58,7 +57,7 @@ export class HttpAdapter {
   constructor(words: readonly string[], options: AdapterOptions) {
     this.#requestsMax = options.requests
     this.#writes = options.writes
-    this.#visitor = options.survey ? new Visitor() : null
+    this.#visitor = options.survey ? loadVisitor() : null
     this.#writer = new LedgerServer(words, options, 'state', this.#folder)
     this.#reader = new ReadServer(words, options, 'state', this.#folder, placeCopy(this.#folder))
   }
@@ -89,8 +88,9 @@ export class HttpAdapter {
     const refusal = this.#budget.admit(user)
     if (refusal !== null) return toAnswer(ownResponse(503, refusal, ['retry-after', '1']))
     const request = requestWith(['hp-request', String(this.#budget.requests)])
-    const response = await this.#writer.serve(this.#visitor?.addTo(request) ?? request, user, this.#budget)
-    this.#visitor?.take(given.target, parseResponse(response))
+    const visitor = this.#visitor && (await this.#visitor)
+    const response = await this.#writer.serve(visitor?.addTo(request) ?? request, user, this.#budget)
+    visitor?.take(given.target, parseResponse(response))
     return toAnswer(response)
   }
 

@@ -11,10 +11,10 @@ import {
   parseRequest,
   parseResponse
 } from '../../adapters/http/message.js'
-import { Visitor } from '../../adapters/http/visitor.js'
 import { encodeFrame, isFrame, splitFrames } from '../../codec/frames.js'
 import type { Execution } from '../../contract/index.js'
 import type { UserOutput } from '../../model/index.js'
+import { Visitor } from './visitor/visitor.js'
 
 function tryParse<T>(parse: (bytes: Buffer) => T, bytes: Uint8Array): T | null {
   try {

@@ -3,12 +3,14 @@
  * its ports, its speed, and the files that it wrote beside its code or after its last response. Such writes would be lost
  * on a node, so each finding becomes a proposed setting.
  */
-import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
+
+import { copyFile, readFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import * as v from 'valibot'
 import { ADAPTER_FILE, type AdaptedCommand, type AdapterOptions, toArguments } from '../../adapters/options.js'
-import { SURVEY_FILE, type Survey } from '../../adapters/survey.js'
+import { SURVEY_FILE, type Survey, VISITOR_FILE } from '../../adapters/survey.js'
 import { ifThere } from '../../base/files.js'
+import { PACKAGE_DIR } from '../../base/package.js'
 import { encodeFrame, isFrame, splitFrames } from '../../codec/frames.js'
 import type { ScratchRun } from '../scratch-node.js'
 import { responseOf } from './browser.js'
@@ -28,6 +30,7 @@ const SURVEY = v.object({
   startMs: v.optional(v.number()),
   requestMs: v.optional(v.number())
 })
+const VISITOR_SOURCE = join(PACKAGE_DIR, 'dist', 'program', VISITOR_FILE)
 /** A proposed wait is this many times the one that was seen, for machines that are slower. */
 const LINGER_FACTOR = 1.5
 const LINGER_MS_MAX = 20_000
@@ -68,7 +71,11 @@ export async function surveyProgram(
   const binargs = [ADAPTER_FILE, ...toArguments({ ...command, options: { ...command.options, survey: true } })]
   const frames = inputs.map((payload, index) => encodeFrame({ id: `${index}`, kind: 'request', payload }))
   const steps = planScenario([Buffer.concat(frames)]).slice(0, 1)
-  const lab = new Lab({ ...subject, binargs }, workDir, 0, signal)
+  const install: Subject['install'] = async (dir, node) => {
+    await subject.install(dir, node)
+    await copyFile(VISITOR_SOURCE, join(dir, dirname(ADAPTER_FILE), VISITOR_FILE))
+  }
+  const lab = new Lab({ ...subject, binargs, install }, workDir, 0, signal)
   for await (const { node, runs, printed } of lab.run([FIRST_WORLD], steps)) {
     const { outcome, result } = runs[0] as ScratchRun
     const text = await ifThere(readFile(join(node.state.stateDir, SURVEY_FILE), 'utf8'))

@@ -2,8 +2,8 @@
  * `check` sends the hidden fields of a page's forms back, as a browser would. A sample cannot hold a CSRF token, because
  * the server draws a new one for each session.
  */
-import { headerOf } from './headers.js'
-import type { HttpRequest, HttpResponse } from './message.js'
+import { headerOf } from '../../../adapters/http/headers.js'
+import type { HttpRequest, HttpResponse } from '../../../adapters/http/message.js'
 
 /** The lengths are bounded, so that no page makes a search slow. */
 const TAG = /<(form|input|\/form)\b([^<>]{0,4096})>/gi

@@ -1,13 +1,14 @@
 /** What a browser carries from a server's responses into its next requests. `check` needs it to get past a login. */
+
+import type { HttpRequest, HttpResponse } from '../../../adapters/http/message.js'
+import type { SurveyVisitor } from '../../../adapters/survey.js'
 import { CookieJar } from './cookie-jar.js'
 import { HiddenFields } from './hidden-fields.js'
-import type { HttpRequest, HttpResponse } from './message.js'
 
-export class Visitor {
+export class Visitor implements SurveyVisitor {
   readonly #jar = new CookieJar()
   readonly #fields = new HiddenFields()
 
-  /** @param page the target of the request that got this response */
   take(page: string, response: HttpResponse): void {
     this.#jar.take(response)
     this.#fields.take(page, response)

@@ -1,5 +1,5 @@
 /** `check` sends a server's cookies back, as a browser would. Otherwise no input would get past a login. */
-import type { HttpRequest, HttpResponse } from './message.js'
+import type { HttpRequest, HttpResponse } from '../../../adapters/http/message.js'
 
 /** Servers delete a cookie by giving it no time, or a date in the first year of Unix time. */
 const DELETES = /^\s*(max-age=\s*(0|-\d+)\s*$|expires=.*\b1970\b)/i
