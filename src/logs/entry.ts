@@ -4,7 +4,7 @@ import { tryParseJson } from '../base/json.js'
 import type { LogSource } from './reader.js'
 
 const LEVELS: Record<number, string> = { 10: 'trace', 20: 'debug', 30: 'info', 40: 'warn', 50: 'error', 60: 'fatal' }
-const OWN_FIELDS = new Set(['level', 'time', 'pid', 'hostname', 'msg', 'part', 'err'])
+const OWN_FIELDS = new Set(['level', 'time', 'pid', 'hostname', 'msg', 'part', 'event', 'err'])
 
 export interface LogEntry {
   /** The time and the level are null for plain text, such as a contract's output. */
@@ -21,13 +21,14 @@ function formatField(name: string, value: unknown): string {
   return `${name}=${short.includes(' ') && typeof value === 'string' ? JSON.stringify(short) : short}`
 }
 
-function parseFields(line: string): Record<string, unknown> {
+/** A line that is no JSON has no fields, such as the half line of a node that was killed. */
+export function parseLogFields(line: string): Record<string, unknown> {
   return (tryParseJson(line) ?? {}) as Record<string, unknown>
 }
 
 /** Parses a JSON line of the node's log. Any other line is kept as plain text. */
 export function parseLogLine(line: string): LogEntry {
-  const entry = parseFields(line)
+  const entry = parseLogFields(line)
   const { level, time, part, msg } = entry
   if (typeof level !== 'number' || typeof time !== 'number' || Number.isNaN(new Date(time).getTime())) {
     return { timeMs: null, level: null, text: line.trimEnd() }

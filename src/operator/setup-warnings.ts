@@ -3,6 +3,7 @@
  * later.
  */
 
+import { LOG_EVENT } from '../base/log-events.js'
 import { findWeakValidator } from '../codec/index.js'
 import { describeAbstention } from '../consensus/abstention.js'
 import { BLAKE3_WARNINGS } from '../crypto/index.js'
@@ -76,7 +77,7 @@ export function logStart(node: NodeView): void {
   const role = driver.isValidator
     ? `validator, ${count === 1 ? 'the only one of its network' : `one of ${count}`}`
     : 'observer, which follows and serves users but does not vote'
-  log.info({ networkId, seq, lcl: hash }, `the node runs as ${role}`)
+  log.info({ event: LOG_EVENT.started, networkId, seq, lcl: hash }, `the node runs as ${role}`)
   if (driver.isValidator && driver.abstentionEndedBy === null) {
     log.warn('the journal (hist/journal) does not belong to these ledgers: earlier votes, if any, are forgotten')
   }

@@ -14,6 +14,7 @@
 
 import path from 'node:path'
 import type { Logger } from 'pino'
+import { LOG_EVENT } from '../base/log-events.js'
 import type { Hash } from '../model/index.js'
 import type { WrittenFile } from '../system/file-writes.js'
 import { isUnreadable, StateError, toStateError } from './disk/errors.js'
@@ -244,7 +245,10 @@ export class StateStore {
         return hasSnapshot && !isRepaired ? 'clean' : 'restored'
       }
       if (!hasSnapshot) return 'unknown'
-      this.#log.warn({ found: found ?? 'no state', agreed }, 'the state is not the agreed one: restoring it')
+      this.#log.warn(
+        { event: LOG_EVENT.stateRestored, found: found ?? 'no state', agreed },
+        'the state is not the agreed one: restoring it'
+      )
       await this.#directory.restore()
       return 'restored'
     })

@@ -1,5 +1,7 @@
 /** A project on real nodes, configured as `devnet` does it. */
+
 import { execFileSync } from 'node:child_process'
+import { DIFFERENCE_EVENTS, LOG_EVENT } from '../../src/base/log-events.js'
 import { prepareContract } from '../../src/cli/devnet/contract.js'
 import { openNetwork } from '../../src/cli/devnet/network.js'
 import { loadConfig } from '../../src/config/index.js'
@@ -10,10 +12,6 @@ import { NODES } from './tour.js'
 
 const PORTS_PER_NODE = 10
 const WAIT_MS = 180_000
-const DIFFERED = /is not the agreed one|is void|are dropped/
-const RESTORED = /^the state is not the agreed one: restoring it/
-const STARTED = /^the node runs as /
-const COPIED = /^the state was copied from peers/
 
 /** How often, over all nodes, a result was not agreed and a state was copied. */
 export interface Unrest {
@@ -130,11 +128,12 @@ export class GalleryNetwork implements Site {
   }
 
   countUnrest(): Unrest {
-    const messages = this.nodes.flatMap((node) => node.log()).map(({ msg }) => String(msg))
-    const count = (words: RegExp) => messages.filter((message) => words.test(message)).length
+    const events = this.nodes.flatMap((node) => node.log()).map(({ event }) => event)
+    const count = (...names: unknown[]) => events.filter((event) => names.includes(event)).length
+    const restored = count(LOG_EVENT.stateRestored)
     // A node that was killed in an execution undoes it at its next start, which is no difference between results.
-    const undone = Math.min(count(RESTORED), Math.max(0, count(STARTED) - this.nodes.length))
-    return { differences: count(DIFFERED) - undone, copies: count(COPIED) }
+    const undone = Math.min(restored, Math.max(0, count(LOG_EVENT.started) - this.nodes.length))
+    return { differences: count(...DIFFERENCE_EVENTS) + restored - undone, copies: count(LOG_EVENT.stateCopied) }
   }
 
   async hasOneState(): Promise<boolean> {

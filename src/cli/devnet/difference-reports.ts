@@ -1,12 +1,14 @@
 import { basename } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { parseJson } from '../../base/json.js'
+import { DIFFERENCE_EVENTS, LOG_EVENT } from '../../base/log-events.js'
+import { parseLogFields } from '../../logs/index.js'
 import { printable } from '../terminal/output.js'
 import type { NodeProcess } from './node-process.js'
 
 /** A node queries its peers before it can explain a difference. A network that is stopping waits this long for that. */
 const REPORT_WAIT_MS = 15_000
 const POLL_MS = 25
+const WARN = 40
 const ONE_VALIDATOR =
   'note: until then, each use of the clock or of random bytes makes the nodes differ. To develop on this machine, start a new network with one validator: add `-n 1`'
 
@@ -35,17 +37,16 @@ export class DifferenceReports {
   }
 
   #take(node: NodeProcess, line: string): void {
-    this.#isReportDue ||= / is void|outputs of ledger \d+ are dropped| is not the agreed one/.test(line)
-    if (/^\{"level":40,.*"lacksWorld":true.*[^\\]"\}$/.test(line))
-      this.#lack ??= (parseJson(line) as { msg: string }).msg
+    const { level, event, part, seq, msg, lacksWorld, isStaleRead } = parseLogFields(line)
+    if (typeof msg !== 'string') return
+    this.#isReportDue ||= DIFFERENCE_EVENTS.includes(event) || event === LOG_EVENT.stateRestored
+    if (level === WARN && lacksWorld === true) this.#lack ??= msg
     if (this.#isReportDue && this.#lack) {
       this.show(`note: on this machine, ${printable(this.#lack)}`)
       this.show(ONE_VALIDATOR)
       this.#lack = ''
     }
-    // A node that is killed may leave half a line.
-    if (!/^\{"level":40,.*"(part":"differences"|isStaleRead":true).*[^\\]"\}$/.test(line)) return
-    const { seq, msg } = parseJson(line) as { seq: number; msg: string }
+    if (level !== WARN || typeof seq !== 'number' || (part !== 'differences' && isStaleRead !== true)) return
     if (seq > (this.#shown?.seq ?? 0)) this.#shown = { seq, node }
     if (this.#shown?.seq === seq && this.#shown.node === node) this.show(`${basename(node.dir)}: ${printable(msg)}`)
   }

@@ -14,6 +14,7 @@
  * result as certain. When the backlog is long, the executor copies a newer state and fast-forwards to it.
  */
 
+import { LOG_EVENT } from '../../base/log-events.js'
 import { NodeError } from '../../base/node-error.js'
 import { pause } from '../../base/pause.js'
 import { isDamage, orNull } from '../../ledger/index.js'
@@ -258,17 +259,21 @@ export class Executor implements LedgerListener {
     if (agreed.status === 'void') {
       if (reason === null) this.failures.failed(seq, 'void: the nodes did not agree on a result')
       log.warn(
+        { event: LOG_EVENT.ledgerVoid },
         `execution of ledger ${seq} is void: too few validators had the same result, so its changes and outputs are discarded`
       )
       await answers.give({ status: 'void', ledger })
       return await stateRepair.rollBack()
     }
     if (agreed.status === 'state-only')
-      log.warn(`the outputs of ledger ${seq} are dropped: the nodes agreed on its state, and not on its outputs`)
+      log.warn(
+        { event: LOG_EVENT.outputsDropped },
+        `the outputs of ledger ${seq} are dropped: the nodes agreed on its state, and not on its outputs`
+      )
     if (!isConfirmed(result, agreed)) {
       const ours = describeResult(result)
       const theirs = describeResult(agreed)
-      log.warn(`our result of ledger ${seq} (${ours}) is not the agreed one (${theirs})`)
+      log.warn({ event: LOG_EVENT.outvoted }, `our result of ledger ${seq} (${ours}) is not the agreed one (${theirs})`)
       this.observer?.differed(seq)
     }
     if (await this.#commit(run, agreed)) return true

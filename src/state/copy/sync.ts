@@ -13,6 +13,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
+import { LOG_EVENT } from '../../base/log-events.js'
 import type { Hash } from '../../model/index.js'
 import { StateError, toStateError } from '../disk/errors.js'
 import { removeTree } from '../disk/files.js'
@@ -111,7 +112,7 @@ export async function syncState(options: SyncOptions): Promise<SyncProgress> {
     }
     fs.rmSync(path.join(store.metaDir, 'fetched'), { recursive: true, force: true })
     copy.report('done')
-    log.info({ root: target, ...copy.progress }, 'the state was copied from peers')
+    log.info({ event: LOG_EVENT.stateCopied, root: target, ...copy.progress }, 'the state was copied from peers')
     return copy.progress
   } catch (error) {
     if (signal.aborted) throw signal.reason

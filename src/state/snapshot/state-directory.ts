@@ -4,6 +4,7 @@
  */
 
 import type { Logger } from 'pino'
+import { LOG_EVENT } from '../../base/log-events.js'
 import { SetAside } from '../../base/set-aside.js'
 import type { Hash } from '../../model/index.js'
 import type { WrittenFile } from '../../system/file-writes.js'
@@ -151,7 +152,7 @@ export class StateDirectory {
     const found = await this.tryScan(isKept)
     if (found === wanted || !isKept) return found
     this.#options.log.warn(
-      { found: found ?? 'no state', agreed: wanted },
+      { event: LOG_EVENT.stateRestored, found: found ?? 'no state', agreed: wanted },
       'the state is not the agreed one: restoring it'
     )
     await this.restore()

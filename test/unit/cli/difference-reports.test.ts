@@ -10,6 +10,6 @@ it('names what the machine lacks once results differ, and offers one validator',
   new DifferenceReports([node as unknown as NodeProcess], (text) => shown.push(text))
   log(JSON.stringify({ level: 40, lacksWorld: true, msg: 'there is no agreed clock: install bubblewrap' }))
   expect(shown).toEqual([])
-  for (const seq of [4, 5]) log(JSON.stringify({ level: 40, msg: `ledger ${seq} is void` }))
+  for (const seq of [4, 5]) log(JSON.stringify({ level: 40, event: 'ledger-void', msg: `about ledger ${seq}` }))
   expect(shown).toEqual([expect.stringContaining('install bubblewrap'), expect.stringContaining('`-n 1`')])
 })
