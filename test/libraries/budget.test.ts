@@ -9,7 +9,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { PACKAGE_DIR } from '../../src/base/package.js'
 import { ContractRunner, DEFAULT_LIMITS, type Execution } from '../../src/contract/index.js'
 import { WIRE } from '../../src/model/wire.js'
-import { executeUncut } from '../../src/replication/execution/cut-off.js'
+import { executeWithRetry } from '../../src/replication/execution/retry-run.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { MISSING_LANGUAGES, needsLanguage } from '../helpers/projects.js'
 import { makeConfig } from '../unit/consensus/helpers.js'
@@ -131,7 +131,7 @@ describe('the node', () => {
     // On a busy machine, the timer may fire within its own ledger.
     await expect.poll(async () => (await run(`${word}\n`)).status, { timeout: 30_000 }).toBe('ok')
     if (word !== 'poison') await delay(1000)
-    const execute = (each: Execution) => executeUncut(parts, each) as ReturnType<typeof runner.execute>
+    const execute = (each: Execution) => executeWithRetry(parts, each) as ReturnType<typeof runner.execute>
     expect(await run('a\n', {}, execute)).toMatchObject({ status: 'ok' })
     expect((await run('crash\n', {}, execute)).report?.suspect).toEqual({ user: SECOND, index: 0, cause: 'crash' })
   })

@@ -14,9 +14,9 @@ import type { ConsensusConfig, Hash, Ledger, LedgerHeader } from '../../model/in
 import { readConfig } from '../driver/read-chain.js'
 import { contractLimits } from '../runner.js'
 import type { CoordinatedRestart } from './coordinated-restart.js'
-import { executeUncut } from './cut-off.js'
 import type { ExecutionObserver, ExecutorOptions, Installed, LastExecution } from './executor-options.js'
 import { describeFailure, type Failures } from './failures.js'
+import { executeWithRetry } from './retry-run.js'
 import { completedRun, executionOf, failedRun, isSkipped, type Run, skippedRun, withReport } from './run.js'
 import { isStateError } from './state-repair.js'
 
@@ -121,7 +121,7 @@ export class LedgerRuns {
     const continues = this.agreedRun === ledger.header.result.stateRoot
     this.agreedRun = null
     const execution = { ...executionOf(ledger, agreed), ...installed, ...renewal, continues, isUntimed: isAgreed }
-    const outcome = await executeUncut(this.#options, execution)
+    const outcome = await executeWithRetry(this.#options, execution)
     // The outcome says nothing about the contract when the directory has moved, or when a stop has killed the contract.
     lifecycle.directory.check()
     this.#signal.throwIfAborted()

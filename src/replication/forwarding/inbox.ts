@@ -318,7 +318,7 @@ export class ForwardInbox {
     if (inputs.some(isBatch)) {
       if (refusesBatches?.()) return 'signed requests must wait until all validators are updated'
       if (refusesIdempotent?.() && inputs.some((input) => isBatch(input) && input.batch.claim !== undefined))
-        return 'sole batches must wait until all validators are updated'
+        return 'requests with an Idempotency-Key must wait until all validators are updated'
       if (!knowsLiveBatches(tip())) return 'this validator does not know yet which signed requests were taken'
     }
     if (refusesUnsigned?.() && inputs.some(isUnsigned)) return 'this network takes only signed inputs'

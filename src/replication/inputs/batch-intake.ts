@@ -225,7 +225,7 @@ export class BatchIntake {
     const { length } = input.content
     if (!isSupported()) return refuse('not_updated', NOT_UPDATED)
     if (input.batch.claim !== undefined && this.#options.idempotentAfterMs() === Number.POSITIVE_INFINITY)
-      return refuse('not_updated', 'sole batches must wait until all validators are updated')
+      return refuse('not_updated', 'requests with an Idempotency-Key must wait until all validators are updated')
     if (isOneTime && this.#mustBeIdempotent(input)) return refuse('not_updated', UPDATED)
     if (pending.isClosed) return refuse('stopping', 'the node is stopping: send the batch to another node')
     if (length > inputBytes()) return refuse('too_large', `a batch may have at most ${inputBytes()} bytes`)

@@ -21,7 +21,7 @@ interface Parts {
  *   processes.
  * - A resident program may have failed through something that an earlier ledger left behind, such as a timer.
  */
-export async function executeUncut(parts: Parts, execution: Execution): Promise<ExecutionOutcome | ContractError> {
+export async function executeWithRetry(parts: Parts, execution: Execution): Promise<ExecutionOutcome | ContractError> {
   const { runner, stateRepair, lifecycle } = parts
   const rollBack = async () => !lifecycle.signal.aborted && (await stateRepair.rollBack())
   const execute = (first: Execution) => executeUndoing((each) => runner.execute(each), rollBack, first)
