@@ -61,6 +61,8 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: "20.19"
+      # It brings Node.js 24, and other builds of SQLite.
+      - uses: mamba-org/setup-micromamba@v2
       - name: Allow the sandbox
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - name: Run all tests as root
