@@ -14,7 +14,7 @@ process.env.TMPDIR = realpathSync(tmpdir())
 
 /** Run by `npm run test:long` alone: minutes of real networks each. */
 const LONG = [
-  'test/process/{absence,disk-full,growing,hostile-users,procedures,state-damage}.test.ts',
+  'test/process/{absence,disk-full,growing,hostile-users,procedures,soak,state-damage}.test.ts',
   'test/netns/{delay,nat}.test.ts'
 ]
 

@@ -1,10 +1,12 @@
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { createHash } from 'node:crypto'
+import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { buildSync } from 'esbuild'
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url))
+const CACHE = join(ROOT, 'node_modules/.cache/hp-p2p/releases')
 
 /**
  * The commits of the earlier releases. Release 0.1 (dc49976) needs libraries that are gone, so
@@ -14,8 +16,11 @@ export const OLD_RELEASES = [
   { name: 'release 0.1', wire: 2, commit: 'e1ad5caa144ad207c66d5debda597e60ce2251b8' },
   { name: 'release 0.2', wire: 5, commit: 'b526a7df6444ee4557a9b9ca8b2feffd8e75f4b6' },
   { name: 'release 0.3', wire: 6, commit: '070e5fb3f142ead030faaa788ea5856df35f27d9' },
-  { name: 'release 0.4', wire: 7, commit: '691931059767151e1c90fb3cee9e18d9f9d0d14c' }
+  { name: 'release 0.4', wire: 7, commit: '691931059767151e1c90fb3cee9e18d9f9d0d14c' },
+  { name: 'release 0.5', wire: 8, commit: '8efa9abd16dc16ff7747897c60145d459086da92' }
 ]
+
+export const PREVIOUS_RELEASE = OLD_RELEASES.at(-1) as (typeof OLD_RELEASES)[number]
 
 export function hasCommit(commit: string): boolean {
   return spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status === 0
@@ -29,9 +34,34 @@ export function checkOut(commit: string, paths: string[], dir: string): void {
   symlinkSync(join(ROOT, 'node_modules'), join(dir, 'node_modules'))
 }
 
-/** Bundles a commit's sources in `dir` with today's libraries, and returns the path of its program. */
+/** Puts a commit into `dir`, bundled with today's libraries, and returns the path of its program. */
 export function buildRelease(commit: string, dir: string): string {
   checkOut(commit, ['src', 'scripts', 'package.json', 'package-lock.json', 'tsconfig.json'], dir)
+  const recipe = createHash('sha256')
+  for (const file of [join(ROOT, 'package-lock.json'), fileURLToPath(import.meta.url)])
+    recipe.update(readFileSync(file))
+  const [dist, cached] = [join(dir, 'dist'), join(CACHE, `${commit}-${recipe.digest('hex').slice(0, 16)}`)]
+  if (existsSync(cached)) cpSync(cached, dist, { recursive: true })
+  else {
+    bundle(dir)
+    keep(dist, cached)
+  }
+  return join(dist, 'cli', 'bin.cjs')
+}
+
+/** Test files run side by side, so a copy gets its name only when it is complete. */
+function keep(dist: string, cached: string): void {
+  const partial = `${cached}.${process.pid}`
+  cpSync(dist, partial, { recursive: true })
+  try {
+    renameSync(partial, cached)
+  } catch (error) {
+    rmSync(partial, { recursive: true })
+    if (!existsSync(cached)) throw error
+  }
+}
+
+function bundle(dir: string): void {
   // The list of licences cannot be made through a linked node_modules, and no test reads it.
   const script = join(dir, 'scripts/bundle.mjs')
   // Nor does any test read the types or the contract library, which need a run of the compiler.
@@ -46,5 +76,4 @@ export function buildRelease(commit: string, dir: string): string {
     format: 'cjs',
     platform: 'node'
   })
-  return join(dir, 'dist', 'cli', 'bin.cjs')
 }

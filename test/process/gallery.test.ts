@@ -1,4 +1,5 @@
 /** Three programs of docs/gallery.md, installed from their registries. `npm run gallery` takes all of them, with more writes. */
+
 import { spawnSync } from 'node:child_process'
 import { describe, expect, it } from 'vitest'
 import { findMissingTools, install, setRequestTimeout } from '../gallery/install.js'
@@ -9,6 +10,7 @@ import { rclone } from '../gallery/visits/go.js'
 import { jsonServer } from '../gallery/visits/node.js'
 import { django } from '../gallery/visits/python.js'
 import { makeTempDir } from '../helpers/cluster.js'
+import { ONLY_LONG } from '../helpers/long.js'
 import { NEEDS_PYTHON, needs, skipFor } from '../helpers/needs.js'
 import { NEEDS_REGISTRY } from '../helpers/registry.js'
 import { findTracingLack } from '../helpers/tracing-lack.js'
@@ -33,9 +35,9 @@ describe('a public program on four validators, with a node and a server killed',
 }, () => {
   it('json-server, which saves after it has responded', () => expectToWork(jsonServer, 13))
 
-  it('Django, with sessions and a database beside its code', { ...NEEDS_PYTHON, ...NEEDS_PIP }, () =>
+  it('Django, with sessions and a database beside its code', { ...NEEDS_PYTHON, ...NEEDS_PIP, ...ONLY_LONG }, () =>
     expectToWork(django, 13)
   )
 
-  it('rclone, a Go program that serves WebDAV', NEEDS_MICROMAMBA, () => expectToWork(rclone, 14))
+  it('rclone, a Go program that serves WebDAV', { ...NEEDS_MICROMAMBA, ...ONLY_LONG }, () => expectToWork(rclone, 14))
 })

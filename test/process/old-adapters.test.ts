@@ -1,4 +1,5 @@
 /** A web server that an older release has put under its adapter, on real nodes of that release and then of this one. */
+
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { adminRequest } from '../../src/admin/index.js'
@@ -7,8 +8,9 @@ import { WIRE, wireOf } from '../../src/model/wire.js'
 import { callCli } from '../helpers/call-cli.js'
 import { runCli } from '../helpers/cli.js'
 import { makeTempDir, onCleanup } from '../helpers/cluster.js'
+import { IS_LONG } from '../helpers/long.js'
 import { skipFor } from '../helpers/needs.js'
-import { buildRelease, hasCommit, OLD_RELEASES } from '../helpers/old-release.js'
+import { buildRelease, hasCommit, OLD_RELEASES, PREVIOUS_RELEASE } from '../helpers/old-release.js'
 import { type RunningNetwork, startDevnet } from '../helpers/release.js'
 import { findTracingLack } from '../helpers/tracing-lack.js'
 import { writeTree } from '../helpers/trees.js'
@@ -39,7 +41,7 @@ require('http').createServer(({ method, url, headers }, response) => {
 
 const addressOf = (userUrl: string | undefined, path: string) => new URL(path, userUrl?.replace(/^ws/, 'http'))
 
-it.for(OLD_RELEASES.filter(({ wire }) => wire === 6 || wire === 7))(
+it.for(IS_LONG ? OLD_RELEASES.filter(({ wire }) => wire >= 6) : [PREVIOUS_RELEASE])(
   'an adapted server of $name goes on before and after a new deploy, and its ledgers replay',
   skipFor(findTracingLack()),
   async ({ wire, commit }, { skip }) => {
@@ -62,16 +64,19 @@ it.for(OLD_RELEASES.filter(({ wire }) => wire === 6 || wire === 7))(
     // Release 0.3 had no agreed world.
     const oldPath = wire === 6 ? '/' : '/world'
 
+    // The adapter passes a stand-in for the user's address since release 0.5.
+    const before = wire < 8 ? 'old' : 'new'
+
     const old = buildRelease(commit, join(base, 'release'))
     const first = await startDevnet(['--dir', dir, '--contract', project, '--nodes', '2'], onCleanup, old)
-    for (const path of ['/', oldPath]) await post(first, path, 'old')
+    for (const path of ['/', oldPath]) await post(first, path, before)
     await first.stop()
 
     const network = await startDevnet(['--dir', dir], onCleanup)
-    await post(network, oldPath, 'old')
+    await post(network, oldPath, before)
     const isNewest = async () => wireOf((await adminRequest(nodes[0], '/v1/config')).agreed) === WIRE.newest
     await waitUntil('the newest wire version', isNewest)
-    await post(network, oldPath, 'old')
+    await post(network, oldPath, before)
     expect(await callCli(['deploy', ...nodes, project, '--wait', '200'])).toMatchObject({ code: 0 })
     for (const path of ['/world', '/world', '/']) await post(network, path, 'new')
     await network.stop()

@@ -1,10 +1,12 @@
 // Each release's own client tests say how its library behaved. Programs rely on that, so today's library must pass them.
+
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { PACKAGE_DIR } from '../../src/base/package.js'
 import { makeTempDir } from '../helpers/cluster.js'
-import { checkOut, hasCommit, OLD_RELEASES } from '../helpers/old-release.js'
+import { forRelease } from '../helpers/long.js'
+import { checkOut, hasCommit, OLD_RELEASES, PREVIOUS_RELEASE } from '../helpers/old-release.js'
 import { type Report, runOldTests } from '../helpers/old-tests.js'
 
 /** A pattern for each test that today's library fails on purpose. docs/updating.md names these changes. */
@@ -29,7 +31,8 @@ async function runClientTests(commit: string, leftOut: string[]): Promise<Report
 }
 
 for (const { name, commit } of OLD_RELEASES) {
-  it(`today's client library passes the tests of ${name}`, { timeout: 600_000 }, async ({ skip }) => {
+  const when = forRelease(commit === PREVIOUS_RELEASE.commit)
+  it(`today's client library passes the tests of ${name}`, { ...when, timeout: 600_000 }, async ({ skip }) => {
     skip(!hasCommit(commit), 'this copy has no git history')
     const changed = CHANGED[name] ?? []
     const files = (await runClientTests(commit, changed)).testResults

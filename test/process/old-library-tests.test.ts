@@ -5,8 +5,8 @@ import { expect, it } from 'vitest'
 import { PACKAGE_DIR } from '../../src/base/package.js'
 import { type Edition, withEdition } from '../../src/cli/project/editions.js'
 import { makeTempDir } from '../helpers/cluster.js'
-import { IS_LONG } from '../helpers/long.js'
-import { checkOut, hasCommit } from '../helpers/old-release.js'
+import { forRelease, IS_LONG } from '../helpers/long.js'
+import { checkOut, hasCommit, OLD_RELEASES, PREVIOUS_RELEASE } from '../helpers/old-release.js'
 import { runOldTests } from '../helpers/old-tests.js'
 
 interface Release {
@@ -35,7 +35,8 @@ const RELEASES: Release[] = [
     always: ['values'],
     // This demands that nothing records the migrations' text, so that an edited one is skipped without a word.
     wrong: { 'sqlite-requests': "toEqual(['db.sqlite', 'migrations.count'])" }
-  }
+  },
+  { edition: '0.4', commit: '8efa9abd16dc16ff7747897c60145d459086da92', always: ['values', 'jobs'], wrong: {} }
 ]
 
 /** Checks a release out, and puts today's libraries wherever its tests look for its own. */
@@ -58,8 +59,10 @@ async function prepare({ edition, commit, wrong }: Release): Promise<string> {
 }
 
 for (const release of RELEASES) {
-  const { edition, commit, always } = release
-  it(`today's contract libraries pass the tests of release ${edition}`, { timeout: 1_800_000 }, async ({ skip }) => {
+  const { commit, always } = release
+  const name = OLD_RELEASES.find((each) => each.commit === commit)?.name
+  const when = forRelease(commit === PREVIOUS_RELEASE.commit)
+  it(`today's contract libraries pass the tests of ${name}`, { ...when, timeout: 1_800_000 }, async ({ skip }) => {
     skip(!hasCommit(commit), 'this copy has no git history')
     const include = (IS_LONG ? ['*'] : always).map((name) => `test/libraries/${name}.test.ts`)
     const settings = {

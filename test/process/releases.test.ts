@@ -19,6 +19,7 @@ import { callCli, callJson } from '../helpers/call-cli.js'
 import { runCli, runJson } from '../helpers/cli.js'
 import { makeTempDir, onCleanup } from '../helpers/cluster.js'
 import { HotPocketUser } from '../helpers/hotpocket-user.js'
+import { forRelease } from '../helpers/long.js'
 import { MAIN } from '../helpers/node-process.js'
 import { findFreeRow } from '../helpers/ports.js'
 import { needsLanguage } from '../helpers/projects.js'
@@ -36,6 +37,8 @@ import { listSetAside } from '../helpers/set-aside.js'
 import { findMissing } from '../helpers/surface.js'
 import { User } from '../helpers/user.js'
 import { waitUntil } from '../helpers/wait.js'
+
+const NEWEST = listReleases().at(-1)
 
 const startNetwork = (dir: string) => startDevnet(['--dir', dir], onCleanup)
 
@@ -94,14 +97,26 @@ async function expectSound(dir: string, nodes: number): Promise<void> {
 describe.each(listReleases())('what release 0.%s has stored', (name) => {
   const { lastLedger, exported, answers, events = [], outcomes = {}, guests } = readReleaseSample(name)
 
-  it('is a network that goes on, and answers its operators and users as before', async () => {
+  /** @param isRestored whether the second node is replaced by its backup */
+  async function expectToGoOn(isRestored: boolean): Promise<void> {
     const base = await makeTempDir()
     await unpackRelease(name, base)
     const dir = join(base, 'network')
+    const second = join(dir, 'node2')
+    if (isRestored) {
+      const config = await readFile(join(second, 'cfg', 'hp.cfg'), 'utf8')
+      await rm(second, { recursive: true })
+      expect(await callCli(['restore', join(base, 'node2.hpb'), second])).toMatchObject({ code: 0 })
+      expect(await readFile(join(second, 'cfg', 'hp.cfg'), 'utf8')).toBe(config)
+    }
     const node = join(dir, 'node1')
     const [last] = await callJson<LedgerSummary[]>(['ledger', 'ls', node, '--count', '1'])
     expect(last?.seq).toBe(lastLedger)
     const network = await startNetwork(dir)
+    await waitUntil('the second node has every ledger', async () => {
+      const { sync, seq } = await callJson<NodeStatus>(['status', second])
+      return sync === 'synced' && seq >= lastLedger
+    })
     await expectAnswers(network, answers)
     const [next] = await callJson<LedgerSummary[]>(['ledger', 'ls', node, '--from', String(lastLedger + 1)])
     expect(next).toMatchObject({ seq: lastLedger + 1, prevHash: last?.hash })
@@ -130,25 +145,12 @@ describe.each(listReleases())('what release 0.%s has stored', (name) => {
     await expectAnswers(network, answers)
     await network.stop()
     await expectSound(dir, 4)
-  })
+  }
 
-  it('is a backup of a node, which takes its place in the network again', async () => {
-    const base = await makeTempDir()
-    await unpackRelease(name, base)
-    const dir = join(base, 'network')
-    const node = join(dir, 'node2')
-    const config = await readFile(join(node, 'cfg', 'hp.cfg'), 'utf8')
-    await rm(node, { recursive: true })
-    expect(await callCli(['restore', join(base, 'node2.hpb'), node])).toMatchObject({ code: 0 })
-    expect(await readFile(join(node, 'cfg', 'hp.cfg'), 'utf8')).toBe(config)
-    const network = await startNetwork(dir)
-    await waitUntil('the restored node has every ledger', async () => {
-      const { sync, seq } = await callJson<NodeStatus>(['status', node])
-      return sync === 'synced' && seq > lastLedger
-    })
-    await expectAnswers(network, answers)
-    await network.stop()
-  })
+  it('is a network that goes on with a node from its backup, and answers its operators and users as before', () =>
+    expectToGoOn(true))
+
+  it('is a network that goes on as it is', forRelease(name === NEWEST), () => expectToGoOn(false))
 
   it('is an export, which a directory without ledgers takes', async () => {
     const base = await makeTempDir()
@@ -287,7 +289,8 @@ describe('a project as init made it', () => {
     ['4', 'project', 'node'],
     ['5', 'project', 'node']
   ] as const) {
-    it(`runs with the ${language} library of release 0.${release}`, needsLanguage(language), async () => {
+    const when = { ...needsLanguage(language), ...forRelease(release === NEWEST) }
+    it(`runs with the ${language} library of release 0.${release}`, when, async () => {
       const base = await makeTempDir()
       await unpackRelease(release, base)
       const args = [MAIN, 'dev', '--once', '--nodes', '1', '--base-port', String(await findFreeRow(10))]

@@ -12,7 +12,7 @@ import { checkOneChain } from '../helpers/chain.js'
 import { makeTempDir, onCleanup } from '../helpers/cluster.js'
 import { ONLY_LONG } from '../helpers/long.js'
 import { MAIN } from '../helpers/node-process.js'
-import { buildRelease, OLD_RELEASES } from '../helpers/old-release.js'
+import { buildRelease, PREVIOUS_RELEASE } from '../helpers/old-release.js'
 import { startDevnet } from '../helpers/release.js'
 import { type Tree, writeTree } from '../helpers/trees.js'
 import { waitUntil } from '../helpers/wait.js'
@@ -86,7 +86,7 @@ async function request(network: GalleryNetwork, path: string, body: string): Pro
 it.for(PROGRAMS)('keeps every transfer of $name', { ...ONLY_LONG, timeout: 900_000 }, async ({ path, filesOf }) => {
   const base = await makeTempDir()
   const [dir, release] = [join(base, 'network'), join(base, 'release')]
-  const old = buildRelease(OLD_RELEASES.at(-1)?.commit ?? '', release)
+  const old = buildRelease(PREVIOUS_RELEASE.commit, release)
   const project = writeTree(join(base, 'project'), filesOf(release))
   const founded = await startDevnet(['--dir', dir, '--contract', project], onCleanup, old)
   await founded.stop()

@@ -8,7 +8,7 @@ import { checkOneChain } from '../helpers/chain.js'
 import { Cluster } from '../helpers/cluster.js'
 import { IS_LONG } from '../helpers/long.js'
 import { MAIN, type NodeProcess } from '../helpers/node-process.js'
-import { buildRelease, hasCommit, OLD_RELEASES } from '../helpers/old-release.js'
+import { buildRelease, hasCommit, OLD_RELEASES, PREVIOUS_RELEASE } from '../helpers/old-release.js'
 import { HOST } from '../helpers/ports.js'
 import { Talker } from '../helpers/talker.js'
 
@@ -21,7 +21,7 @@ const wireAt = async ({ dir }: NodeProcess) => wireOf((await adminRequest(dir, '
 const releaseOf = (wire: number) => OLD_RELEASES.find((each) => each.wire === wire) as (typeof OLD_RELEASES)[number]
 const lacking = (commit: string) => `this clone lacks commit ${commit}: \`git fetch --unshallow\` brings it`
 
-const UPDATED = OLD_RELEASES.filter(({ wire }) => (IS_LONG ? wire >= WIRE.oldestPeer : wire === WIRE.newest - 1))
+const UPDATED = IS_LONG ? OLD_RELEASES.filter(({ wire }) => wire >= WIRE.oldestPeer) : [PREVIOUS_RELEASE]
 
 it.for(UPDATED)(
   'updates a network of $name node by node, while users send',

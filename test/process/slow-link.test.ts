@@ -6,12 +6,12 @@ import { joinBy } from '../helpers/join.js'
 import { IS_LONG } from '../helpers/long.js'
 import { NEEDS_PYTHON } from '../helpers/needs.js'
 import { MAIN, type NodeProcess } from '../helpers/node-process.js'
-import { buildRelease, hasCommit, OLD_RELEASES } from '../helpers/old-release.js'
+import { buildRelease, hasCommit, PREVIOUS_RELEASE } from '../helpers/old-release.js'
 import { findFreePort, HOST } from '../helpers/ports.js'
 
 const BYTES_PER_MS = 500
 const MISSED = 25
-const LAST_RELEASE = OLD_RELEASES.at(-1)?.commit as string
+const LAST_RELEASE = PREVIOUS_RELEASE.commit
 
 /** Passes on what the port `to()` sends at 4 Mbit/s, while `isSlow`. */
 async function openLink(to: () => number) {
