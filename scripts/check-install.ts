@@ -1,5 +1,5 @@
 /**
- * Installs the package as its users do, and tries what was installed: `npm run check:install [-- tarball | git]`.
+ * Installs the package as its users do, and tries what was installed: `npm run check:install [-- tarball | git | client]`.
  * It uses the Node.js that runs it. Under root, everything but `npm pack` runs as the user nobody.
  * The tarball holds the working tree, and the git URL the last commit.
  */
@@ -23,12 +23,18 @@ const IMPORTS = `const { VERSION, startNode } = await import('hp-p2p')
   const parts = [startNode, HotPocketClient.connect, verifyReceipt, serve, startNetwork]
   console.log(parts.every((part) => typeof part === 'function') && VERSION)`
 
+const CLIENT_IMPORTS = `const { HotPocketClient, verifyReceipt } = await import('hp-p2p/client')
+  const { seal } = await import('hp-p2p/seal')
+  const others = (await import('node:fs')).readdirSync('node_modules').filter((name) => !/^(\\.|hp-p2p$)/.test(name))
+  console.log([HotPocketClient.connect, verifyReceipt, seal].every((part) => typeof part === 'function'), others)`
+
 function inCheckout(command: string, ...args: string[]): string {
   return execFileSync(command, args, { cwd: ROOT, env: { ...process.env, PATH }, encoding: 'utf8' }).trim()
 }
 
 /** Each puts its source into the folder, and returns what `npm install` is given. */
 const SOURCES: Record<string, (folder: string) => string> = {
+  client: (folder) => join(folder, inCheckout('npm', 'run', '--silent', 'pack:client', '--', folder)),
   tarball: (folder) => join(folder, inCheckout('npm', 'pack', '--silent', '--pack-destination', folder)),
   git(folder) {
     const repository = join(folder, 'hp-p2p.git')
@@ -52,7 +58,7 @@ function handOver(home: string): { uid?: number; gid?: number } {
 
 async function check(way: string, home: string): Promise<void> {
   const source = SOURCES[way]?.(home)
-  if (source === undefined) throw new Error(`the ways to install are ${Object.keys(SOURCES).join(' and ')}`)
+  if (source === undefined) throw new Error(`the ways to install are ${Object.keys(SOURCES).join(', ')}`)
   const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { version: string }
   const prefix = join(home, '.local')
   mkdirSync(join(home, 'tmp'))
@@ -79,6 +85,11 @@ async function check(way: string, home: string): Promise<void> {
     step(title, command, { cwd: join(home, project), input: 'add 2\nadd 3\n', prints: '2\n5\n' })
   }
 
+  if (way === 'client') {
+    step('npm init', ['npm', 'init', '--yes'])
+    step('npm install, without a registry', ['npm', 'install', '--offline', '--engine-strict', source])
+    return step('import', ['node', '--input-type=module', '--eval', CLIENT_IMPORTS], { prints: 'true []' })
+  }
   step('npm install --global', ['npm', 'install', '--global', '--engine-strict', '--prefix', prefix, source])
   // What was installed must not depend on the cache, where npm builds a git URL.
   rmSync(join(home, '.npm'), { recursive: true, force: true })

@@ -33,4 +33,8 @@ if (isCloneOfNpm() && !existsSync('node_modules')) {
   if (prefix !== undefined) replaceLinkByFolder(join(prefix, 'lib', 'node_modules', name))
   npm('ci', '--global=false', '--location=project', '--prefix', here, '--include=dev', '--ignore-scripts')
 }
+if (!existsSync('node_modules/typescript-native')) {
+  console.error('hp-p2p cannot be built, because its development dependencies are missing: run `npm ci` here first')
+  process.exit(1)
+}
 npm('run', 'build', '--global=false', '--location=project', '--prefix', here)

@@ -6,10 +6,12 @@
  * that it may have run. In that case its ticket, which holds the signed bytes, lets `--outcome` find out without
  * running the request twice.
  */
+
 import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { PACKAGE_DIR } from '../../base/package.js'
+import { shellWord } from '../../base/shell-word.js'
 import { errorCodeOf, messageOf } from '../../base/thrown.js'
 import type { Message } from '../../client/frames.js'
 import type { KeyPair } from '../../client/keys.js'
@@ -25,6 +27,7 @@ import { decodeTicket } from '../../client/signed/ticket.js'
 import { CliError, EXIT, lostOutput, usageError } from '../errors.js'
 import { collectNumberedRecovery, type RecoveryOption } from '../operator/recovery-option.js'
 import { collect, seconds, wholeNumber } from '../options.js'
+import { writeClientPackage } from '../project/client-package.js'
 import { openInteractiveSession, sendLines, sendOneByOne, showPlain } from '../terminal/lines.js'
 import { formatJson, printable, printLine, printNote } from '../terminal/output.js'
 import { readNetworkId, readUrl } from '../terminal/pasted.js'
@@ -47,6 +50,7 @@ interface ClientOptions extends RecoveryOption, SubscribeFlags, UserOptions {
   network?: string
   receipt?: string
   python?: boolean
+  package?: string
   timeout: number
   json?: boolean
 }
@@ -57,6 +61,7 @@ Example:
   hp-p2p client ws://localhost:8080 --network ID --request 'add 5' --receipt receipt.json
   hp-p2p client ws://localhost:8080 --network ID --outcome TICKET
   curl -fo offer.age "$(hp-p2p client ws://localhost:8080 --key user.key --link 'download 7')"
+  hp-p2p client --package vendor/hp-p2p
   hp-p2p client --python > hp_client.py`
 
 /** After these errors, a request has certainly had no effect. */
@@ -214,6 +219,14 @@ async function runSubscription(url: string, options: ClientOptions): Promise<voi
 }
 
 async function runClient(url: string | undefined, options: ClientOptions): Promise<void> {
+  if (options.package !== undefined) {
+    if (url !== undefined) throw usageError('--package connects to no node: leave the address out')
+    if (options.python) throw usageError('--package and --python exclude each other')
+    await writeClientPackage(options.package)
+    return printLine(
+      `wrote the package; to use it in your application: npm install ${shellWord(resolve(options.package))}`
+    )
+  }
   if (options.python) {
     if (url !== undefined) throw usageError('--python connects to no node: leave the address out')
     return void process.stdout.write(await readFile(join(PACKAGE_DIR, 'dist/sdk/hp_client.py')))
@@ -285,6 +298,7 @@ export function addClientCommand(program: Command): void {
       collectNumberedRecovery
     )
     .option('--json', 'print each output and notice as a JSON line')
+    .option('--package <folder>', 'write the client library for JavaScript there, as an npm package without the node')
     .option('--python', 'print the client library for Python, which is one file')
     .addHelpText('after', HELP)
     .action(runClient)

@@ -36,17 +36,17 @@ const readOwn = async (path: string): Promise<string> =>
   (await readFile(join(PACKAGE_DIR, path), 'utf8')).replace(/^\/\/# sourceMappingURL=.*/m, '')
 
 /** This package without the node: its exports for contracts, tests and clients. */
-async function renderPackage(): Promise<ProjectFiles> {
+export async function renderPackage(folder: string): Promise<ProjectFiles> {
   const { name, version, license, type, exports } = JSON.parse(await readOwn('package.json'))
   const entries = ['./contract', './testing', './client', './seal']
   const kept = Object.fromEntries(entries.map((entry) => [entry, exports[entry]]))
   const manifest = JSON.stringify({ name, version, license, type, exports: kept }, null, 2)
-  const files = new Map([[`${VENDORED}/package.json`, `${manifest}\n`]])
+  const files = new Map([[join(folder, 'package.json'), `${manifest}\n`]])
   // The loop also visits the paths that it adds.
   const paths = new Set(['LICENSE', ...(manifest.match(/dist\/[^"]+/g) ?? [])])
   for (const path of paths) {
     const text = await readOwn(path)
-    files.set(`${VENDORED}/${path}`, text)
+    files.set(join(folder, path), text)
     for (const [, from] of path.startsWith(TYPES) ? text.matchAll(/(?:from |import\()['"](\.[^'"]+)\.js/g) : [])
       paths.add(join(dirname(path), `${from}.d.ts`))
   }
@@ -54,7 +54,7 @@ async function renderPackage(): Promise<ProjectFiles> {
 }
 
 export async function renderLibraries(names: readonly LibraryName[]): Promise<ProjectFiles> {
-  const files = names.includes('package') ? await renderPackage() : new Map<string, string>()
+  const files = names.includes('package') ? await renderPackage(VENDORED) : new Map<string, string>()
   for (const name of names) {
     for (const [path, from] of Object.entries(name === 'package' ? {} : COPIES[name]))
       files.set(path, await readOwn(from))
