@@ -4,7 +4,7 @@
  */
 
 import { decodeRequestBatch, EMPTY_OUTPUTS_ROOT, inputMessageOf, splitOutput } from '../codec/index.js'
-import type { Hash, Ledger, LedgerInput, PublicKey } from '../model/index.js'
+import type { Hash, Ledger, LedgerHeader, LedgerInput, PublicKey } from '../model/index.js'
 import { usersOutputsOf } from '../model/reserved-keys.js'
 import type { LedgerReader, StoredLedger } from './reader.js'
 
@@ -22,6 +22,11 @@ export interface LedgerSummary {
   result: { status: string; stateRoot: Hash; outputsRoot: Hash; configHash: Hash }
   /** The share of the ledger's proposals that carried the result, as in "3/4". */
   support: string
+  /**
+   * What the next ledger agreed on about the execution of this one, or null if that ledger is not here. With
+   * `isRepeated`, a later ledger runs the inputs again. Older nodes do not send this field.
+   */
+  outcome?: { status: string; support: string; isRepeated: boolean } | null
   /** null for the genesis. */
   certificate: { attempt: number; signers: number } | null
 }
@@ -83,7 +88,7 @@ type Unwrap = (content: Uint8Array) => Uint8Array[]
 /** null when the ledger is not stored. */
 export async function summary(store: LedgerReader, seq: number): Promise<LedgerSummary | null> {
   const stored = await store.get(seq)
-  return stored === null ? null : summarise(stored)
+  return stored === null ? null : await summarise(store, stored)
 }
 
 /**
@@ -100,7 +105,7 @@ export async function view(
   const { ledger, certificate } = stored
   const { header } = ledger
   return {
-    ...summarise(stored),
+    ...(await summarise(store, stored)),
     certificate: certificate && {
       attempt: certificate.round,
       votes: certificate.isUnanimous ? 'prevotes' : 'precommits',
@@ -124,8 +129,11 @@ async function resolve(store: LedgerReader, ref: number | string): Promise<Store
   return /^[0-9]{1,16}$/.test(text) ? await store.get(Number(text)) : null
 }
 
-function summarise({ ledger, certificate }: StoredLedger): LedgerSummary {
+const supportOf = ({ support, proposals }: LedgerHeader): string => `${support}/${proposals.length}`
+
+async function summarise(store: LedgerReader, { ledger, certificate }: StoredLedger): Promise<LedgerSummary> {
   const { header } = ledger
+  const next = await store.header(header.seq + 1)
   return {
     seq: header.seq,
     hash: ledger.hash,
@@ -135,7 +143,8 @@ function summarise({ ledger, certificate }: StoredLedger): LedgerSummary {
     inputs: ledger.inputs.length,
     inputBytes: sumBytes(ledger.inputs),
     result: { ...header.result },
-    support: `${header.support}/${header.proposals.length}`,
+    support: supportOf(header),
+    outcome: next && { status: next.result.status, support: supportOf(next), isRepeated: next.retry?.repeats === true },
     certificate: certificate && { attempt: certificate.round, signers: certificate.signatures.length }
   }
 }

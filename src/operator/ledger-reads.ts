@@ -13,6 +13,7 @@ import {
   summary,
   view
 } from '../ledger/index.js'
+import { workOf } from '../model/retry.js'
 
 /** One search reads no more than this, so that its caller can give up, and a long history cannot occupy the node. */
 const SEARCHED = { ledgers: 5000, bytes: 32 * 1024 * 1024 }
@@ -64,7 +65,7 @@ export async function listLedgers(store: LedgerStore, from: number, count: numbe
   return rows
 }
 
-/** Finds the kept ledgers with inputs of a user. There is no index, so it reads each ledger that has inputs. */
+/** Finds the kept ledgers that ran a user's inputs, also as a retry. There is no index, so it reads all that ran any. */
 export async function searchLedgers(store: LedgerStore, search: LedgerSearch): Promise<LedgersFound> {
   const { user, from, upwards = false, count = DEFAULT_LEDGERS } = search
   const oldest = store.oldest()
@@ -81,8 +82,10 @@ export async function searchLedgers(store: LedgerStore, search: LedgerSearch): P
       seq = upwards ? range.first() - 1 : (store.earlier().findLast(({ last }) => last < seq)?.last ?? 0) + 1
       continue
     }
-    if ((await range.header(seq))?.inputsHash === EMPTY_INPUTS_HASH) continue
-    const inputs = (await range.get(seq))?.ledger.inputs ?? []
+    const header = await range.header(seq)
+    if (header?.inputsHash === EMPTY_INPUTS_HASH && !header.retry?.runs) continue
+    const stored = await range.get(seq)
+    const inputs = stored === null ? [] : workOf(stored.ledger)
     for (const { content } of inputs) bytes += content.length
     const row = inputs.some((input) => input.user.startsWith(user)) ? await summary(range, seq) : null
     if (row !== null) ledgers.push(row)

@@ -109,11 +109,19 @@ async function runList(dir: string, options: ListOptions): Promise<void> {
       { title: 'users', value: (row) => String(row.users), right: true, spare: 4 },
       { title: 'inputs', value: (row) => String(row.inputs), right: true },
       { title: 'bytes', value: (row) => String(row.inputBytes), right: true, spare: 3 },
-      { title: 'result', value: (row) => row.result.status },
-      { title: 'support', value: (row) => row.support, right: true, spare: 2 },
+      { title: 'result', value: (row) => formatOutcome(row) },
+      { title: 'support', value: (row) => (row.seq > 0 && row.outcome?.support) || '-', right: true, spare: 2 },
       { title: 'signed', value: (row) => String(row.certificate?.signers ?? '-'), right: true, spare: 1 }
     ])
   )
+}
+
+/** A ledger's own `result` is that of the ledger before it, and must not be shown as its outcome. */
+function formatOutcome({ seq, outcome }: Pick<LedgerSummary, 'seq' | 'outcome'>): string {
+  if (seq === 0) return '-'
+  if (outcome === undefined) return 'unknown'
+  if (outcome === null) return 'pending'
+  return outcome.isRepeated ? `${outcome.status}, retried` : outcome.status
 }
 
 /** Returns the range of requested ledgers that were pruned. The genesis is never pruned. */
@@ -178,6 +186,7 @@ function formatLedger(ledger: LedgerView): string {
     ['previous', ledger.prevHash],
     ['network id', ledger.networkId],
     ['time', formatIso(ledger.time)],
+    ['result', formatOutcome(ledger)],
     ['result before', `${status}, named in ${ledger.support} proposals`],
     ['state root', result.stateRoot],
     ['outputs root', result.outputsRoot],

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { LedgerStore } from '../../../src/ledger/index.js'
 import { listLedgers, searchLedgers, showLedger } from '../../../src/operator/ledger-reads.js'
-import { GENESIS, log, makeChain, makeDir } from '../ledger/chain.js'
+import { certify, GENESIS, log, makeChain, makeDir, makeLedger } from '../ledger/chain.js'
 
 let dir: Awaited<ReturnType<typeof makeDir>>
 let store: LedgerStore
@@ -55,4 +55,15 @@ it("finds a user's kept ledgers in both directions, a part at a time", async () 
     expect(found).toEqual(upwards ? expected : expected.toReversed())
   }
   expect(await searchLedgers(store, { user: '0'.repeat(64) })).toEqual({ ledgers: [], next: null })
+})
+
+it('gives each ledger the outcome of its own execution, which the next one records', async () => {
+  const before = await store.link(160)
+  const next = makeLedger(before ?? expect.fail('no tip'), { result: { status: 'void' } })
+  await store.append(next, certify(next), { sync: false })
+  const rows = await listLedgers(store, 160, 2)
+  expect(rows.map(({ result, outcome }) => [result.status, outcome])).toEqual([
+    ['ok', { status: 'void', support: '4/4', isRepeated: false }],
+    ['void', null]
+  ])
 })
