@@ -7,6 +7,7 @@ export const LOG_EVENT = {
   ledgerVoid: 'ledger-void',
   outputsDropped: 'outputs-dropped',
   outvoted: 'outvoted',
+  replayHint: 'replay-hint',
   stateRestored: 'state-restored',
   stateCopied: 'state-copied'
 } as const

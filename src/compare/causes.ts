@@ -22,9 +22,9 @@ export const CAUSES = {
     'what a resident program remembers of an earlier state',
     'take values from the state in every read: ledgers run in another process, so no write renews this memory'
   ],
-  sqlite: ['another version of SQLite, or other rows', 'run one version on all validators'],
+  sqlite: ['another version of SQLite', 'run one version on all validators'],
   'party-line': ['the order of party line messages', 'sort the messages by sender'],
-  timing: ['timing, or random numbers that depend on it', 'pattern for measured durations, races and temporary names']
+  timing: ['timing, or random numbers that depend on it', 'look for measured durations, races and temporary names']
 } as const satisfies Record<string, [name: string, remedy: string]>
 
 export type Cause = keyof typeof CAUSES

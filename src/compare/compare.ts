@@ -18,6 +18,9 @@ const BEFORE_BYTES = 40
 const AFTER_BYTES = 48
 const TEXT_MAX = 300
 const NEWLINE = 0x0a
+/** From "The Database Header" of https://sqlite.org/fileformat.html. */
+const SQLITE_MAGIC = 'SQLite format 3\0'
+const SQLITE_VERSION = { start: 96, end: 100 }
 
 type Pair<T> = [T, T]
 
@@ -64,8 +67,6 @@ export async function compareResults(first: Result, second: Result): Promise<Com
   return { differences, more: names.length - shown.length }
 }
 
-const isDatabase = (name: string): boolean => /\.(sqlite3?|db)$/.test(name)
-
 /** Returns nothing unless both programs have named their versions, and these differ. */
 async function compareSqlite(first: Result, second: Result): Promise<Difference[]> {
   const own = await first.block(ITEMS.sqlite, 0)
@@ -109,7 +110,7 @@ async function compareItem(name: string, first: Result, second: Result): Promise
     offset: start + at,
     line: index === 0 && !x.includes(0) ? before.filter((byte) => byte === NEWLINE).length + 1 : null,
     values: both([x, y], (block) => excerpt(block, at)),
-    looksLike: guessCause(both([x, y], (block) => wordAt(block, at))) ?? guessFromShape(name, x, y)
+    looksLike: index === 0 && hasOtherSqlite(x, y) ? 'sqlite' : guessFromValues(x, y, at)
   }
 }
 
@@ -120,9 +121,15 @@ export function compareBytes(what: string, first: Uint8Array, second: Uint8Array
   return { what, offset, line: null, values: both([first, second], (bytes) => excerpt(bytes, offset)), looksLike: null }
 }
 
-function guessFromShape(name: string, x: Uint8Array, y: Uint8Array): Cause | null {
-  if (isDatabase(name)) return 'sqlite'
-  return isReordered(x, y) ? 'map-order' : null
+function guessFromValues(x: Uint8Array, y: Uint8Array, at: number): Cause | null {
+  return guessCause(both([x, y], (block) => wordAt(block, at))) ?? (isReordered(x, y) ? 'map-order' : null)
+}
+
+/** True if both files are SQLite databases, and their headers name different versions as the last writer. */
+function hasOtherSqlite(x: Uint8Array, y: Uint8Array): boolean {
+  const [one, other] = both([x, y], (block) => Buffer.from(block.subarray(0, SQLITE_VERSION.end)).toString('latin1'))
+  const areDatabases = one.startsWith(SQLITE_MAGIC) && other.startsWith(SQLITE_MAGIC)
+  return areDatabases && one.slice(SQLITE_VERSION.start) !== other.slice(SQLITE_VERSION.start)
 }
 
 export function describeItem(name: string): string {

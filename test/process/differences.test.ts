@@ -34,6 +34,11 @@ it('tells in the log and in status what differs, for an outvoted node and for a 
   expect(new Set(voided.match(/at \d{19}/g)).size).toBeGreaterThan(1)
   expect((await runCli(['status', odd.dir])).stdout).toMatch(/^difference +the results of ledger \d+ differ/m)
   expect(await readFile(odd.logPath, 'utf8')).toContain('usual causes: the clock, random numbers')
+  const hinted = /^to find the cause: hp-p2p (replay .* --seq \d+)$/m.exec(voided)?.[1] ?? expect.fail(voided)
+  const seq = hinted.split(' ').at(-1) as string
+  expect((await runCli(hinted.split(' '))).stdout).toMatch(/different results in two .*state\/seen differs/s)
+  const { stdout } = await runCli(['ledger', 'ls', odd.dir, '--from', seq, '--count', '1'])
+  expect(stdout).toMatch(new RegExp(`^ *${seq} .* void`, 'm'))
 })
 
 it('prints in the devnet what differs, before it stops for want of an answer', async () => {

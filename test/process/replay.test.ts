@@ -21,7 +21,7 @@ import { outputsOf, USER } from '../unit/replication/execution-rig.js'
 
 const ADDER = `#!/bin/sh
 read word <&5; read sum < state/sum
-case $word in fail) echo gave up >&2; exit 3;; talk) echo hello >&4; word=0;; esac
+case $word in fail) echo gave up >&2; exit 3;; talk) echo hello >&4; word=0;; clock) echo $sum $(date +%s%N) > state/sum; exit;; esac
 echo $((sum + word)) > state/sum; echo $((sum + word)) >&6
 `
 const PYTHON_ADDER = `import json, os, sys
@@ -112,6 +112,16 @@ describe('replay of a signed chain', () => {
     expect(findings.find(({ seq }) => seq === 5)?.lines.join()).toContain('the replay changed state/sum')
     expect(await replay(dir, '--seq', '1')).toMatchObject({ ok: true, printed: 'gave up' })
     expect(await replay(dir, '--seq', '6')).toMatchObject({ ok: false, findings: [{ seq: 5 }] })
+  })
+
+  it("looks for the cause of a void ledger, with that ledger's input and state", async () => {
+    const dir = await forge([
+      ...counting(2),
+      ...['clock', '5'].map((input) => ({ input, sum: 2, status: 'void' as const }))
+    ])
+    const linesOf = async (seq: string) => (await replay(dir, '--seq', seq)).findings[0]?.lines.join('\n')
+    expect(await linesOf('3')).toMatch(/different results in two .*depends on: .*state\/sum differs.*one: +"2 \d/s)
+    expect(await linesOf('4')).toMatch(/the same result in two .*\nnot checked: the versions/)
   })
 
   it('passes over a damaged checkpoint, takes a state from the operator, and says what it lacks', async () => {

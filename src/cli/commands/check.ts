@@ -9,11 +9,11 @@ import { join, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { formatCount } from '../../base/format.js'
 import { messageOf } from '../../base/thrown.js'
-import { CAUSES, USUAL_CAUSES } from '../../compare/causes.js'
-import { describeComparison } from '../../compare/compare.js'
 import { describeStaleRead } from '../../compare/stale-read.js'
 import { ConfigError } from '../../config/index.js'
 import type { CheckReport } from '../../debug/check/check.js'
+import { describeCoverage, isAllRefused } from '../../debug/check/coverage.js'
+import { describeLeak } from '../../debug/check/describe-leak.js'
 import type { SettingsReport } from '../../debug/check/find-settings.js'
 import type { Subject } from '../../debug/check/lab.js'
 import type { Need, Settings } from '../../debug/check/needs.js'
@@ -27,10 +27,18 @@ import { type AdapterFlags, adapterOption, binargsOption } from '../project/adap
 import { describeEmptyFolders, listEmptyFolders } from '../project/adapters/empty-folders.js'
 import { CONTRACT_JSON, parseContractJson, readContractJson } from '../project/contract-json.js'
 import { printable, printableLines, printLine, printNote, printValue } from '../terminal/output.js'
+import { resolveUser } from '../user/named-user.js'
 import { inWorkFolder } from '../work-folder.js'
 
+/** `user` is the last `--user` before the input. */
+interface Input {
+  text: string
+  user?: string | undefined
+}
+
 interface CheckOptions extends AdapterFlags {
-  input?: string[]
+  input?: Input[]
+  user?: string[]
   inputs?: string
   interface?: 'fdlist' | 'hotpocket'
   rounds: number
@@ -99,11 +107,14 @@ function formatReport(report: Report, binsettings: unknown): string[] {
   return lines
 }
 
-function formatRuns({ ok, ledgers, leaks, staleRead }: CheckReport, settings: unknown): string[] {
-  if (staleRead !== undefined) return describeStaleRead(staleRead)
-  if (ok)
-    return [`no difference found: ${formatCount(ledgers.length, 'ledger')} gave the same results in both environments`]
+function formatRuns(report: CheckReport, settings: unknown): string[] {
+  const { ok, ledgers, leaks, staleRead } = report
   const indent = (lines: string[]) => lines.map((line) => `  ${line}`)
+  if (staleRead !== undefined) return describeStaleRead(staleRead)
+  if (ok) {
+    const same = `no difference found: ${formatCount(ledgers.length, 'ledger')} gave the same results in both environments`
+    return [isAllRefused(report) ? 'the contract refused every input' : same, ...indent(describeCoverage(report))]
+  }
   const failed = ledgers.flatMap(({ seq, about, failure }) => (failure === null ? [] : [{ seq, about, ...failure }]))
   const lines = failed.flatMap(({ seq, about, reason, printed }, index) => [
     `ledger ${seq} (${about}) failed: ${reason}`,
@@ -111,15 +122,18 @@ function formatRuns({ ok, ledgers, leaks, staleRead }: CheckReport, settings: un
   ])
   const last = ledgers.at(-1)
   if (leaks.length > 0) lines.push(`ledger ${last?.seq} (${last?.about}) gave different results`)
-  for (const leak of leaks) {
-    const [name, usual] = leak.cause === null ? ['an unknown cause', `look for ${USUAL_CAUSES}`] : CAUSES[leak.cause]
-    const remedy = (leak.cause && remedyUnder(settings, leak.cause)) ?? usual
-    lines.push(`depends on: ${name}`, ...indent([...describeComparison(leak, ['one', 'other']), `remedy: ${remedy}`]))
-  }
-  return lines
+  return [...lines, ...leaks.flatMap((leak) => describeLeak(leak, (cause) => remedyUnder(settings, cause)))]
 }
 
-const subjectOf = ({ binary, binargs, keys = {}, install }: Seed): Subject => ({
+/** Returns the key of each input's user, or none if no user is named. An input before all `--user`s has the first. */
+async function findSenders(inputs: Input[], users: string[] = []): Promise<string[]> {
+  const keys = new Map<string | undefined, string>()
+  for (const user of new Set(users)) keys.set(user, await resolveUser(user))
+  return inputs.flatMap(({ user = users[0] }) => keys.get(user) ?? [])
+}
+
+const subjectOf = ({ binary, binargs, keys = {}, install }: Seed, senders: string[]): Subject => ({
+  senders,
   binary,
   binargs,
   extra: keys,
@@ -131,7 +145,12 @@ async function checkAdapted(
   named: string,
   seed: Prepared,
   inputs: Uint8Array[],
-  { workDir, signal, options }: { workDir: string; signal: AbortSignal; options: CheckOptions }
+  {
+    senders,
+    workDir,
+    signal,
+    options
+  }: { senders: string[]; workDir: string; signal: AbortSignal; options: CheckOptions }
 ): Promise<SettingsReport> {
   const { SettingsSearch } = await import('../../debug/check/find-settings.js')
   const { adaptedCommandOf, settingsOf } = await import('../../debug/check/lab.js')
@@ -141,14 +160,17 @@ async function checkAdapted(
       // The proposals pass through the reader of contract.json, so that only valid ones are printed.
       const valid = parseContractJson(JSON.stringify({ binary: 'program', ...changes }), CONTRACT_JSON)
       const more = { isBuilt: true, changes: Object.fromEntries(Object.keys(changes).map((key) => [key, valid[key]])) }
-      return subjectOf(await prepareContract(root ?? ownFirst(named), join(workDir, 'build'), signal, options, more))
+      return subjectOf(
+        await prepareContract(root ?? ownFirst(named), join(workDir, 'build'), signal, options, more),
+        senders
+      )
     } catch (error) {
       if (error instanceof CliError || error instanceof ConfigError) return error.message
       throw error
     }
   }
   const project = {
-    subject: subjectOf(seed),
+    subject: subjectOf(seed, senders),
     given: root === undefined ? {} : await readContractJson(root),
     amend,
     listEmptyFolders: async (covered: string[]) => (root === undefined ? [] : await listEmptyFolders(root, covered))
@@ -165,7 +187,9 @@ async function checkAdapted(
 }
 
 async function runCheck(named: string, options: CheckOptions): Promise<void> {
-  const given = [...(options.input ?? []), ...(options.inputs === undefined ? [] : await readInputFile(options.inputs))]
+  const ofLastUser = (texts: string[]): Input[] => texts.map((text) => ({ text, user: options.user?.at(-1) }))
+  const filed = options.inputs === undefined ? [] : await readInputFile(options.inputs)
+  const given = [...(options.input ?? []), ...ofLastUser(filed)]
   const isHotPocket = options.interface === undefined ? isDevkitFolder(named) : options.interface === 'hotpocket'
   const { checkContract } = await import('../../debug/check/check.js')
   const { adaptedCommandOf } = await import('../../debug/check/lab.js')
@@ -173,16 +197,19 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
   const report = await untilSignal((signal) =>
     inWorkFolder('check', async (workDir): Promise<Report> => {
       const seed = await prepare(named, isHotPocket, workDir, signal, options)
-      const subject = subjectOf(seed)
+      const sent = given.length > 0 ? given : ofLastUser(seed.sample)
+      const senders = await findSenders(sent, options.user)
+      const subject = subjectOf(seed, senders)
       settings = seed.keys?.binsettings
       if (seed.note !== null) printNote(seed.note)
-      const inputs = (given.length > 0 ? given : seed.sample).map((text) => Buffer.from(text))
+      const inputs = sent.map(({ text }) => Buffer.from(text))
       if (!isHotPocket && adaptedCommandOf(subject) !== null)
-        return await checkAdapted(named, seed, inputs, { workDir, signal, options })
+        return await checkAdapted(named, seed, inputs, { senders, workDir, signal, options })
       return await checkContract(subject, inputs, { rounds: options.rounds, isHotPocket, workDir, signal })
     })
   )
-  if (options.json) printValue(report)
+  const isEmpty = report.ok && isAllRefused(report)
+  if (options.json) printValue(isEmpty ? { ...report, ok: false } : report)
   else printLine(printableLines(formatReport(report, settings).join('\n')))
   for (const note of report.notes) printNote(`note: ${note}`)
   if (!report.hasEffect && !isHotPocket && mayNeedAdapter(settings)) printNote(ADAPTER_HINT)
@@ -192,17 +219,30 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
   if (report.leaks.length > 0) throw new CliError('the contract is not deterministic')
   if (report.staleRead !== undefined) throw new CliError('the contract answers reads with outdated values')
   if (!report.ok) throw new CliError('the contract failed, so the check is incomplete: --input sends other inputs')
+  if (isEmpty)
+    throw new CliError(
+      'no input was accepted, so the check is incomplete: --user names a user who may send them, and --input sends others'
+    )
 }
 
 export function addCheckCommand(program: Command): void {
-  program
-    .command('check')
+  const command = program.command('check')
+  const collectInput = (text: string, previous: Input[] = []): Input[] => [
+    ...previous,
+    { text, user: command.opts<CheckOptions>().user?.at(-1) }
+  ]
+  command
     .argument('<program>', 'an executable, a project folder, a folder as for hpdevkit, or an example')
     .description(
       'Check that a contract is deterministic: run it in two different environments, and name what makes its results differ. For an adapted program, also find the settings that it needs.'
     )
-    .option('--input <text>', "an input; may be repeated (default: the project's sample, or hello)", collect)
+    .option('--input <text>', "an input; may be repeated (default: the project's sample, or hello)", collectInput)
     .option('--inputs <file>', 'a file with one input on each line')
+    .option(
+      '--user <user>',
+      'who sends the inputs that follow: a public key, a key file, or a name as in tests; may be repeated (default: a made-up user)',
+      collect
+    )
     .addOption(interfaceOption("the contract's interface; default: hotpocket for a folder with hp.cfg.override"))
     .addOption(adapterOption())
     .addOption(binargsOption())
@@ -215,7 +255,7 @@ export function addCheckCommand(program: Command): void {
     .option('--json', 'print JSON')
     .addHelpText(
       'after',
-      "\nInputs are sent as framed requests, as clients send them. A contract that does not answer a frame gets plain lines.\n\nExample:\n  hp-p2p check ./count.py --input 'add 2' --input get"
+      "\nInputs are sent as framed requests, as clients send them. A contract that does not answer a frame gets plain lines.\nThe jobs that the contract schedules run too. It ends with exit code 1 if results differ, or if the contract fails or refuses every input.\n\nExamples:\n  hp-p2p check ./count.py --input 'add 2' --input get\n  hp-p2p check . --user admin.key --input 'open' --user alice --input 'order 7'"
     )
     .action(runCheck)
 }

@@ -81,10 +81,14 @@ function formatNetwork({ network, nodes }: Cluster): string {
 /** Waits until the nodes are ready, calls `serve`, and stops the nodes. Signals interrupt the cluster meanwhile. */
 export async function runCluster(
   cluster: Cluster,
-  options: { json?: boolean; once?: boolean },
+  options: { json?: boolean; once?: boolean; dir?: string },
   serve: () => Promise<void>
 ): Promise<void> {
-  const differences = new DifferenceReports(cluster.nodes, (text) => cluster.show(text))
+  const differences = new DifferenceReports(
+    cluster.nodes,
+    (text) => cluster.show(text),
+    options.once && options.dir === undefined
+  )
   warnOfLimits(cluster.nodes, (text) => cluster.show(text))
   // A closed terminal or pipe (`devnet | head`) is no failure, and may be reported more than once.
   let isLeft = false

@@ -11,6 +11,8 @@ const POLL_MS = 25
 const WARN = 40
 const ONE_VALIDATOR =
   'note: until then, each use of the clock or of random bytes makes the nodes differ. To develop on this machine, start a new network with one validator: add `-n 1`'
+const WITHOUT_NODES =
+  'to find the cause: give `hp-p2p check` the same inputs, or run without --once, so that the ledger can be replayed'
 
 /**
  * Prints the nodes' logged explanations of why their execution results differ, so that the author of a nondeterministic
@@ -25,7 +27,9 @@ export class DifferenceReports {
 
   constructor(
     nodes: readonly NodeProcess[],
-    private readonly show: (text: string) => void
+    private readonly show: (text: string) => void,
+    /** The nodes' directories are removed before anybody could replay a ledger. */
+    private readonly isFleeting = false
   ) {
     for (const node of nodes) node.onLogLine((line) => this.#take(node, line))
   }
@@ -48,6 +52,8 @@ export class DifferenceReports {
     }
     if (level !== WARN || typeof seq !== 'number' || (part !== 'differences' && isStaleRead !== true)) return
     if (seq > (this.#shown?.seq ?? 0)) this.#shown = { seq, node }
-    if (this.#shown?.seq === seq && this.#shown.node === node) this.show(`${basename(node.dir)}: ${printable(msg)}`)
+    if (this.#shown?.seq !== seq || this.#shown.node !== node) return
+    const text = this.isFleeting && event === LOG_EVENT.replayHint ? WITHOUT_NODES : printable(msg)
+    this.show(`${basename(node.dir)}: ${text}`)
   }
 }

@@ -21,8 +21,10 @@ import { describeProgramFault } from '../../model/program-fault.js'
 import { readsCanRemember } from '../../services/reads/checked-reader.js'
 import type { ScratchRun } from '../scratch-node.js'
 import { findLeaks, type Leak } from './attribute.js'
+import { type Answers, countRefusals, listNames } from './coverage.js'
 import { TIMED_OUT } from './guesses.js'
-import { adaptedCommandOf, isWebServer, Lab, type Subject, settingsOf } from './lab.js'
+import { type JobsReport, JobTracker } from './jobs.js'
+import { adaptedCommandOf, describeLimits, isWebServer, Lab, type Subject, settingsOf } from './lab.js'
 import { type Need, proposeLocal } from './needs.js'
 import { planScenario, type Step } from './scenario.js'
 import { findServerMemory } from './server-memory.js'
@@ -49,6 +51,8 @@ export interface CheckReport {
   notes: string[]
   /** The settings that an adapted program lacks. Absent if there are none. */
   needs?: Need[]
+  /** Absent if the contract has scheduled no job. */
+  jobs?: JobsReport
 }
 
 export interface CheckedLedger {
@@ -56,6 +60,8 @@ export interface CheckedLedger {
   about: string
   /** How the contract failed in the first world, and the end of what it printed. */
   failure: { reason: string; printed: string } | null
+  /** Absent if the ledger had no requests, or the contract answers without frames. */
+  answers?: Answers
 }
 
 /**
@@ -77,11 +83,11 @@ export async function checkContract(
   const isFramed = isAdapted || (!isHotPocket && (await answersFrames(new Lab(subject, workDir, 0, signal), inputs)))
   // HotPocket's inputs have their own lengths.
   const encoded = isHotPocket ? inputs : inputs.map(isFramed ? toRequest : encodeLine)
-  const steps = planScenario(encoded)
+  const steps = planScenario(encoded, subject.senders)
   let visited: string[] = []
   for (let round = 0; ; round++) {
     const lab = new Lab(subject, workDir, round, signal)
-    let report = await checkOnce(lab, steps, isWebServer(subject) ? inputs : null)
+    let report = await checkOnce(lab, steps, isFramed, isWebServer(subject) ? inputs : null)
     if (!report.ok) return report
     // The visits come early, because a setting that they find makes the check begin again.
     if (round === 0 && isWebServer(subject)) {
@@ -115,7 +121,7 @@ const toRequest = (payload: Uint8Array, index: number) => encodeFrame({ id: idOf
 
 /** Clients frame their requests. Only a contract that does not answer a frame has users who send it plain lines. */
 async function answersFrames(lab: Lab, inputs: readonly Uint8Array[]): Promise<boolean> {
-  const first = planScenario(inputs.map(toRequest)).slice(0, 1)
+  const first = planScenario(inputs.map(toRequest), lab.subject.senders).slice(0, 1)
   // Both worlds run, because a contract that waits for a peer on the party line would hang in one alone.
   for await (const { runs } of lab.run([FIRST_WORLD, SECOND_WORLD], first)) {
     const parts = runs.flatMap(({ outcome }) => outcome.outputs).flatMap(({ content }) => splitFrames(content))
@@ -124,7 +130,14 @@ async function answersFrames(lab: Lab, inputs: readonly Uint8Array[]): Promise<b
   return false
 }
 
-async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Array[] | null): Promise<CheckReport> {
+async function checkOnce(
+  lab: Lab,
+  planned: Step[],
+  isFramed: boolean,
+  webRequests: readonly Uint8Array[] | null
+): Promise<CheckReport> {
+  const steps = [...planned]
+  const tracker = new JobTracker()
   const hints = new Set<string>()
   const answers: (UserOutput | undefined)[] = []
   const lostWrites: string[] = []
@@ -140,7 +153,8 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
   // Nodes restart a web server together, so its restarts need not give equal results. `findServerMemory` tests them
   // separately.
   const otherWorld = { ...SECOND_WORLD, isCold: !isWebServer(lab.subject) }
-  for await (const { step, runs, printed } of lab.run([FIRST_WORLD, otherWorld], steps)) {
+  const results = lab.run([FIRST_WORLD, otherWorld], steps, ({ state }) => tracker.begin(state.stateDir))
+  for await (const { step, node, runs, printed } of results) {
     const [first, second] = runs as [ScratchRun, ScratchRun]
     const index = ledgers.length
     const { outputs } = first.outcome
@@ -150,7 +164,18 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
     // An adapter outlives its program, but a program that never ran has not been checked.
     const reason =
       failureOf(first) ?? ADAPTER_COMPLAINT.exec(printed)?.[1] ?? (webRequest ? checkServerStatus(outputs) : null)
-    ledgers.push({ seq: step.seq, about: step.about, failure: reason === null ? null : { reason, printed } })
+    const sent = step.users.reduce((sum, { inputs }) => sum + inputs.length, 0)
+    const due = tracker.dueAt(step)
+    tracker.observe(step, node.state.stateDir)
+    ledgers.push({
+      seq: step.seq,
+      about: due.length === 0 ? step.about : `${sent > 0 ? `${step.about}, and ` : ''}job ${listNames(due)}`,
+      failure: reason === null ? null : { reason, printed },
+      ...(isFramed && sent > 0 && { answers: countRefusals(sent, outputs, webRequests !== null) })
+    })
+    const isLast = step === steps.at(-1) && ledgers.every(({ failure }) => failure === null)
+    const next = isLast ? tracker.planAfter(step) : null
+    if (next !== null) steps.push(next)
     if (webRequests !== null) answers.push(first.result.parts.outputs[0])
     for (const fault of first.outcome.faults ?? []) hints.add(describeProgramFault(fault))
     const hint = explainProgram(printed)
@@ -176,7 +201,8 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
     found = await compareResults(first.result, second.result)
     break
   }
-  if (unsteadyRead !== undefined) return await checkOnce(lab, withoutInput(steps, unsteadyRead), webRequests)
+  if (unsteadyRead !== undefined)
+    return await checkOnce(lab, withoutInput(planned, unsteadyRead), isFramed, webRequests)
   const leaks = found === null ? [] : await findLeaks(lab, steps.slice(0, ledgers.length), found, usesPartyLine)
   const ok = leaks.length === 0 && ledgers.every(({ failure }) => failure === null)
   const notes = describeLimits(lab)
@@ -186,7 +212,8 @@ async function checkOnce(lab: Lab, steps: Step[], webRequests: readonly Uint8Arr
   if (warning !== undefined) notes.push(warning)
   if (ok && webRequests !== null) notes.push(...describeUnchecked(webRequests, answers))
   notes.push(...lostWrites)
-  return { ok, ledgers, leaks, hasEffect, notes }
+  const jobs = tracker.report(!ok)
+  return { ok, ledgers, leaks, hasEffect, notes, ...(jobs.ran.length + jobs.unchecked.length > 0 && { jobs }) }
 }
 
 const findTimeout = (outputs: readonly UserOutput[]): string | undefined =>
@@ -224,18 +251,4 @@ function failureOf({ result, outcome }: ScratchRun): string | null {
   // A network survives an error of `onLedger`, but nothing that the hook does has been checked.
   const thrown = outcome.faults?.find(({ kind }) => kind === 'error')?.found ?? null
   return result.parts.failure ?? (isHealthy ? thrown : describeExit(outcome))
-}
-
-function describeLimits({ hasTracer, sandbox }: Lab): string[] {
-  const notes: string[] = []
-  if (!hasTracer) {
-    notes.push(
-      'the clock, process ids, host name and directory order were not varied: that needs ptrace, Linux 5.3, ' +
-        'and x86-64 or ARM64'
-    )
-  }
-  if (sandbox?.active === false) {
-    notes.push(`the contract ran without a sandbox, so fewer causes can be named: ${sandbox.reason ?? 'it is off'}`)
-  }
-  return notes
 }

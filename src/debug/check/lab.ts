@@ -5,10 +5,10 @@
  */
 import { join } from 'node:path'
 import { ADAPTER_FILE, type AdaptedCommand, MIRROR_FOLDER, parseArguments } from '../../adapters/options.js'
-import { type CreateOptions, createContractDir, loadConfig } from '../../config/index.js'
+import { type CreateOptions, createContractDir, loadConfig, type NodeConfig } from '../../config/index.js'
 import type { Execution, SandboxFact } from '../../contract/index.js'
 import { listOwnFiles } from '../../contract/run/own-files.js'
-import type { ConsensusConfig } from '../../model/index.js'
+import type { ConsensusConfig, PublicKey } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
 import { removeTree } from '../../state/disk/files.js'
 import { ScratchNode, type ScratchRun } from '../scratch-node.js'
@@ -17,16 +17,28 @@ import { keysOf, type Step } from './scenario.js'
 import { startInWorld } from './start-in-world.js'
 import { SEEDS, type World } from './world.js'
 
+type Command = Pick<CreateOptions, 'binary' | 'binargs' | 'extra'>
+
+/** Makes the contract directory of one validator, and returns its config. */
+export type Site = (dir: string, node: number) => Promise<NodeConfig>
+
 /** The contract under test. */
-export interface Subject extends Pick<CreateOptions, 'binary' | 'binargs' | 'extra'> {
+export interface Subject extends Command {
+  /** The user of each input, if the developer has named any. */
+  senders?: readonly PublicKey[]
   /** Puts the program and the first state into a new contract directory. */
   install(dir: string, node: number): Promise<void>
 }
 
-export const settingsOf = ({ extra }: Subject): string[] => [extra?.binsettings ?? []].flat().map(String)
-export const isWebServer = (subject: Subject): boolean => settingsOf(subject).includes('adapter=http')
+/** The contract of an existing node, which gets stored ledgers as they are. */
+interface StoredSubject extends Command, Pick<Subject, 'senders'> {
+  site: Site
+}
 
-export function adaptedCommandOf({ binargs }: Subject): AdaptedCommand | null {
+export const settingsOf = ({ extra }: Command): string[] => [extra?.binsettings ?? []].flat().map(String)
+export const isWebServer = (subject: Command): boolean => settingsOf(subject).includes('adapter=http')
+
+export function adaptedCommandOf({ binargs }: Command): AdaptedCommand | null {
   const [file, ...args] = [binargs ?? []].flat()
   return file === ADAPTER_FILE ? parseArguments(args) : null
 }
@@ -69,15 +81,24 @@ export class Lab {
   #step!: Step
 
   constructor(
-    readonly subject: Subject,
+    readonly subject: Subject | StoredSubject,
     readonly dir: string,
     /** Each round of a check has other random bytes. */
     readonly round: number,
     readonly signal: AbortSignal
   ) {}
 
-  /** Yields each ledger's results. Their changed content stays readable after the experiment. */
-  async *run(worlds: readonly World[], steps: readonly Step[]): AsyncGenerator<StepResults> {
+  /**
+   * Yields each ledger's results. Their changed content stays readable after the experiment. The caller may append to
+   * `steps` meanwhile.
+   *
+   * @param onBegin gets the node of the first world before the first ledger
+   */
+  async *run(
+    worlds: readonly World[],
+    steps: readonly Step[],
+    onBegin?: (node: ScratchNode) => void
+  ): AsyncGenerator<StepResults> {
     const participants: Participant[] = []
     try {
       for (const world of worlds) participants.push(await this.#open(world))
@@ -85,9 +106,10 @@ export class Lab {
       const first = nodes[0] as ScratchNode
       connect(nodes)
       let config = await this.#begin(first)
+      onBegin?.(first)
       for (const step of steps) {
         this.#step = step
-        const execution = { ...step, unl: config.unl, config }
+        const execution = { unl: config.unl, config, ...step }
         const pending = participants.map((participant) => this.#execute(participant, execution))
         // No directory may be removed while the other contract still runs.
         await Promise.allSettled(pending)
@@ -129,21 +151,27 @@ export class Lab {
   }
 
   async #open(world: World): Promise<Participant> {
-    const { subject, validators } = this
+    const { subject } = this
     const dir = join(this.dir, world.folder)
-    const unl = validators.map(({ publicKey }) => publicKey)
-    await createContractDir(dir, { ...subject, keys: validators[world.node], unl })
-    await subject.install(dir, world.node)
-    const config = await loadConfig(dir)
+    const config = await ('site' in subject ? subject.site(dir, world.node) : this.#create(subject, dir, world.node))
     // An adapter finds late writes by the real times of files. Its program gets agreed times anyway.
     const isAdapter = settingsOf(subject).some((setting) => setting.startsWith('adapter='))
     const filesSinceS = isAdapter ? Number.MAX_SAFE_INTEGER : this.#sinceS
     const now = () => (this.hasTracer ? { ...this.#step, filesSinceS } : null)
-    const intercept = startInWorld({ ...world, seed: world.seed + this.round * (SEEDS + 1) }, now)
-    const browser = isWebServer(subject) ? new Browser() : null
+    // All nodes had the same descriptors for a stored ledger, so those cannot be why their results differed.
+    const shiftsDescriptors = world.shiftsDescriptors && !('site' in subject)
+    const intercept = startInWorld({ ...world, shiftsDescriptors, seed: world.seed + this.round * (SEEDS + 1) }, now)
+    const browser = isWebServer(subject) && !('site' in subject) ? new Browser() : null
     // A node loses the mirror only together with the adapter that has made it.
     const installed = [...listOwnFiles(dir), ...(isAdapter ? [MIRROR_FOLDER] : [])]
     return { world, browser, installed, node: await ScratchNode.open(config, { dir, intercept }) }
+  }
+
+  async #create({ senders: _, ...subject }: Subject, dir: string, node: 0 | 1): Promise<NodeConfig> {
+    const unl = this.validators.map(({ publicKey }) => publicKey)
+    await createContractDir(dir, { ...subject, keys: this.validators[node], unl })
+    await subject.install(dir, node)
+    return await loadConfig(dir)
   }
 
   async #execute(
@@ -160,6 +188,21 @@ export class Lab {
     for (const name of lost) await removeTree(join(node.dir, name), this.dir)
     return run
   }
+}
+
+/** Says what this machine could not vary. */
+export function describeLimits({ hasTracer, sandbox }: Lab): string[] {
+  const notes: string[] = []
+  if (!hasTracer) {
+    notes.push(
+      'the clock, process ids, host name and directory order were not varied: that needs ptrace, Linux 5.3, ' +
+        'and x86-64 or ARM64'
+    )
+  }
+  if (sandbox?.active === false) {
+    notes.push(`the contract ran without a sandbox, so fewer causes can be named: ${sandbox.reason ?? 'it is off'}`)
+  }
+  return notes
 }
 
 function connect(nodes: readonly ScratchNode[]): void {

@@ -1,6 +1,7 @@
 /** The synthetic ledgers that `hp-p2p check` executes, built from the developer's sample inputs. */
 import type { Execution } from '../../contract/index.js'
 import { blake3, blake3Hex, createKeyPair, type KeyPair } from '../../crypto/index.js'
+import type { PublicKey } from '../../model/index.js'
 
 /** A map of this many users is unlikely to keep its order by chance. */
 const CROWD = 9
@@ -8,7 +9,8 @@ const CROWD = 9
 const CROWD_INPUTS_MAX = 8
 const LEDGER_MS = 1000
 
-export interface Step extends Omit<Execution, 'unl' | 'config'> {
+/** Only a stored ledger brings its own `unl` and `config`. */
+export interface Step extends Omit<Execution, 'unl' | 'config'>, Partial<Pick<Execution, 'unl' | 'config'>> {
   /** What the ledger holds, in words. */
   about: string
 }
@@ -16,17 +18,38 @@ export interface Step extends Omit<Execution, 'unl' | 'config'> {
 /** Keys are fixed, so that a check is reproducible. */
 export const keysOf = (name: string): KeyPair => createKeyPair(blake3(Buffer.from(`hp-p2p check ${name}`)))
 
-/** Plans the ledgers of a check: each input alone, then many users in one ledger, then an idle ledger. */
-export function planScenario(inputs: readonly Uint8Array[]): Step[] {
+/**
+ * Plans the ledgers of a check: each input alone, then many users in one ledger, then an idle ledger.
+ *
+ * @param senders the user of each input; by default a made-up one
+ */
+export function planScenario(inputs: readonly Uint8Array[], senders: readonly PublicKey[] = []): Step[] {
   const keys = Array.from({ length: CROWD }, (_, index) => keysOf(`user ${index}`).publicKey).sort()
   // A resident program restarts at some full minutes, which would hide what it remembers.
   const startMs = Math.floor(Date.now() / 60_000) * 60_000
-  const usersOf = (count: number, sent: Uint8Array[]) => keys.slice(0, count).map((key) => ({ key, inputs: sent }))
+  const senderOf = (index: number) => senders[index] ?? (keys[0] as PublicKey)
+  const repeated = inputs.slice(0, CROWD_INPUTS_MAX)
+  const named = [...new Set(senders.slice(0, repeated.length))]
+  const crowd = [
+    ...named.map((key) => ({ key, inputs: repeated.filter((_, index) => senders[index] === key) })),
+    ...keys.filter((key) => !named.includes(key)).map((key) => ({ key, inputs: repeated }))
+  ]
+    .slice(0, CROWD)
+    .sort((a, b) => (a.key < b.key ? -1 : 1))
   return [
-    ...inputs.map((input, index) => ({ about: `input ${index + 1}`, users: usersOf(1, [input]) })),
-    { about: `${CROWD} users at once`, users: usersOf(CROWD, inputs.slice(0, CROWD_INPUTS_MAX)) },
-    { about: 'no input', users: usersOf(1, []) }
+    ...inputs.map((input, index) => ({
+      about: `input ${index + 1}`,
+      users: [{ key: senderOf(index), inputs: [input] }]
+    })),
+    { about: `${CROWD} users at once`, users: crowd },
+    { about: 'no input', users: [{ key: senderOf(0), inputs: [] }] }
   ].map((step, index) => ({ ...step, ...numberLedger(index + 1), timeMs: startMs + index * LEDGER_MS }))
+}
+
+/** Plans a ledger without inputs at `timeMs`, or right after `last` if that time has passed. */
+export function idleStepAfter(last: Step, timeMs: number): Step {
+  const users = last.users.map(({ key }) => ({ key, inputs: [] }))
+  return { about: 'no input', users, ...numberLedger(last.seq + 1), timeMs: Math.max(timeMs, last.timeMs + LEDGER_MS) }
 }
 
 /** @param variant gives the ledger another secret, and so an adapted program other random bytes */

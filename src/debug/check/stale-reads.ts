@@ -41,7 +41,8 @@ export async function findStaleRead(
   const inputs = given.slice(0, INPUTS_MAX)
   const reads = messages.slice(0, INPUTS_MAX).map(encodeLine)
   // The first ledger is idle, so that the reads see the state before any input has changed it.
-  const steps = planScenario([new Uint8Array(), ...inputs])
+  const { senders = [] } = lab.subject
+  const steps = planScenario([new Uint8Array(), ...inputs], [...senders.slice(0, 1), ...senders])
     .slice(0, inputs.length + 1)
     .map((step, index) => (index === 0 ? { ...step, users: step.users.map(({ key }) => ({ key, inputs: [] })) } : step))
   const found: Difference[] = []
@@ -56,8 +57,8 @@ export async function findStaleRead(
         reader = openReader(node, (difference) => found.push(difference))
         await reader.start()
       }
-      for (const read of reads) {
-        const users = execution.users.map(({ key }) => ({ key, inputs: [read] }))
+      for (const [index, read] of reads.entries()) {
+        const users = execution.users.map(({ key }) => ({ key: senders[index] ?? key, inputs: [read] }))
         await reader.execute({ ...execution, users, stateRoot, continues: true })
         lab.signal.throwIfAborted()
         if (found[0] !== undefined) return found[0]

@@ -70,7 +70,7 @@ export async function surveyProgram(
 ): Promise<Surveyed> {
   const binargs = [ADAPTER_FILE, ...toArguments({ ...command, options: { ...command.options, survey: true } })]
   const frames = inputs.map((payload, index) => encodeFrame({ id: `${index}`, kind: 'request', payload }))
-  const steps = planScenario([Buffer.concat(frames)]).slice(0, 1)
+  const steps = planScenario([Buffer.concat(frames)], subject.senders).slice(0, 1)
   const install: Subject['install'] = async (dir, node) => {
     await subject.install(dir, node)
     await copyFile(VISITOR_SOURCE, join(dir, dirname(ADAPTER_FILE), VISITOR_FILE))

@@ -181,7 +181,8 @@ export class Visits {
           const { target } = call.request
           const message = encodeRequest(visitor.addTo(call.request))
           const ledger = { about: '', ...numberLedger(at + 1, ` visit ${variant}`), timeMs: clock(at) }
-          const stepOf = (input: Uint8Array): Step => ({ ...ledger, users: [{ key: USER, inputs: [input] }] })
+          const key = this.lab.subject.senders?.[call.input] ?? USER
+          const stepOf = (input: Uint8Array): Step => ({ ...ledger, users: [{ key, inputs: [input] }] })
           const how = { restarts: restartsAt.includes(at), isKept: !call.isRead || target !== discards }
           const answer =
             reader && call.isRead

@@ -73,22 +73,24 @@ export class DirectoryCopy {
     return await this.#start(found, contractId, null)
   }
 
+  /** Puts a program into the copy, and returns the config that starts it there. */
+  async install(found: FoundProgram, contractId: string): Promise<NodeConfig> {
+    const { config, dir } = this
+    await this.#replace('bin', await realpath(found.bin).catch(() => null))
+    const args = found.args.map((word) => word.replaceAll(`${config.dir}/`, `${dir}/`))
+    const contract = { ...config.contract, binary: found.binary, settings: found.settings ?? [], args }
+    return { ...config, contractId, contract }
+  }
+
   async #start(
     found: FoundProgram,
     contractId: string,
     program: Hash | undefined | null,
     intercept?: Intercept
   ): Promise<ScratchNode> {
-    const { config, dir } = this
-    await this.#replace('bin', await realpath(found.bin).catch(() => null))
-    const contract = {
-      ...config.contract,
-      binary: found.binary,
-      settings: found.settings ?? [],
-      args: found.args.map((word) => word.replaceAll(`${config.dir}/`, `${dir}/`)),
-      ...(intercept && { sandbox: { ...config.contract.sandbox, mode: 'off' as const } })
-    }
-    const node = await ScratchNode.open({ ...config, contractId, contract }, { dir, ...(intercept && { intercept }) })
+    const config = await this.install(found, contractId)
+    if (intercept) config.contract.sandbox = { ...config.contract.sandbox, mode: 'off' }
+    const node = await ScratchNode.open(config, { dir: this.dir, ...(intercept && { intercept }) })
     this.#open = { node, program, intercept }
     return node
   }

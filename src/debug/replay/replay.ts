@@ -9,12 +9,14 @@ import { describeAgainstAgreed, listChanges } from '../../compare/agreed.js'
 import { escapeText } from '../../compare/compare.js'
 import type { NodeConfig } from '../../config/index.js'
 import type { Intercept } from '../../contract/start/types.js'
+import { findProgram } from '../../governance/deploy/store.js'
 import type { AgreedResult } from '../../model/index.js'
 import { executionOf, isConfirmed } from '../../replication/execution/run.js'
 import { AuditError } from '../errors.js'
-import type { ScratchRun } from '../scratch-node.js'
+import type { ScratchNode, ScratchRun } from '../scratch-node.js'
 import { type ConfigComparison, compareConfigs } from './config-change.js'
 import { DirectoryCopy } from './copy.js'
+import { findCause } from './find-cause.js'
 import { KeptStates } from './kept-states.js'
 import { type AgreedLedger, type LedgerSource, readAgreed } from './ledgers.js'
 import { ServerStarts } from './server-starts.js'
@@ -46,6 +48,9 @@ export type ReplayOutcome = keyof typeof VERDICTS
 
 /** The outcome of a run that confirms what was agreed. */
 const CONFIRMED = { ok: 'same', failed: 'failed', 'state-only': 'stateOnly' } as const
+
+/** A single ledger with one of these outcomes is examined for the cause. */
+const DIFFERING: ReplayOutcome[] = ['void', 'stateOnly', 'differs']
 
 /** Further ledgers are only counted. */
 const FINDINGS_MAX = 20
@@ -218,16 +223,25 @@ class Replay {
       this.lacksStart = true
     }
     const isReported = seq >= from ? isSingle || !VERDICTS[verdict].passes : run.stateRoot !== agreed.stateRoot
+    const isExamined = isSingle && debug === undefined && DIFFERING.includes(verdict)
     if (isReported)
       await this.#addFinding(seq, verdict, async () => [
         ...(await this.#describe(run, verdict, entry)),
-        ...configs.lines
+        ...configs.lines,
+        ...(isExamined ? await this.#findCause(node, run, entry) : [])
       ])
     if (run.status === 'ok' && run.stateRoot === agreed.stateRoot) {
       await node.state.commit(run.stateRoot)
       this.#copy.root = run.stateRoot
     }
     return verdict
+  }
+
+  async #findCause(node: ScratchNode, run: ScratchRun, entry: AgreedLedger): Promise<string[]> {
+    if (run.outcome.nplMessages > 0) return ['the cause is not checked: the party line messages are not kept']
+    const program = await findProgram(this.#options.config, entry.config.program)
+    if (program === null) return []
+    return await findCause(this.#copy, node.state, program, entry)
   }
 
   async #addFinding(seq: number, verdict: ReplayOutcome, describe: () => Promise<string[]>): Promise<ReplayOutcome> {

@@ -10,8 +10,10 @@
 import type { Logger } from 'pino'
 import type { DifferenceStatus } from '../../admin/types.js'
 import { BoundedMap } from '../../base/collections/index.js'
+import { LOG_EVENT } from '../../base/log-events.js'
 import { pause } from '../../base/pause.js'
 import { TokenBucket } from '../../base/rates/token-bucket.js'
+import { shellWord } from '../../base/shell-word.js'
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import { describeAgainstAgreed, listChanges } from '../../compare/agreed.js'
 import { USUAL_CAUSES } from '../../compare/causes.js'
@@ -150,7 +152,7 @@ export class Differences {
 
   /** @param isDropped the validators agreed on the state of `own`, but on no outputs */
   async #report(seq: number, own: LocalResult, agreed: AgreedResult, isDropped: boolean): Promise<void> {
-    const { log, signal } = this.#options
+    const { config, log, signal } = this.#options
     const isVoid = agreed.status === 'void'
     const found =
       (await this.#compareWithPeers(seq, own)) ??
@@ -159,13 +161,11 @@ export class Differences {
     let headline = `${OWN_SIDE} was outvoted on ledger ${seq}`
     if (isVoid) headline = `the results of ledger ${seq} differ, so it is void: its changes and outputs are discarded`
     if (isDropped) headline = `the outputs of ledger ${seq} differ, so they are dropped; its state is kept`
-    const lines = [
-      headline,
-      ...found,
-      `usual causes: ${USUAL_CAUSES}, another program; \`hp-p2p check\` names the cause`
-    ]
-    this.#last = { seq, isVoid, lines }
+    const lines = [headline, ...found, `usual causes: ${USUAL_CAUSES}, another program`]
+    const hint = `to find the cause: hp-p2p replay ${shellWord(config.dir)} --seq ${seq}`
+    this.#last = { seq, isVoid, lines: [...lines, hint] }
     for (const line of lines) log.warn({ seq }, line)
+    log.warn({ seq, event: LOG_EVENT.replayHint }, hint)
   }
 
   /** Returns null if no validator shows another result. */

@@ -23,7 +23,7 @@ async function openNode(options: { peer?: Ask; before?: Files; sharesResults?: b
   const network = { handle: vi.fn(), report: vi.fn(), request: vi.fn((_peer, _name, bytes) => peer(bytes)) }
   const differences = new Differences({
     ...{ state, network, log, signal },
-    config: { keys, sharesResults, network: { observers: ['listed'] } },
+    config: { dir: 'node', keys, sharesResults, network: { observers: ['listed'] } },
     chain: { isValidator: (key: string) => key === 'peer' },
     peers: { validators: () => ['peer'], fetchOutputs: async () => outputsOf('agreed') }
   } as unknown as DifferencesOptions)
@@ -33,7 +33,7 @@ async function openNode(options: { peer?: Ask; before?: Files; sharesResults?: b
     keys,
     network,
     askAs: (from: string) => (request: Uint8Array) => handler(request, from, signal) as Promise<Uint8Array>,
-    report: async () => (await waitUntil('a report', () => differences.last)).lines.slice(1, -1).join('\n'),
+    report: async () => (await waitUntil('a report', () => differences.last)).lines.slice(1, -2).join('\n'),
     async run(output: string, files: Files = {}, agreed = VOID, reason: string | null = null) {
       const outputs = outputsOf(output)
       const roots = { stateRoot: await write(files), outputsRoot: outputsRootOf(outputs) }
@@ -66,6 +66,15 @@ describe('a report of what differs', () => {
     ['2031-01-01T10:00:01Z', '2031-01-01T10:00:02Z', 'the clock']
   ])('guesses the cause of %s and %s', async (own, other, cause) => {
     expect(await compare({ file: own }, { file: other })).toContain(`it looks like ${cause}`)
+  })
+
+  it('blames the version of SQLite only if the headers of two databases name different ones', async () => {
+    const database = (version: string, row: string) => ({
+      'db.sqlite': `${'SQLite format 3'.padEnd(96, '\0')}${version}\0${row}`
+    })
+    expect(await compare(database('aaaa', 'x'), database('aaab', 'x'))).toContain('another version of SQLite')
+    expect(await compare(database('aaaa', 'x'), database('aaaa', 'y'))).not.toContain('SQLite')
+    expect(await compare({ 'notes.db': 'x' }, { 'notes.db': 'y' })).not.toContain('SQLite')
   })
 
   it('escapes names and contents, and counts what it does not show', async () => {
