@@ -1,12 +1,13 @@
 /**
  * The dependencies that all components of the network layer share: the options with their defaults, the limits, the
- * log, the event emitter, the set of trusted peers, and the background tasks.
+ * log, the event emitter, the set of trusted peers, the gate for dials, and the background tasks.
  */
 
 import type { Logger } from 'pino'
 import { Emitter } from '../base/collections/index.js'
 import { openFilesMax } from '../base/rates/open-files.js'
 import type { PublicKey } from '../model/index.js'
+import { DialGate } from './addresses/address-rules.js'
 import { DEFAULT_LIMITS, DEFAULT_REACH, fitToOpenFiles, type NetworkLimits } from './limits.js'
 import { Members } from './members.js'
 import { Tasks } from './tasks.js'
@@ -43,20 +44,23 @@ export interface Context {
   log: Logger
   events: Emitter<NetworkEvents & InternalEvents>
   members: Members
+  dialGate: DialGate
   tasks: Tasks
 }
 
 export function createContext(options: NetworkOptions): Context {
   const { log, keyPair } = options
   const unset = Object.entries(DEFAULT_OPTIONS).filter(([name]) => Reflect.get(options, name) === undefined)
+  const limits = fitToOpenFiles({ ...DEFAULT_LIMITS, ...options.limits }, openFilesMax())
   return {
     self: keyPair.publicKey,
     // The defaults overlay the caller's object, which stays live: its functions may be replaced later.
     options: Object.assign(Object.create(options), Object.fromEntries(unset)) as Context['options'],
-    limits: fitToOpenFiles({ ...DEFAULT_LIMITS, ...options.limits }, openFilesMax()),
+    limits,
     log,
     events: createEmitter(log),
     members: new Members(options.node),
+    dialGate: new DialGate(limits.maxAddressLength),
     tasks: new Tasks(log)
   }
 }

@@ -6,11 +6,11 @@
 
 import { createServer } from 'node:net'
 import type { GossipSubComponents } from '@libp2p/gossipsub'
-import { type IdentifyComponents, identify } from '@libp2p/identify'
+import { identify } from '@libp2p/identify'
 import type { ConnectionGater, Libp2p, Logger, PeerId, PrivateKey } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { tcp } from '@libp2p/tcp'
-import { createLibp2p } from 'libp2p'
+import { createLibp2p, dnsaddrResolver } from 'libp2p'
 import { errorCodeOf } from '../base/thrown.js'
 import { isRelayed, listenAddress } from './addresses/addresses.js'
 import { lookup } from './addresses/dns-lookup.js'
@@ -22,15 +22,17 @@ import { Gossip } from './gossip/gossip.js'
 import { createLocalDiscovery, createWebRtc } from './optional-services.js'
 import { createHolePunching } from './patches/hole-punching.js'
 import { keepingAddresses } from './patches/interfaces.js'
+import { limitHandshakes } from './patches/negotiation.js'
 import { repairedNoise } from './patches/noise.js'
 import { createPingService } from './patches/ping.js'
 import { createRelayServer } from './patches/relay.js'
+import { closeLingeringSockets } from './patches/socket.js'
 import { repairedWebSockets } from './patches/websockets.js'
 import { provideWithResolvers } from './patches/with-resolvers.js'
 import { repairedYamux } from './patches/yamux.js'
 import type { Peers } from './peers/peers.js'
 import { RecentPeers } from './peers/recent-peers.js'
-import { hiddenFromStrangers } from './peers/restriction.js'
+import { gateStreams } from './protocols/stream-gate.js'
 import type { NatStatus } from './reach/nat-status.js'
 import type { Relays } from './reach/relays.js'
 import type { PeerScores } from './scores.js'
@@ -64,7 +66,7 @@ export async function createNode(
   parts: NodeParts,
   privateKey: PrivateKey
 ): Promise<Libp2p<BoundService & { gossip: Gossip }>> {
-  const { options, limits, peers, scores, nat } = parts
+  const { options, limits, peers, scores, nat, members, dialGate } = parts
   const { host, wsPort, tcpPort } = options.listen
   const listen: string[] = []
   // On `::`, libp2p accepts only IPv6.
@@ -74,11 +76,10 @@ export async function createNode(
   }
   const mayConnect = (peerId: PeerId): boolean => {
     const key = toPublicKey(peerId)
-    return key !== null && !scores.isBanned(key)
+    return key !== null && !scores.isBanned(key) && !members.isShutOut(key)
   }
   const gater: ConnectionGater = {
-    // libp2p's default refuses private addresses in some places; ours are checked in addresses.ts.
-    denyDialMultiaddr: () => false,
+    denyDialMultiaddr: (address) => !dialGate.allows(address),
     denyInboundEncryptedConnection: (peerId: PeerId) => !mayConnect(peerId),
     denyOutboundEncryptedConnection: (peerId: PeerId) => !mayConnect(peerId),
     denyInboundRelayReservation: (peerId: PeerId) => !nat.offersRelay || !mayConnect(peerId),
@@ -120,20 +121,23 @@ export async function createNode(
       addressDialTimeout: limits.dialTimeoutMs * 6,
       outboundStreamProtocolNegotiationTimeout: 10_000,
       inboundStreamProtocolNegotiationTimeout: 10_000,
-      reconnectRetries: 0
+      reconnectRetries: 0,
+      resolvers: { dnsaddr: dialGate.guard(dnsaddrResolver) }
     },
     // The monitor aborts a connection whose ping fails, and under load all pings fail. liveness.ts finds dead peers.
     connectionMonitor: { enabled: false },
     services: {
-      identify: (components: IdentifyComponents) =>
-        identify({ runOnConnectionOpen: false })(hiddenFromStrangers(parts, components)),
+      identify: identify({ runOnConnectionOpen: false }),
       bound: createBoundService,
       ping: createPingService,
       gossip: (components: GossipSubComponents) => new Gossip(parts, components),
-      relay: createRelayServer(peers, limits),
+      relay: createRelayServer(limits),
       holePunching: createHolePunching(peers)
     }
   })
+  limitHandshakes(node)
+  gateStreams(parts, node)
+  closeLingeringSockets(node)
   node.addEventListener('connection:open', ({ detail: connection }) => {
     // Our hello handshake makes identify unnecessary, except that hole punching on relayed connections waits for it.
     if (isRelayed(connection.remoteAddr.toString())) node.services.identify.identify(connection).catch(() => {})

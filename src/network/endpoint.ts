@@ -49,7 +49,7 @@ export class Endpoint {
   dial(address: Multiaddr, parent: AbortSignal, { force, isUrgent }: DialOptions): Promise<Connection> {
     return withDeadline(this.#context.limits.dialTimeoutMs, parent, (signal) => {
       this.#context.tasks.throwIfStopped()
-      return raceAbort(this.node.dial(address, { signal, force, ...(isUrgent ? { priority: URGENT } : {}) }), signal)
+      return raceAbort(this.#open(address, { signal, force, ...(isUrgent ? { priority: URGENT } : {}) }), signal)
     })
   }
 
@@ -59,13 +59,17 @@ export class Endpoint {
     const text = address.toString()
     this.#probes.add(text)
     try {
-      const connection = await this.node.dial(address, { signal, force: true })
+      const connection = await this.#open(address, { signal, force: true })
       if (connection.remoteAddr.toString() !== text) return false
       await connection.close().catch((error: Error) => connection.abort(error))
       return true
     } finally {
       this.#probes.delete(text)
     }
+  }
+
+  #open(address: Multiaddr, options: Parameters<Libp2p['dial']>[1]): Promise<Connection> {
+    return this.#context.dialGate.whileDialling(address, () => this.node.dial(address, options))
   }
 
   /** The addresses that this node listens on or announces, without relayed addresses. */

@@ -59,6 +59,7 @@ export interface NetworkLimits {
   /** The most nodes for which this one acts as a relay. */
   maxRelayed: number
   helloTimeoutMs: number
+  /** The time from the accept of a socket to the end of libp2p's handshake. */
   upgradeTimeoutMs: number
 
   maxParallelDials: number

@@ -12,6 +12,8 @@ export class Members {
   readonly #node: Pick<LocalNode, 'validators'>
   readonly #configured = new Map<PublicKey, Set<string>>()
   #unl: PublicKey[] | null = null
+  /** By performance.now(). */
+  #shutUntilMs = 0
 
   constructor(node: Pick<LocalNode, 'validators'>) {
     this.#node = node
@@ -31,6 +33,19 @@ export class Members {
 
   isTrusted(peer: PublicKey): boolean {
     return this.isValidator(peer) || this.isConfigured(peer)
+  }
+
+  /** For this long, only trusted peers may connect. */
+  shutOutOthers(ms: number): void {
+    this.#shutUntilMs = performance.now() + ms
+  }
+
+  get areOthersShutOut(): boolean {
+    return performance.now() < this.#shutUntilMs
+  }
+
+  isShutOut(peer: PublicKey): boolean {
+    return this.areOthersShutOut && !this.isTrusted(peer)
   }
 
   trusted(): PublicKey[] {

@@ -304,6 +304,16 @@ export class Network {
     this.#parts.peers.disconnectBanned(peer, words, durationMs)
   }
 
+  /** Cuts the connections of all but validators and configured peers, and accepts no new ones for this long. */
+  shutOutUntrusted(ms: number): void {
+    const { members, peers, sockets } = this.#parts
+    members.shutOutOthers(ms)
+    sockets.dropStrangers()
+    for (const link of peers.links()) {
+      if (members.isShutOut(link.publicKey)) peers.cut(link, new Error('only trusted peers are served for a while'))
+    }
+  }
+
   /** Lifts a ban and dials the peer. Returns false if it was not banned. */
   unban(peer: PublicKey): boolean {
     const wasBanned = this.#parts.scores.unban(peer)

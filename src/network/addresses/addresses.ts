@@ -12,7 +12,7 @@ import type { PublicKey } from '../../model/index.js'
 import { NetworkError } from '../errors.js'
 import { DEFAULT_LIMITS } from '../limits.js'
 import type { TransportName } from '../types.js'
-import { isPublicIp } from './ip.js'
+import { isLoopbackIp, isPublicIp } from './ip.js'
 import { toPeerId } from './peer-id.js'
 
 /** How a node can be reached: a multiaddr without its last /p2p part, and the peer id that part named, if any. */
@@ -130,43 +130,16 @@ function hostOf(address: string): { name: string; value: string } {
   return { name, value }
 }
 
+/** Whether the host is a way to write "this machine". Other names may resolve to it too. */
 export function isLoopback(address: string): boolean {
-  const { name, value } = hostOf(address)
-  return (name === 'ip4' && value.startsWith('127.')) || (name === 'ip6' && value === '::1') || value === 'localhost'
+  const { value } = hostOf(address)
+  return isLoopbackIp(value) || /^(.+\.)?localhost\.?$/i.test(value)
 }
 
 /** The IP address in a multiaddr, of the relay in a relayed one, or null. */
 export function ipOf(address: string): string | null {
   const { value } = hostOf(address)
   return isIP(value) === 0 ? null : value.replace(/^::ffff:/, '')
-}
-
-/**
- * Returns at most `max` well-formed addresses of the node `about`, from those that a peer reported.
- * /dnsaddr is dropped because it expands to more names. Loopback addresses count only from a peer on this machine.
- */
-export function checkToldAddresses(
-  told: readonly string[],
-  about: PublicKey,
-  reporter: string,
-  max: number,
-  maxLength: number
-): string[] {
-  const peerId = toPeerId(about).toString()
-  const good = new Set<string>()
-  for (const text of told.slice(0, max * 4)) {
-    if (good.size >= max) break
-    try {
-      const address = parseAddress(text, maxLength)
-      if (address.peerId !== null && address.peerId !== peerId) continue
-      if (address.transport.startsWith('/dnsaddr/')) continue
-      if (isLoopback(address.transport) && !isLoopback(reporter)) continue
-      good.add(address.transport)
-    } catch {
-      // A peer may run a newer version with kinds of addresses that we do not know.
-    }
-  }
-  return [...good]
 }
 
 /**

@@ -24,6 +24,17 @@ for (const [network, prefix] of [
   special.addSubnet(network, prefix, 'ipv6')
 }
 
+/** A call to an unspecified address reaches this machine too. The list also matches IPv4 addresses that are mapped to IPv6. */
+const loopback = new BlockList()
+loopback.addSubnet('127.0.0.0', 8, 'ipv4')
+loopback.addSubnet('0.0.0.0', 8, 'ipv4')
+loopback.addSubnet('::', 127, 'ipv6')
+
+export function isLoopbackIp(address: string): boolean {
+  const family = isIP(address)
+  return family !== 0 && loopback.check(address, family === 4 ? 'ipv4' : 'ipv6')
+}
+
 /** Whether the address is one that may be reached from everywhere. */
 export function isPublicIp(address: string): boolean {
   const family = isIP(address)

@@ -3,6 +3,8 @@
  * bounded stages: `silent` until it sends its first bytes, a queue that limits the rate of handshakes while the node is
  * serving users, and `handshaking` until libp2p has a connection. The IP addresses of trusted peers have their own set
  * of stages, so that a flood from elsewhere cannot keep a validator from connecting.
+ *
+ * One budget of time and bytes covers all stages, so a socket ends even if some stage or library forgets it.
  */
 
 import type { Socket } from 'node:net'
@@ -12,6 +14,7 @@ import { plainIp } from '../addresses/ip.js'
 import type { Context } from '../context.js'
 import type { Endpoint } from '../endpoint.js'
 import type { SocketGate } from '../patches/listeners.js'
+import { socketOf } from '../patches/socket.js'
 import { HalfOpenSockets } from './half-open.js'
 import type { TimeSharing } from './time-sharing.js'
 import type { TrustedIps } from './trusted-ips.js'
@@ -20,6 +23,8 @@ import type { TrustedIps } from './trusted-ips.js'
 const HANDSHAKES_PER_SECOND = 50
 /** A dialer gives up after five seconds, the handshake included. */
 const MAX_WAIT_MS = 2000
+/** What a socket may send until it is a connection: the request for a WebSocket, the handshake, and a hello behind it. */
+const HANDSHAKE_BYTES = 64 * 1024
 
 /** The stages of a socket before it is a connection. */
 function createStages({ limits, options: { node } }: Context) {
@@ -47,6 +52,8 @@ export interface InboundSocketsParts extends Context {
 export class InboundSockets implements SocketGate {
   readonly #parts: InboundSocketsParts
   readonly #stages: [strangers: Stages, trusted: Stages]
+  /** Ends the budget of a socket. */
+  readonly #lifts = new WeakMap<Socket, () => void>()
   #isClosed = false
 
   constructor(parts: InboundSocketsParts) {
@@ -54,6 +61,8 @@ export class InboundSockets implements SocketGate {
     this.#stages = [createStages(parts), createStages(parts)]
     parts.endpoint.node.addEventListener('connection:open', ({ detail: connection }) => {
       for (const { handshaking } of this.#stages) handshaking.release(connection.remoteAddr.toString())
+      const socket = socketOf(connection)
+      if (socket !== null) this.#lifts.get(socket)?.()
       parts.time.onOpen(connection)
     })
   }
@@ -64,10 +73,11 @@ export class InboundSockets implements SocketGate {
   }
 
   accept(socket: Socket, isWebSocket: boolean): void {
-    if (this.#isClosed) {
+    if (this.#isClosed || (this.#parts.members.areOthersShutOut && !this.#isTrusted(socket))) {
       socket.destroy()
       return
     }
+    this.#limit(socket)
     this.#stagesOf(socket).silent.add(socket, isWebSocket)
     this.#parts.time.outsiders.add(socket)
   }
@@ -84,6 +94,13 @@ export class InboundSockets implements SocketGate {
     })
   }
 
+  /** Closes the sockets that come from the address of no trusted peer. */
+  dropStrangers(): void {
+    const [{ silent, handshaking }] = this.#stages
+    silent.end()
+    handshaking.end()
+  }
+
   close(): void {
     this.#isClosed = true
     for (const { silent, queue, handshaking } of this.#stages) {
@@ -94,7 +111,26 @@ export class InboundSockets implements SocketGate {
     this.#parts.time.outsiders.end()
   }
 
-  #stagesOf({ remoteAddress = '' }: Socket): Stages {
-    return this.#stages[this.#parts.trustedIps.has(plainIp(remoteAddress)) ? 1 : 0]
+  #limit(socket: Socket): void {
+    const timer = setTimeout(() => socket.destroy(), this.#parts.limits.upgradeTimeoutMs)
+    const onData = (): void => {
+      if (socket.bytesRead > HANDSHAKE_BYTES) socket.destroy()
+    }
+    const lift = (): void => {
+      clearTimeout(timer)
+      socket.off('data', onData)
+    }
+    // Unlike `on`, this does not start the flow of data.
+    socket.prependListener('data', onData)
+    socket.once('close', lift)
+    this.#lifts.set(socket, lift)
+  }
+
+  #isTrusted({ remoteAddress = '' }: Socket): boolean {
+    return this.#parts.trustedIps.has(plainIp(remoteAddress))
+  }
+
+  #stagesOf(socket: Socket): Stages {
+    return this.#stages[this.#isTrusted(socket) ? 1 : 0]
   }
 }

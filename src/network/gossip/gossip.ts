@@ -16,7 +16,6 @@ import { NetworkError } from '../errors.js'
 import type { Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
 import type { PublishOptions, Topic } from '../types.js'
-import { afterHello, interceptStreams } from '../wire/registrar.js'
 import { cutSlowest } from './gossip-backlog.js'
 import { encodeSubscriptions, encodeTip, withLength } from './gossip-frame.js'
 import { encodeMessage, MAX_CONTENT_BYTES, TOPICS } from './gossip-message.js'
@@ -75,8 +74,7 @@ export class Gossip implements Startable {
   /** libp2p starts and stops this service. */
   async start(): Promise<void> {
     await this.#pubsub.start()
-    const gate = afterHello(this.#parts.peers, (read, stream, connection) => read(stream, connection))
-    const { registrar } = interceptStreams(this.#components, gate)
+    const { registrar } = this.#components
     for (const protocol of this.#pubsub.protocols) {
       await registrar.handle(protocol, this.#read.bind(this), { maxInboundStreams: 2 * INBOUND_MAX })
     }

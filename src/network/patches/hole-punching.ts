@@ -4,10 +4,10 @@
  */
 
 import { type DCUtRServiceComponents, dcutr } from '@libp2p/dcutr'
-import type { Connection, Startable } from '@libp2p/interface'
+import type { Connection, Startable, Stream, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
-import { resumeReading } from '../wire/frames.js'
-import { afterHello, type HelloGate, interceptStreams, withOverrides } from '../wire/registrar.js'
+import { isRelayed } from '../addresses/addresses.js'
+import { type HelloGate, interceptStreams, withOverrides } from '../wire/registrar.js'
 
 /**
  * Fault: DCUtR closes the relayed connection immediately, and the messages in flight on it are lost.
@@ -18,12 +18,18 @@ function keptOpen(connection: Connection): Connection {
   return withOverrides(connection, { close: async () => {} })
 }
 
+/**
+ * Fault: DCUtR dials the addresses that a peer names also if that peer is connected directly, and needs no hole.
+ * Repair: it answers only on relayed connections.
+ * Test: address-rules.test.ts.
+ */
+function intercept(handler: StreamHandler, stream: Stream, connection: Connection): void | Promise<void> {
+  if (!isRelayed(connection.remoteAddr.toString())) throw new Error('the peer is connected directly')
+  return handler(stream, keptOpen(connection))
+}
+
 /** The service for libp2p. It works only with peers that have passed hello. */
 export function createHolePunching(gate: HelloGate): (components: DCUtRServiceComponents) => Startable {
-  const intercept = afterHello(gate, (handler, stream, connection) => {
-    resumeReading(stream)
-    return handler(stream, keptOpen(connection))
-  })
   return (components) => {
     const register: Registrar['register'] = (protocol, topology) =>
       components.registrar.register(protocol, {

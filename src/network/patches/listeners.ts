@@ -3,6 +3,7 @@
  * (../fairness/inbound-sockets.ts) before libp2p spends a handshake on it.
  */
 
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Server, Socket } from 'node:net'
 import type { Libp2p, Listener } from '@libp2p/interface'
 import { internalsOf } from '../../base/internals.js'
@@ -32,7 +33,7 @@ export interface SocketGate {
 /**
  * Fault: silent sockets use up libp2p's handshake slots and keep a listener from closing.
  * A failed accept ends the process, because the server of a WebSocket listener has no error listener.
- * Repair: every socket passes `gate`, silent sockets time out, and the server gets a listener.
+ * Repair: every socket passes `gate`, which also times it out, and the server gets a listener.
  * Test: listeners.test.ts, half-open.test.ts, hostile.test.ts.
  */
 export function hardenListeners(node: Libp2p, limits: NetworkLimits, gate: SocketGate): void {
@@ -40,14 +41,14 @@ export function hardenListeners(node: Libp2p, limits: NetworkLimits, gate: Socke
   for (const listener of components.transportManager.getListeners()) {
     const webSockets = webSocketListenerOf(listener)
     const { server } = webSockets ?? internalsOf<TcpListener>('@libp2p/tcp', listener, ['server'])
-    if (webSockets === null) deferUntilData(server, limits.upgradeTimeoutMs, gate)
+    if (webSockets === null) deferUntilData(server, gate)
     else deferUpgrades(webSockets.http, gate)
     server.on('connection', (socket: Socket) => {
       socket.on('error', () => socket.destroy())
       gate.accept(socket, webSockets !== null)
     })
     server.maxConnections = limits.maxConnections + 2 * (limits.maxPendingConnections + limits.maxSilentSockets)
-    if (webSockets !== null) hardenWebSockets(webSockets, limits)
+    if (webSockets !== null) hardenWebSockets(webSockets)
   }
 }
 
@@ -58,37 +59,32 @@ function webSocketListenerOf(listener: Listener): WebSocketListener | null {
   return internalsOf<WebSocketListener>('@libp2p/websockets', listener, ['server', 'http', 'wsServer'])
 }
 
-function hardenWebSockets({ server, http }: WebSocketListener, limits: NetworkLimits): void {
-  const waiting = new Map<Socket, NodeJS.Timeout>()
-  const release = (socket: Socket): void => {
-    clearTimeout(waiting.get(socket))
-    waiting.delete(socket)
-  }
+/**
+ * Fault: a WebSocket listener answers any number of plain HTTP requests on one socket.
+ * Repair: the first answer closes the socket.
+ * Test: before-admission.test.ts.
+ */
+function hardenWebSockets({ server, http }: WebSocketListener): void {
   // The server must survive a failed accept, for example when memory or descriptors run out.
   server.on('error', () => {})
-  server.on('connection', (socket: Socket) => {
-    waiting.set(
-      socket,
-      setTimeout(() => socket.destroy(), limits.upgradeTimeoutMs)
-    )
-    socket.once('close', () => release(socket))
+  http.prependListener('request', (_: IncomingMessage, response: ServerResponse) => {
+    response.setHeader('Connection', 'close')
   })
-  http.on('upgrade', (request: { socket: Socket }) => release(request.socket))
+  // Node.js hands a socket's bytes straight to its HTTP parser, past the gate's count, unless a listener is added later.
+  const ignore = (): void => {}
+  http.on('connection', (socket: Socket) => socket.on('data', ignore).off('data', ignore))
 }
 
 /** Hides a socket from libp2p until the dialer sends its first bytes. A silent socket then costs a tenth as much. */
-function deferUntilData(server: Server, timeoutMs: number, gate: SocketGate): void {
+function deferUntilData(server: Server, gate: SocketGate): void {
   const handlers = server.listeners('connection') as ((socket: Socket) => void)[]
   server.removeAllListeners('connection')
   server.on('connection', (socket: Socket) => {
-    const timer = setTimeout(() => socket.destroy(), timeoutMs)
-    socket.once('close', () => clearTimeout(timer))
     let isHeard = false
     // This listener stays until libp2p reads. Without it the first bytes would flow to other listeners and be lost.
     const onReadable = (): void => {
       if (isHeard) return
       isHeard = true
-      clearTimeout(timer)
       if (socket.readableLength === 0) {
         // The socket ended without data.
         socket.destroy()

@@ -1,7 +1,6 @@
 /**
  * Configures and patches both sides of libp2p's circuit relay v2, by which a node behind a NAT is reached through a
- * public node at which it holds a reservation. Both sides serve only peers that have passed the hello handshake.
- * ../reach/relays.ts decides which relays to use.
+ * public node at which it holds a reservation. ../reach/relays.ts decides which relays to use.
  */
 
 import {
@@ -12,8 +11,7 @@ import {
 import type { Libp2pEvents, PeerId, Transport, TypedEventTarget } from '@libp2p/interface'
 import { internalsOf } from '../../base/internals.js'
 import type { NetworkLimits } from '../limits.js'
-import { resumeReading } from '../wire/frames.js'
-import { afterHello, type HelloGate, interceptStreams } from '../wire/registrar.js'
+import { interceptStreams } from '../wire/registrar.js'
 import { addBackpressure } from './relay-backpressure.js'
 
 /** A week; with two hours, the timer that renews a reservation fails after the second time. */
@@ -39,7 +37,6 @@ type ServerComponents = Parameters<ReturnType<typeof circuitRelayServer>>[0] & {
 
 /** The service for libp2p; `denyInboundRelayReservation` of the connection gater says whether it is on. */
 export function createRelayServer(
-  gate: HelloGate,
   limits: NetworkLimits
 ): (components: ServerComponents) => ReturnType<ReturnType<typeof circuitRelayServer>> {
   const create = circuitRelayServer({
@@ -52,12 +49,7 @@ export function createRelayServer(
       reservationTtl: RESERVATION_TTL_MS
     }
   })
-  const intercept = afterHello(gate, (handler, stream, connection) => {
-    resumeReading(stream)
-    return handler(stream, connection)
-  })
-  return (components) =>
-    releaseReservations(addBackpressure(create(interceptStreams(components, intercept))), components.events)
+  return (components) => releaseReservations(addBackpressure(create(components)), components.events)
 }
 
 /**
@@ -102,19 +94,17 @@ export interface ReservationStore {
  */
 export function createRelayClient(
   components: CircuitRelayTransportComponents,
-  gate: HelloGate,
   limits: NetworkLimits
 ): { transport: Transport; store: ReservationStore } {
-  const intercept = afterHello(gate, (handler, stream, connection) => {
+  const guarded = interceptStreams(components, (handler, stream, connection) => {
     if (!store.hasReservation(connection.remotePeer)) throw new Error('no place was asked for')
-    resumeReading(stream)
     return handler(stream, connection)
   })
   const transport = circuitRelayTransport({
     maxInboundStopStreams: MAX_RELAYED,
     maxOutboundStopStreams: MAX_RELAYED,
     reservationCompletionTimeout: limits.dialTimeoutMs
-  })(interceptStreams(components, intercept))
+  })(guarded)
   const { reservationStore } = internalsOf<{ reservationStore: object }>(LIBRARY, transport, ['reservationStore'])
   const store: ReservationStore = internalsOf(LIBRARY, reservationStore, ['addRelay', 'hasReservation', 'relayFilter'])
   store.relayFilter = { add: () => false, has: () => false }

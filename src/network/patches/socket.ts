@@ -4,7 +4,7 @@
  */
 
 import type { Socket } from 'node:net'
-import type { Connection } from '@libp2p/interface'
+import type { Connection, Libp2p } from '@libp2p/interface'
 import { internalsOf } from '../../base/internals.js'
 import { needsRelay } from '../addresses/addresses.js'
 import { plainIp } from '../addresses/ip.js'
@@ -21,6 +21,24 @@ export function socketOf(connection: Connection): Socket | null {
     ['maConn']
   )
   return maConn.socket ?? maConn.websocket?._socket ?? null
+}
+
+/** The time in which a closed connection's last bytes may still leave. */
+const LINGER_MS = 2000
+
+/**
+ * Fault: a connection counts as closed before its socket is. A peer that does not read keeps a TCP socket open for
+ * ever, and a WebSocket for 30 s, outside of every limit on connections.
+ * Repair: the socket is destroyed soon after its connection has closed.
+ * Test: before-admission.test.ts.
+ */
+export function closeLingeringSockets(node: Libp2p): void {
+  node.addEventListener('connection:close', ({ detail: connection }) => {
+    const socket = socketOf(connection)
+    if (socket === null || socket.destroyed) return
+    const timer = setTimeout(() => socket.destroy(), LINGER_MS).unref()
+    socket.once('close', () => clearTimeout(timer))
+  })
 }
 
 /** A closed socket no longer knows its remote address, so the address is cached. */

@@ -5,7 +5,13 @@
  */
 
 import { once } from 'node:events'
-import { ConnectionFailedError, type Listener, type Transport, type Upgrader } from '@libp2p/interface'
+import {
+  ConnectionFailedError,
+  type Listener,
+  type MultiaddrConnection,
+  type Transport,
+  type Upgrader
+} from '@libp2p/interface'
 import { type WebSocketsComponents, webSockets } from '@libp2p/websockets'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { multiaddrToUri } from '@multiformats/multiaddr-to-uri'
@@ -58,7 +64,8 @@ export function repairedWebSockets(): (components: WebSocketsComponents) => Tran
     const dial = transport.dial.bind(transport)
     transport.dial = (address, options) => dial(address, { ...options, upgrader: abortOnFailure(options.upgrader) })
     const createListener = transport.createListener.bind(transport)
-    transport.createListener = (options) => limitAccepted(createListener(options))
+    transport.createListener = (options) =>
+      limitAccepted(createListener({ ...options, upgrader: abortOnFailure(options.upgrader) }))
     return transport
   }
 }
@@ -86,19 +93,20 @@ async function connect(url: string, signal: AbortSignal): Promise<WebSocket> {
 }
 
 /**
- * Fault: a dialled WebSocket stays open when the handshake on it fails.
- * Repair: the socket is aborted. A dial uses only `upgradeOutbound` of the upgrader.
+ * Fault: a dialled WebSocket stays open when the handshake on it fails. An accepted one is closed gracefully, and if
+ * its peer does not read, that ends in a rejection that nobody handles.
+ * Repair: the socket is aborted. The transport uses only these two functions of the upgrader.
  */
 function abortOnFailure(upgrader: Upgrader): Upgrader {
-  const upgradeOutbound: Upgrader['upgradeOutbound'] = async (connection, options) => {
-    try {
-      return await upgrader.upgradeOutbound(connection, options)
-    } catch (error) {
+  const orAbort = <T>(connection: MultiaddrConnection, upgrade: Promise<T>): Promise<T> =>
+    upgrade.catch((error: unknown) => {
       connection.abort(toError(error))
       throw error
-    }
-  }
-  return { upgradeOutbound } as Upgrader
+    })
+  return {
+    upgradeInbound: (connection, options) => orAbort(connection, upgrader.upgradeInbound(connection, options)),
+    upgradeOutbound: (connection, options) => orAbort(connection, upgrader.upgradeOutbound(connection, options))
+  } as Upgrader
 }
 
 /**

@@ -1,13 +1,14 @@
 /**
  * Validates the addresses that peers report, for themselves and for other nodes, and adds them to the address book.
- * Reports are untrusted, so this file limits how many unknown nodes one peer may introduce, and accepts DNS names only
- * from trusted peers. A "transport" is a multiaddr without its final /p2p part.
+ * Reports are untrusted, so this file limits how many unknown nodes one peer may introduce, and applies
+ * ../addresses/address-rules.ts. A "transport" is a multiaddr without its final /p2p part.
  */
 
 import { BoundedMap } from '../../base/collections/index.js'
 import type { PublicKey } from '../../model/index.js'
 import type { AddressBook } from '../addresses/address-book.js'
-import { checkToldAddresses, ipOf, isRelayed, needsRelay, parseAddress } from '../addresses/addresses.js'
+import { checkToldAddresses } from '../addresses/address-rules.js'
+import { ipOf, isLoopback, isRelayed, needsRelay, parseAddress } from '../addresses/addresses.js'
 import { toPeerId } from '../addresses/peer-id.js'
 import type { Context } from '../context.js'
 import { remoteOf } from '../patches/socket.js'
@@ -66,47 +67,45 @@ export class Contacts {
 
   /** The transports to announce for a relay: first the one that we dialled, then those that the relay reports. */
   ofRelay({ publicKey, status, primary }: Peer): string[] {
-    const { maxAddressesPerPeer, maxAddressLength } = this.#parts.limits
-    const remote = primary.connection.remoteAddr.toString()
-    const used = primary.connection.direction === 'outbound' ? [remote] : []
-    const told = [...used, ...this.#usable(publicKey, status.addresses)].filter((address) => !needsRelay(address))
-    const reporter = remoteOf(primary.connection)
-    const good = checkToldAddresses(told, publicKey, reporter, maxAddressesPerPeer, maxAddressLength)
+    const { connection } = primary
+    const told = status.addresses.filter((address) => !needsRelay(address))
+    // A name that this node has dialled itself needs no trust in the relay.
+    const used = connection.direction === 'outbound' ? [connection.remoteAddr.toString()] : []
+    const { maxAddressLength } = this.#parts.limits
+    const dialled = checkToldAddresses(used, publicKey, { isTrusted: true, isLocal: true }, 1, maxAddressLength)
+    const reported = this.#check(told, publicKey, publicKey, remoteOf(connection))
+    const good = [...new Set([...dialled.filter((transport) => !needsRelay(transport)), ...reported])]
     return good.length > 0 ? good : this.#parts.book.addresses(publicKey).filter((transport) => !needsRelay(transport))
   }
 
   /** Stores a peer's own addresses, and its ports at the IP address that it came from. Returns true if any is new. */
   remember(peer: PublicKey, remote: string, told: readonly string[]): boolean {
-    const { maxAddressesPerPeer, maxAddressLength } = this.#parts.limits
-    const good = checkToldAddresses(this.#usable(peer, told), peer, remote, maxAddressesPerPeer, maxAddressLength)
+    const { maxAddressesPerPeer } = this.#parts.limits
+    const good = this.#check(told, peer, peer, remote)
     const ip = isRelayed(remote) ? null : ipOf(remote)
     const seen = told.slice(0, maxAddressesPerPeer).flatMap((address) => {
       const match = /^\/ip[46]\/[^/]+\/tcp\/(\d{1,5})(\/ws)?(\/p2p\/[^/]+)?$/.exec(address)
       if (match === null || ip === null) return []
       return [`/ip${ip.includes(':') ? 6 : 4}/${ip}/tcp/${match[1]}${match[2] ?? ''}`]
     })
-    const isNews = this.#add(peer, [...good, ...checkToldAddresses(seen, peer, remote, 2, maxAddressLength)])
+    const isNews = this.#add(peer, [...good, ...this.#check(seen, peer, peer, remote).slice(0, 2)])
     this.#keepValidator(peer, isNews)
     return isNews
   }
 
   /** Stores the addresses reported for another node. Returns whether any is new, or null if none is usable. */
   hear(reporter: Peer, about: PublicKey, addresses: readonly string[]): boolean | null {
-    const remote = remoteOf(reporter.primary.connection)
-    const { maxAddressesPerPeer, maxAddressLength } = this.#parts.limits
-    const usable = this.#usable(reporter.publicKey, addresses)
-    const good = checkToldAddresses(usable, about, remote, maxAddressesPerPeer, maxAddressLength)
+    const good = this.#check(addresses, about, reporter.publicKey, remoteOf(reporter.primary.connection))
     if (good.length === 0 || !this.#mayReport(reporter.publicKey, about)) return null
     const isNews = this.#add(about, good)
     return this.#parts.book.has(about) ? isNews : null
   }
 
-  /**
-   * DNS names count only from trusted peers. A stranger could otherwise make this node flood name servers, and fill the
-   * queue in which unknown names wait.
-   */
-  #usable(reporter: PublicKey, told: readonly string[]): readonly string[] {
-    return this.#parts.members.isTrusted(reporter) ? told : told.filter((address) => !address.startsWith('/dns'))
+  /** @param remote where the reporter's connection comes from */
+  #check(told: readonly string[], about: PublicKey, reporter: PublicKey, remote: string): string[] {
+    const { members, limits } = this.#parts
+    const source = { isTrusted: members.isTrusted(reporter), isLocal: isLoopback(remote) }
+    return checkToldAddresses(told, about, source, limits.maxAddressesPerPeer, limits.maxAddressLength)
   }
 
   #mayReport(reporter: PublicKey, about: PublicKey): boolean {

@@ -151,6 +151,12 @@ export class Peers {
     }
   }
 
+  /** True if the connection has passed hello, and is still in use. */
+  isAdmitted(connection: Connection): boolean {
+    const link = this.#links.get(connection.id)
+    return link !== undefined && link.verifiedMs !== null && !link.isLeaving
+  }
+
   /**
    * Waits for hello and returns the peer's key. Returns null if the connection is refused or closed, or if more streams
    * wait than an honest peer opens.

@@ -5,12 +5,10 @@
  */
 
 import type { Connection } from '@libp2p/interface'
-import type { Registrar } from '@libp2p/interface-internal'
 import type { PublicKey } from '../../model/index.js'
 import { toPublicKey } from '../addresses/peer-id.js'
 import type { Context } from '../context.js'
 import type { HelloInfo } from '../types.js'
-import { interceptStreams } from '../wire/registrar.js'
 import type { HelloDecision } from './hello.js'
 
 type Rules = Pick<Context, 'options' | 'members'>
@@ -32,13 +30,6 @@ export function isRestricted({ options, members }: Rules, peer: PublicKey): bool
 /** For the protocols that are open before hello. */
 export function isFromStranger(rules: Rules, connection: Connection): boolean {
   return isRestricted(rules, toPublicKey(connection.remotePeer) ?? '')
-}
-
-/** Components for a service that needs no hello, such as identify, which names all addresses and the release. */
-export function hiddenFromStrangers<T extends { registrar: Registrar }>(rules: Rules, components: T): T {
-  return interceptStreams(components, (handler, stream, connection) =>
-    isFromStranger(rules, connection) ? stream.abort(new Error(RESTRICTED.reason)) : handler(stream, connection)
-  )
 }
 
 /**

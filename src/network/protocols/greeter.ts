@@ -117,8 +117,7 @@ export class Greeter {
 
   readonly #onGoodbyeStream = (stream: Stream, connection: Connection): void => {
     const link = this.#parts.peers.linkOf(connection)
-    // A goodbye before hello would only make this node remember a stranger.
-    if (link === undefined || link.verifiedMs === null) stream.abort(new Error('unknown peer'))
+    if (link === undefined) stream.abort(new Error('unknown peer'))
     else this.#parts.tasks.run(this.#readGoodbye(link.publicKey, stream))
   }
 

@@ -21,6 +21,7 @@ import type { PublicKey } from '../../model/index.js'
 import { ipOf, parseAddress } from '../addresses/addresses.js'
 import { toPrivateKey, toPublicKey } from '../addresses/peer-id.js'
 import { NetworkError } from '../errors.js'
+import { limitHandshakes } from '../patches/negotiation.js'
 import { repairedNoise } from '../patches/noise.js'
 import { repairedWebSockets } from '../patches/websockets.js'
 import { provideWithResolvers } from '../patches/with-resolvers.js'
@@ -145,6 +146,7 @@ export async function askForInvitation(
     services: { identify: identify() },
     connectionManager: { dialTimeout: timeoutMs, addressDialTimeout: timeoutMs, reconnectRetries: 0 }
   })
+  limitHandshakes(node)
   const deadline = new Deadline(timeoutMs, signal, true)
   try {
     const connection = await node.dial(multiaddr(address), { signal: deadline.signal })

@@ -59,7 +59,7 @@ export class Relays {
 
   /** The transport for libp2p. */
   readonly createTransport = (components: CircuitRelayTransportComponents): Transport => {
-    const { transport, store } = createRelayClient(components, this.#parts.peers, this.#parts.limits)
+    const { transport, store } = createRelayClient(components, this.#parts.limits)
     this.#store = store
     return transport
   }

@@ -1,11 +1,10 @@
 /**
- * Intercepts the inbound streams of libp2p's stock services, such as the relay and identify, by handing them a wrapped
- * registrar. That lets this node apply its own admission rules and limits to them without forking the libraries.
+ * Intercepts the inbound streams of libp2p's stock services, such as the relay and ping, by handing them a wrapped
+ * registrar. That lets this node apply its own rules and limits to them without forking the libraries.
  */
 
 import type { Connection, Stream, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
-import { toError } from '../../base/thrown.js'
 import type { PublicKey } from '../../model/index.js'
 
 export interface HelloGate {
@@ -35,18 +34,4 @@ export function interceptStreams<T extends { registrar: Registrar }>(
   const handle: Registrar['handle'] = (protocol, handler, options) =>
     registrar.handle(protocol, (stream, connection) => intercept(handler, stream, connection), options)
   return withOverrides(components, { registrar: withOverrides(registrar, { ...overrides, handle }) } as Partial<T>)
-}
-
-/** Pauses a stream until its peer has passed hello, because libp2p's services serve anybody. `next` resumes it. */
-export function afterHello(gate: HelloGate, next: Interceptor): Interceptor {
-  return (handler, stream, connection) => {
-    stream.pause()
-    gate
-      .admit(connection)
-      .then((peer) => {
-        if (peer === null) throw new Error('the peer has not passed hello')
-        return next(handler, stream, connection)
-      })
-      .catch((error: unknown) => stream.abort(toError(error)))
-  }
 }

@@ -2,7 +2,8 @@ import type { Connection, Stream } from '@libp2p/interface'
 import { CodecError } from '../../../src/codec/index.js'
 import { Failure, Goodbye, PeerList, Status, Verdict } from '../../../src/codec/pb/network.js'
 import { WIRE } from '../../../src/model/wire.js'
-import { checkToldAddresses, isLoopback, parseAddress } from '../../../src/network/addresses/addresses.js'
+import { checkToldAddresses } from '../../../src/network/addresses/address-rules.js'
+import { isLoopback, parseAddress } from '../../../src/network/addresses/addresses.js'
 import { type Context, createContext, createEmitter } from '../../../src/network/context.js'
 import { NetworkError, RequestError } from '../../../src/network/errors.js'
 import type { Contacts } from '../../../src/network/peers/contacts.js'
@@ -239,7 +240,7 @@ export const networkTargets = [
     const told: string[][] = []
     const { peerExchange, state } = makeExchanges((_teller, about, addresses) => {
       claim(/^[0-9a-f]{64}$/.test(about), 'a peer of no key was told of')
-      told.push(checkToldAddresses(addresses, about, '/ip4/10.0.0.9/tcp/1', 8, 256))
+      told.push(checkToldAddresses(addresses, about, { isTrusted: true, isLocal: false }, 8, 256))
     })
     return {
       shape: 'protobuf',

@@ -4,6 +4,7 @@ import type { Stream } from '@libp2p/interface'
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { Goodbye } from '../../../src/codec/pb/network.js'
 import { NetworkError } from '../../../src/network/index.js'
+import { pingByStream } from '../../../src/network/patches/ping.js'
 import { GOODBYE_PROTOCOL } from '../../../src/network/peers/hello.js'
 import { Deadline } from '../../../src/network/wire/deadline.js'
 import { FRAME_MESSAGE, writeFrame } from '../../../src/network/wire/frames.js'
@@ -241,7 +242,7 @@ it('a stranger that says goodbye before hello is not remembered', { timeout: 60_
   await writeFrame(stream, FRAME_MESSAGE, bytes, deadline).catch(() => {})
   deadline.clear()
   void stream.close().catch(() => {})
-  await until('the stream is over', () => stream.status !== 'open')
+  for (let trip = 0; trip < 3; trip++) await pingByStream(attacker.connection, AbortSignal.timeout(20_000))
   expect(honest.target.network.peer(attacker.publicKey).lastError).toBeNull()
 })
 

@@ -11,7 +11,8 @@ import { activeNow, startActiveClock, tickActiveClock } from '../../../src/base/
 import { TokenBucket } from '../../../src/base/rates/token-bucket.js'
 import { createKeyPair } from '../../../src/crypto/index.js'
 import { AddressBook } from '../../../src/network/addresses/address-book.js'
-import { checkToldAddresses, parseAddress } from '../../../src/network/addresses/addresses.js'
+import { checkToldAddresses } from '../../../src/network/addresses/address-rules.js'
+import { parseAddress } from '../../../src/network/addresses/addresses.js'
 import { LocalAddresses } from '../../../src/network/addresses/local-address.js'
 import { DEFAULT_LIMITS, NetworkError, toPeerId, toPublicKey } from '../../../src/network/index.js'
 import { BanStore } from '../../../src/network/peers/ban-store.js'
@@ -74,11 +75,13 @@ describe('addresses', () => {
       '/ip4/10.0.0.3/tcp/1',
       '/ip4/10.0.0.4/tcp/1'
     ]
-    expect(checkToldAddresses(told, about, '/ip4/10.0.0.9/tcp/5', 2, 256)).toEqual([
+    expect(checkToldAddresses(told, about, { isTrusted: true, isLocal: false }, 2, 256)).toEqual([
       '/ip4/10.0.0.1/tcp/1/ws',
       '/ip4/10.0.0.3/tcp/1'
     ])
-    expect(checkToldAddresses(['/ip4/127.0.0.1/tcp/1'], about, '/ip4/127.0.0.1/tcp/5', 2, 256)).toHaveLength(1)
+    expect(
+      checkToldAddresses(['/ip4/127.0.0.1/tcp/1'], about, { isTrusted: false, isLocal: true }, 2, 256)
+    ).toHaveLength(1)
   })
 
   it('turn keys into peer ids and back', () => {

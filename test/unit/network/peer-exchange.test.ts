@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest'
 import { PeerList } from '../../../src/codec/pb/network.js'
 import { createKeyPair } from '../../../src/crypto/index.js'
-import { checkToldAddresses, withPeerId } from '../../../src/network/addresses/addresses.js'
+import { checkToldAddresses } from '../../../src/network/addresses/address-rules.js'
+import { withPeerId } from '../../../src/network/addresses/addresses.js'
 import type { Peer } from '../../../src/network/peers/link.js'
 import { PeerExchange, type PeerExchangeParts } from '../../../src/network/protocols/peer-exchange.js'
 import type { RequestHandler } from '../../../src/network/requests/server.js'
@@ -94,7 +95,7 @@ it('never tells more of peers than those who ask take, whatever the peers say of
         peers: { all: () => peers.map((publicKey) => ({ publicKey }) as Peer) },
         contacts: {
           of: (peer) =>
-            checkToldAddresses(told.toReversed(), peer, '/ip4/192.0.2.1/tcp/1', 8, 256).map((transport) =>
+            checkToldAddresses(told.toReversed(), peer, { isTrusted: true, isLocal: false }, 8, 256).map((transport) =>
               withPeerId(transport, peer).toString()
             )
         }

@@ -36,7 +36,7 @@ async function connectToRelay(createClient = createRelayClient) {
       tcp(),
       (components) => {
         const limits = { ...DEFAULT_LIMITS, dialTimeoutMs: 50_000 }
-        const made = createClient(components, { admit: async () => 'aa'.repeat(32) }, limits)
+        const made = createClient(components, limits)
         store = made.store
         return made.transport
       }

@@ -87,9 +87,12 @@ function createBare(create: CreateTransport) {
 }
 
 /** A client of the transport's listener, and the listener's end of that connection. */
-async function accept(create: CreateTransport) {
+async function accept(create: CreateTransport, upgrade = async (_: MultiaddrConnection) => {}) {
   const accepted: MultiaddrConnection[] = []
-  const upgradeInbound = async (connection: MultiaddrConnection) => void accepted.push(connection)
+  const upgradeInbound = (connection: MultiaddrConnection) => {
+    accepted.push(connection)
+    return upgrade(connection)
+  }
   const listener = createBare(create).transport.createListener({ upgrader: { upgradeInbound } as unknown as Upgrader })
   await listener.listen(addressOf(0))
   onTestFinished(() => listener.close())
@@ -188,6 +191,20 @@ it('abort() of a connection closes the sockets at both ends, dialled and accepte
   }
 })
 
+it.each([
+  ['unpatched, waits for its peer to read', webSockets, 'closing'],
+  ['is aborted', repairedWebSockets, 'aborted']
+])('an accepted WebSocket whose handshake fails %s', async (_, create, status) => {
+  const { connection } = await accept(create(), async (connection) => {
+    connection.writableNeedsDrain = true
+    // The unpatched library leaves the rejection of this call unhandled, when the peer hangs up.
+    const close = connection.close.bind(connection)
+    connection.close = () => close().catch(() => {})
+    throw new Error('no handshake')
+  })
+  expect(connection.status).toBe(status)
+})
+
 it('an invalid frame ends its connection, and not the process', async () => {
   const { client } = await accept(repairedWebSockets())
   ;(client as unknown as { _socket: Socket })._socket.write(Buffer.from([0xff, 0x80, 0, 0, 0, 0]))
@@ -205,10 +222,8 @@ describe.each([
   }
 
   it('when it has dialled', async () => {
-    const { wsPort } = await startNode(createKeyPair())
-    const socket = new WebSocket(`ws://127.0.0.1:${wsPort}`)
-    await once(socket, 'open')
-    expect(await sendUntilClosed(socket)).toBe(code)
+    const { client } = await accept(repairedWebSockets())
+    expect(await sendUntilClosed(client)).toBe(code)
   })
 
   it('when it was dialled', async () => {
