@@ -10,9 +10,10 @@
  * share no class with the client's bundle, because `instanceof` would fail between the two copies.
  */
 import { ed25519 } from '@noble/curves/ed25519.js'
-import { bech32 } from '@scure/base'
+import { base64, bech32 } from '@scure/base'
 import { armor, Decrypter, Encrypter } from 'age-encryption'
-import { fitsJsonBounds } from '../base/json.js'
+import { fitsJsonBounds, tryParseJson } from '../base/json.js'
+import { decodeSavedText } from '../base/saved-text.js'
 import { parseExact, toJson } from '../sdk/node/exact-json.js'
 import type { KeyPair } from './keys.js'
 
@@ -44,7 +45,10 @@ const USERS_MAX = 256
  */
 const HEADER_BYTES_MAX = 32 * 1024
 const HEADER_END = '\n--- '
-const ARMOR_BEGIN = '-----BEGIN AGE ENCRYPTED FILE-----'
+const BINARY_BEGIN = 'age-encryption.org/'
+/** The armor's first and last line, without their spaces. */
+const ARMOR_BEGIN = '-----BEGINAGEENCRYPTEDFILE-----'
+const ARMOR_END = '-----ENDAGEENCRYPTEDFILE-----'
 const VALUE_BOUNDS = { structure: 16 * 1024 * 1024, depth: 1000 }
 
 /** Seals a `File` or `Blob`. The result has no name and no type, and is ready for `upload`. */
@@ -66,6 +70,7 @@ export async function seal(data: unknown, users: string | readonly string[]): Pr
   if (data instanceof Uint8Array) return await encrypter.encrypt(new Uint8Array(data))
   if (data instanceof ArrayBuffer) return await encrypter.encrypt(new Uint8Array(data.slice(0)))
   if (data === undefined) throw new TypeError('only text, bytes, a file or a JSON value can be sealed')
+  refuseOpaque(data)
   return armor.encode(await encrypter.encrypt(toJson(data)))
 }
 
@@ -85,6 +90,27 @@ export async function unseal(sealed: unknown, keyPairs: KeyPair | readonly KeyPa
   if (sealed instanceof Blob) return blobOf(await decrypt(new Uint8Array(await sealed.arrayBuffer()), identities))
   if (sealed instanceof Uint8Array || sealed instanceof ArrayBuffer) return decrypt(new Uint8Array(sealed), identities)
   throw new SealError('bad_data', 'sealed data is text, bytes or a Blob: give what `seal` has returned')
+}
+
+/** The tags of the objects whose content JSON holds. */
+const PLAIN_TAG = /^\[object (Object|Number|String|Boolean|BigInt|Arguments|Module|Array)\]$/
+
+/** JSON would hold only the internals of a stream, a file handle or a `Map`, and the sender would not notice the loss. */
+function refuseOpaque(data: unknown): void {
+  // The loop also visits the values that it adds.
+  const values = new Set([data])
+  for (const value of values) {
+    if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) continue
+    const has = (method: string | symbol): boolean => typeof Reflect.get(value, method) === 'function'
+    if (has('toJSON')) continue
+    const isSource = [Symbol.asyncIterator, 'pipe', 'readFile'].some(has)
+    if (isSource || !PLAIN_TAG.test(Object.prototype.toString.call(value))) {
+      throw new TypeError(
+        `a ${value.constructor?.name ?? 'value'} cannot be sealed ${value === data ? 'as it is' : 'inside a value'}: read it first, and seal its bytes, a Blob or a JSON value`
+      )
+    }
+    for (const inner of Object.values(value)) values.add(inner)
+  }
 }
 
 function blobOf(bytes: Uint8Array): Blob {
@@ -111,6 +137,19 @@ function identityOf(keyPair: KeyPair): string {
   return bech32.encodeFromBytes('age-secret-key-', scalar).toUpperCase()
 }
 
+/** Takes the armored form as people pass it on: quoted, indented, with other line breaks, or saved as UTF-16. */
+function removeArmor(saved: Uint8Array): Uint8Array {
+  const text = decodeSavedText(saved).trim()
+  const quoted = text.startsWith('"') ? tryParseJson(text) : undefined
+  // None of these occurs in base64, and the cipher notices any real change.
+  const bare = (typeof quoted === 'string' ? quoted : text).replace(/\\[nrt]|[\s>"'`\p{Cf}\p{Pi}\p{Pf}]/gu, '')
+  const [begin, end] = [bare.indexOf(ARMOR_BEGIN), bare.indexOf(ARMOR_END)]
+  if (begin < 0 || end < begin) throw new Error('the armor is missing or cut short')
+  if (begin > 0 || !/^[.,;]?$/.test(bare.slice(end + ARMOR_END.length)))
+    throw new SealError('bad_data', 'other text surrounds the sealed data: give only the part from BEGIN to END')
+  return base64.decode(bare.slice(ARMOR_BEGIN.length, end))
+}
+
 /** Takes the binary form of age, and the armored one. */
 async function decrypt(sealed: Uint8Array, identities: string[]): Promise<Uint8Array> {
   const decoder = new TextDecoder()
@@ -118,11 +157,11 @@ async function decrypt(sealed: Uint8Array, identities: string[]): Promise<Uint8A
   const decrypter = new Decrypter()
   for (const identity of identities) decrypter.addIdentity(identity)
   try {
-    const isArmored = startOf(sealed).trimStart().startsWith(ARMOR_BEGIN)
-    const file = isArmored ? armor.decode(decoder.decode(sealed)) : sealed
+    const file = startOf(sealed).startsWith(BINARY_BEGIN) ? sealed : removeArmor(sealed)
     if (!startOf(file).includes(HEADER_END)) throw new Error('the header is missing or too long')
     return await decrypter.decrypt(file)
   } catch (cause) {
+    if (cause instanceof SealError) throw cause
     // The library's errors have no codes. A test notices if an update changes these words.
     if (cause instanceof Error && cause.message.startsWith('no identity matched'))
       throw new SealError('not_for_you', 'this is sealed for other keys: ask one of its readers to seal it for yours')

@@ -1,6 +1,8 @@
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { bech32 } from '@scure/base'
 import { Decrypter, Encrypter, Stanza } from 'age-encryption'
 import { describe, expect, it } from 'vitest'
@@ -32,6 +34,36 @@ function ageKeysOf({ publicKey, secretKey }: typeof ada) {
 describe('sealed data', () => {
   it.for<unknown>(['', '12', '\ufeffé\n', null, [{ price: 2n ** 70n }]])('gives the value %s back', async (value) => {
     expect(await unseal(await seal(value, ada.publicKey), ada)).toEqual(value)
+  })
+
+  it.for<[string, (text: string) => string | Uint8Array]>([
+    ['as a JSON string', (text) => JSON.stringify(text).replaceAll('+', '\\u002B').replaceAll('/', '\\/')],
+    ['indented', (text) => text.replace(/^/gm, '    ')],
+    ['quoted in a mail', (text) => text.replace(/^/gm, '> ')],
+    ['in a code block', (text) => `\`\`\`\n${text}\`\`\`\n`],
+    ['on one line', (text) => text.replaceAll('\n', ' ')],
+    ['as UTF-16', (text) => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le')],
+    ['as big-endian UTF-16', (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16()]
+  ])('opens when it was saved %s', async ([, save]) => {
+    const saved = Buffer.from(save(await seal({ price: 1200 }, ada.publicKey)))
+    expect(Buffer.from(await unseal(saved, ada)).toString()).toBe('{"price":1200}')
+  })
+
+  it('does not pick one of several values out of a text', async () => {
+    const text = await seal(1, ada.publicKey)
+    for (const wrapped of [text + text, JSON.stringify({ note: text })])
+      await expect(unseal(wrapped, ada)).rejects.toThrow('other text surrounds')
+  })
+
+  it('refuses what JSON would empty', async () => {
+    const handle = await open(import.meta.filename)
+    const blob = new Blob(['a'])
+    const values = [handle, Readable.from(['a']), blob.stream(), new Response('a'), blob.text(), new Map([[1, 2]])]
+    for (const value of [...values, { files: [blob] }])
+      await expect(seal(value, ada.publicKey)).rejects.toThrow('read it first')
+    await handle.close()
+    const order = Object.assign(new (class Order {})(), { at: new Date(0) })
+    expect(await unseal(await seal(order, ada.publicKey), ada)).toEqual({ at: '1970-01-01T00:00:00.000Z' })
   })
 
   it('opens for each named user on any device, and for nobody else', async () => {
