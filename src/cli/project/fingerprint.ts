@@ -24,6 +24,8 @@ export function findChanged(before: Snapshot, after: Snapshot): string[] {
  * poll, because change events do not arrive from the shared folders of containers and virtual machines.
  */
 export class Fingerprint {
+  /** The files that were written between the last two snapshots, also with the same bytes. */
+  written = new Set<string>()
   #known = new Map<string, { stamp: string; hash: string }>()
 
   /** @param isWatched says whether to include a relative path; it is asked only if the parent folder is included */
@@ -34,6 +36,7 @@ export class Fingerprint {
 
   take(): Snapshot {
     const before = this.#known
+    this.written = new Set()
     this.#known = new Map()
     const snapshot = new Map<string, string>()
     const visited = new Set<string>()
@@ -53,6 +56,7 @@ export class Fingerprint {
           const stamp = `${info.ino} ${info.size} ${info.ctimeMs}`
           const known = before.get(path)
           const hash = known?.stamp === stamp ? known.hash : hashFile(place, info)
+          if (known?.stamp !== stamp) this.written.add(path)
           this.#known.set(path, { stamp, hash })
           snapshot.set(path, `${info.mode} ${hash}`)
           continue

@@ -4,6 +4,7 @@ import { findOmission } from '../../programs/left-out.js'
 import { manifestHash } from '../../programs/manifest.js'
 import { printable } from '../terminal/output.js'
 import type { AdapterFlags } from './adapters/choice.js'
+import { BuildOutputs } from './build-outputs.js'
 import { CONTRACT_JSON, readContractJson } from './contract-json.js'
 import { Fingerprint, findChanged, type Snapshot } from './fingerprint.js'
 import { listSome, type Program, prepareProgram, writeBin } from './prepare.js'
@@ -17,8 +18,11 @@ import { Sources } from './sources.js'
 export class Project {
   readonly #sources: Sources
   readonly #bin: Fingerprint
+  readonly #outputs = new BuildOutputs()
   #lastBin: Snapshot = new Map()
   #staged: { program: Program; hash: string } | null = null
+  /** A build has failed beside another one, so neither its error nor its files count. */
+  #isBuildDue = false
   #notes: string[] = []
 
   constructor(
@@ -41,26 +45,45 @@ export class Project {
   /** Builds and stages what has changed, and returns false if nothing has. A mistake throws once for each edit. */
   async update(show: (text: string) => void, signal: AbortSignal): Promise<boolean> {
     const isEdited = this.#sources.poll()
-    const before = this.#lastBin
     const now = this.#bin.take()
+    const outputs = this.#outputs.judge(now)
+    if (!isEdited && outputs === 'changing') return false
+    const isBuilt = !isEdited && outputs === 'intact' && !this.#isBuildDue
+    if (isBuilt && findChanged(this.#lastBin, now).length === 0) return false
     this.#lastBin = now
-    if (!isEdited && findChanged(before, now).length === 0) return false
+    this.#isBuildDue = false
     // A mistake in contract.json is reported below.
     const hasBuild = (await readContractJson(this.folder).catch(() => null))?.build !== undefined
     this.#sources.expect(hasBuild)
+    if (!hasBuild) this.#outputs.forget()
+    const startMs = performance.now()
     const afterBuild = () => {
       // The files of a failed build must not count as a new program.
       this.#lastBin = this.#bin.take()
-      const outputs = this.#sources.endBuild()
-      if (outputs.length > 0)
-        show(printable(`the build itself writes ${listSome(outputs)}: changes there do not start another build`))
+      this.#outputs.record(this.#lastBin, this.#bin.written, performance.now() - startMs)
+      const beside = this.#sources.endBuild()
+      if (beside.length > 0)
+        show(printable(`the build itself writes ${listSome(beside)}: changes there do not start another build`))
     }
     const workDir = join(this.workDir, 'build')
-    const isBuilt = !isEdited
-    const program = await prepareProgram(this.folder, { ...this.flags, workDir, show, signal, isBuilt, afterBuild })
-    for (const note of program.notes) if (!this.#notes.includes(note)) show(printable(note))
-    this.#notes = program.notes
-    await this.#stage(program)
+    try {
+      const program = await prepareProgram(this.folder, { ...this.flags, workDir, show, signal, isBuilt, afterBuild })
+      if (this.#isOvertaken()) return false
+      for (const note of program.notes) if (!this.#notes.includes(note)) show(printable(note))
+      this.#notes = program.notes
+      await this.#stage(program)
+      return true
+    } catch (error) {
+      if (!this.#isOvertaken()) throw error
+      this.#isBuildDue = !isBuilt
+      return false
+    }
+  }
+
+  /** True if the files have changed while they were read. A later poll then reads them again. */
+  #isOvertaken(): boolean {
+    if (this.#staged === null || findChanged(this.#lastBin, this.#bin.take()).length === 0) return false
+    this.#lastBin = new Map()
     return true
   }
 

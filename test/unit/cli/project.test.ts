@@ -1,7 +1,7 @@
-import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { get } from 'node:http'
 import { join } from 'node:path'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { MergedOutput } from '../../../src/cli/project/merged-output.js'
 import { servePage } from '../../../src/cli/project/page-server.js'
 import { Project } from '../../../src/cli/project/project.js'
@@ -84,4 +84,35 @@ it('an edit that is saved during a build is built', async () => {
   await writeFile(join(dir, '.saved'), 'second')
   await settle()
   expect(await readFile(project.program.sourceOf('bin/program'), 'utf8')).toBe('second')
+})
+
+it("takes nothing of another's build while it runs, and builds itself if that leaves other files", async () => {
+  const { dir, project, update, settle } = await createProject('echo built > bin/program')
+  const staged = () => readFile(project.program.sourceOf('bin/program'), 'utf8')
+  await settle()
+  const clock = vi.spyOn(performance, 'now').mockReturnValue(0)
+  onTestFinished(() => clock.mockRestore())
+  await rm(join(dir, 'bin'), { recursive: true })
+  expect(await update()).toBe(false)
+  await mkdir(join(dir, 'bin'))
+  for (const text of ['bui', 'built\n']) {
+    await writeFile(join(dir, 'bin/program'), text)
+    expect(await update()).toBe(false)
+  }
+
+  await writeFile(join(dir, 'bin/program'), 'half')
+  expect(await update()).toBe(false)
+  clock.mockReturnValue(60_000)
+  expect(await settle()).toBe(1)
+  expect(await staged()).toBe('built\n')
+})
+
+it('takes an edit of a file in bin/ that the build does not write, without a build', async () => {
+  const { dir, project, settle } = await createProject('true')
+  await mkdir(join(dir, 'bin'))
+  await writeFile(join(dir, 'bin/app'), 'first')
+  await settle()
+  await writeFile(join(dir, 'bin/app'), 'second')
+  expect(await settle()).toBe(0)
+  expect(await readFile(project.program.sourceOf('bin/app'), 'utf8')).toBe('second')
 })
