@@ -117,6 +117,11 @@ export abstract class LedgerReader {
     return seq === null ? null : await this.get(seq)
   }
 
+  /** Returns a few of the ledgers' hashes that begin with these digits. */
+  hashesLike(prefix: string): Promise<Hash[]> {
+    return this.table.hashesLike(prefix)
+  }
+
   /** Returns the number of the ledger with this hash. */
   async seqOf(hash: Hash): Promise<number | null> {
     const seq = await this.table.seqOf(hash)

@@ -144,6 +144,11 @@ export class LedgerTable {
     return bytes === null ? null : this.#reading(`outputs of ledger ${seq}`, () => decodeOutputList(bytes))
   }
 
+  /** The first few hashes of the index that begin with these digits. */
+  hashesLike(prefix: string): Promise<Hash[]> {
+    return this.#db.namesLike(KEYS.hash(prefix), 4)
+  }
+
   /** The seq that the index has for a hash, which the caller must check against the ledger. */
   async seqOf(hash: Hash): Promise<number | null> {
     const bytes = await this.#db.get(KEYS.hash(hash))

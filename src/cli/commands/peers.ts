@@ -2,6 +2,7 @@
  * `hp-p2p peers` with its subcommands, and `hp-p2p ping`. Nearly all of them call the admin API of a running node. A
  * guest is a node that is no validator, and that a validator (its host) has admitted to a closed network.
  */
+
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { adminPost, adminRequest, type GuestRow, MAX_BAN_S, MAX_PINGS } from '../../admin/index.js'
@@ -10,7 +11,8 @@ import { loadNames, resolveName, saveName, withName } from '../operator/node-nam
 import { formatPeers, formatWidePeers, shortKey } from '../operator/peer-table.js'
 import { type JsonOption, nodeAddress, requireContractDir, seconds, wholeNumber } from '../options.js'
 import { formatJson, formatMs, formatTime, formatYesNo, printLine, printValue } from '../terminal/output.js'
-import { readPeer } from '../terminal/pasted.js'
+import { readHex32, readPeer } from '../terminal/pasted.js'
+import { readPrefix } from '../terminal/prefix.js'
 import { formatTable } from '../terminal/table.js'
 
 /** Dialling an unresponsive address takes long. */
@@ -112,12 +114,12 @@ async function changeGuest(verb: 'admit' | 'expel', dir: string, peer: string, o
 /** Resolves a name, a key prefix or a peer id to a whole key. Only the last two need the running node. */
 async function findKey(dir: string, peer: string): Promise<string> {
   const word = await resolveName(dir, peer)
-  const start = word.toLowerCase().replace(/\u2026$/, '')
-  if (/^[0-9a-f]{64}$/.test(start)) return start
-  const found = (await adminRequest(dir, '/v1/peers')).flatMap(({ publicKey, peerId }) =>
-    publicKey !== null && (peerId === word || (start.length >= 6 && publicKey.startsWith(start))) ? [publicKey] : []
-  )
-  if (found.length === 1) return found[0] as string
+  const whole = readHex32(word)
+  if (whole !== null) return whole
+  const known = (await adminRequest(dir, '/v1/peers')).filter(({ publicKey }) => publicKey !== null)
+  const prefix = readPrefix(word)
+  const found = known.filter(({ publicKey, peerId }) => peerId === word || (prefix && publicKey?.startsWith(prefix)))
+  if (found.length === 1) return found[0]?.publicKey as string
   throw new CliError(
     `${peer} names ${found.length === 0 ? 'no known peer' : 'several peers'}: give the whole public key`
   )

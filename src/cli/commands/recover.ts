@@ -3,6 +3,7 @@
  * replaces the validator list (UNL), and that no quorum has signed. Since nothing proves it, the operator of every
  * other node must accept it by its hash.
  */
+
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { shellWord } from '../../base/shell-word.js'
 import { LIMITS } from '../../codec/limits.js'
@@ -11,11 +12,12 @@ import { checkKey } from '../../crypto/index.js'
 import type { Hash, PublicKey } from '../../model/index.js'
 import type { RecoveryReport } from '../../node/index.js'
 import { usageError } from '../errors.js'
-import { loadNode } from '../operator/node-api.js'
+import { loadNode, withLedgers } from '../operator/node-api.js'
 import { collectRecovery } from '../operator/recovery-option.js'
 import { requireContractDir } from '../options.js'
 import { formatFields, printLine, printNote, printValue } from '../terminal/output.js'
 import { readHex32 } from '../terminal/pasted.js'
+import { completePrefix, readPrefix } from '../terminal/prefix.js'
 
 interface RecoverOptions {
   unl?: PublicKey[]
@@ -25,12 +27,12 @@ interface RecoverOptions {
 }
 
 function collectKeys(text: string, previous: PublicKey[] = []): PublicKey[] {
-  const keys = [...new Set([...previous, ...text.split(',').map((key) => readHex32(key) ?? '')])]
+  const keys = [...new Set([...previous, ...text.split(',').map((key) => readHex32(key) ?? readPrefix(key) ?? '')])]
   for (const key of keys) {
     if (key === '') {
       throw new InvalidArgumentError('It must be public keys of 64 hex digits, as `hp-p2p id` shows, split by commas.')
     }
-    const fault = checkKey(key)
+    const fault = readPrefix(key) === null ? checkKey(key) : null
     if (fault !== null) throw new InvalidArgumentError(`The key ${key} ${fault}.`)
   }
   if (keys.length > LIMITS.validators) throw new InvalidArgumentError(`A UNL has at most ${LIMITS.validators} keys.`)
@@ -59,8 +61,17 @@ function printReport(dir: string, report: RecoveryReport): void {
   printLine(`  hp-p2p recover ${shellWord(dir)} --unl ${report.unl.join(',')} --accept ${recovery}`)
 }
 
-async function runMake(dir: string, unl: PublicKey[], options: RecoverOptions): Promise<void> {
+/** The first digits do for a key that is a validator's already. */
+async function completeKeys(dir: string, given: string[]): Promise<PublicKey[]> {
+  if (given.every((key) => readPrefix(key) === null)) return given
+  const validators = (await withLedgers(dir, (ledgers) => ledgers.config()))?.unl ?? []
+  const names = { kind: "validator's key", shownBy: 'hp-p2p id' }
+  return [...new Set(given.map((key) => (readPrefix(key) === null ? key : completePrefix(key, validators, names))))]
+}
+
+async function runMake(dir: string, given: string[], options: RecoverOptions): Promise<void> {
   const { keys } = await loadConfig(dir, { checkFiles: false })
+  const unl = await completeKeys(dir, given)
   const report = await (await loadNode()).recover(dir, unl, options.accept ?? [])
   if (report.isLocked) {
     printNote(

@@ -2,6 +2,7 @@
  * `hp-p2p unl` lists the validators (the UNL, or unique node list), and approves adding or removing one. A change takes
  * effect once a quorum of validators has approved it.
  */
+
 import type { Command } from 'commander'
 import { adminRequest, type UnlRow, type UnlView } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'
@@ -15,6 +16,7 @@ import { loadNames, resolveName, withName } from '../operator/node-names.js'
 import { type JsonOption, requireContractDir } from '../options.js'
 import { formatYesNo, printLine, printValue } from '../terminal/output.js'
 import { readHex32 } from '../terminal/pasted.js'
+import { completePrefix, readPrefix } from '../terminal/prefix.js'
 import { formatTable } from '../terminal/table.js'
 
 function formatUnl(unl: UnlView, names: NodeNames): string {
@@ -39,11 +41,23 @@ async function runList(dir: string, options: JsonOption): Promise<void> {
   printLine(formatUnl(unl, await loadNames(dir)))
 }
 
-/** The last argument is the key, or the name that the first directory has for it. */
-async function splitKey(words: string[]): Promise<{ dirs: string[]; key: string }> {
+type Change = 'add-validator' | 'remove-validator'
+
+/** Either kind of node can be meant, because the opposite command withdraws an approval. */
+async function findKey(dir: string, text: string, kind: Change): Promise<string | null> {
+  const named = readHex32(await resolveName(dir, text))
+  const prefix = readPrefix(text)
+  if (named !== null || prefix === null) return named
+  const { validators, observers } = await adminRequest(dir, '/v1/unl')
+  const keys = [...validators, ...observers].map(({ publicKey }) => publicKey)
+  return completePrefix(prefix, keys, { kind: 'key', shownBy: 'hp-p2p unl ls', isOffered: kind === 'add-validator' })
+}
+
+/** The last argument is the key, its first digits, or the name that the first directory has for it. */
+async function splitKey(words: string[], kind: Change): Promise<{ dirs: string[]; key: string }> {
   const last = words.at(-1) ?? ''
   const dirs = words.slice(0, -1)
-  const key = readHex32(last) ?? (dirs[0] === undefined ? null : readHex32(await resolveName(dirs[0], last)))
+  const key = readHex32(last) ?? (dirs[0] === undefined ? null : await findKey(dirs[0], last, kind))
   if (key === null) {
     throw usageError(`"${last}" is no public key (64 hex digits): \`hp-p2p id\` and \`hp-p2p unl ls\` show them`)
   }
@@ -51,8 +65,8 @@ async function splitKey(words: string[]): Promise<{ dirs: string[]; key: string 
   return { dirs, key }
 }
 
-async function runChange(kind: 'add-validator' | 'remove-validator', words: string[], options: ApprovalOptions) {
-  const { dirs, key } = await splitKey(words)
+async function runChange(kind: Change, words: string[], options: ApprovalOptions) {
+  const { dirs, key } = await splitKey(words, kind)
   await submitApproval(dirs, { kind, key }, options)
 }
 

@@ -45,7 +45,7 @@ export function readNetworkId(text: string): string {
 
 /** Reads a peer's key, the first digits of it, or its peer id. */
 export function readPeer(text: string): string {
-  return readHex32(text) ?? unwrap(text)
+  return readHex32(text) ?? unwrap(text).replace(/\u2026$/, '')
 }
 
 /** A URL may end in punctuation, so one that is valid as it stands is left alone. */

@@ -159,6 +159,17 @@ export class LedgerDb {
     }
   }
 
+  /** The last parts of the first keys whose text begins like `start`. */
+  async namesLike(start: Key, limit: number): Promise<string[]> {
+    const text = start.toString()
+    try {
+      const keys = await this.#level.keys({ gte: text, lt: `${text}\x7f`, limit }).all()
+      return keys.map((key) => key.slice(key.lastIndexOf('/') + 1))
+    } catch (error) {
+      throw storeError(error, this.path)
+    }
+  }
+
   /** Numbers at the end of the keys below `prefix`, in order or from the highest down. */
   async *seqs(prefix: Key, range: SeqRange): AsyncGenerator<number> {
     const { from, to, reverse = false, limit = -1 } = range
