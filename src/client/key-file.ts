@@ -48,7 +48,7 @@ export async function readKeyFile(path: string): Promise<KeyPair | null> {
   }
 }
 
-function parseKeyFile(path: string, text: string): KeyPair {
+export function parseKeyFile(path: string, text: string): KeyPair {
   let content: unknown
   try {
     content = JSON.parse(text)

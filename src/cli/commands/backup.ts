@@ -2,13 +2,15 @@
  * `hp-p2p backup` and `hp-p2p restore`. A running node writes its own backup through the admin API. For a stopped node,
  * the command reads the directory itself. src/backup has the file format.
  */
-import { resolve } from 'node:path'
+
+import { join } from 'node:path'
 import type { Command } from 'commander'
 import { adminPost, type BackupResult } from '../../admin/index.js'
 import type { RestoreReport } from '../../backup/index.js'
 import { shellWord } from '../../base/shell-word.js'
 import { parseConfigText, readConfigText } from '../../config/index.js'
 import { withCommandLock } from '../../system/directory-lock.js'
+import { STDIO, withInputFile, withOutputFile } from '../named-file.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
 import { adviseOnEntry, loadRekey } from '../operator/new-key.js'
 import { loadBackup, orOffline } from '../operator/node-api.js'
@@ -30,22 +32,23 @@ function describeWrites({
 
 async function runBackup(dir: string, file: string, options: JsonOption & { keys: boolean }): Promise<void> {
   await requireContractDir(dir)
-  const path = resolve(file)
-  const { keys } = options
-  const online = adminPost(dir, '/v1/backup', { path, keys }, { timeoutMs: LONG_TASK_TIMEOUT_MS })
-  const result = await orOffline(online, async () => {
-    const { backupDirectory } = await loadBackup()
-    const { isProgramWhole } = await loadPrograms()
-    return await runLongTask(options, (task) => backupDirectory(dir, path, { keys, isProgramWhole, ...task }))
-  })
+  const { keys, json } = options
+  const result = await withOutputFile(file, { folder: join(dir, 'hist'), json }, (path) =>
+    orOffline(adminPost(dir, '/v1/backup', { path, keys }, { timeoutMs: LONG_TASK_TIMEOUT_MS }), async () => {
+      const { backupDirectory } = await loadBackup()
+      const { isProgramWhole } = await loadPrograms()
+      return await runLongTask(options, (task) => backupDirectory(dir, path, { keys, isProgramWhole, ...task }))
+    })
+  )
   for (const note of result.notes ?? []) printNote(`note: ${note}`)
   if (options.json) return printValue(result)
-  printFields([
-    ['file', result.path],
-    ['bytes', String(result.bytes)],
-    ['ledger', String(result.seq)],
-    ['state root', result.stateRoot]
-  ])
+  if (file !== STDIO)
+    printFields([
+      ['file', result.path],
+      ['bytes', String(result.bytes)],
+      ['ledger', String(result.seq)],
+      ['state root', result.stateRoot]
+    ])
   printNote(describeWrites(result))
   printNote('Not checked: that the file reads back. `hp-p2p restore` into a spare directory shows that.')
   if (options.keys) printNote('The backup contains the secret key: whoever reads the file can vote as this node.')
@@ -76,7 +79,9 @@ async function runRestore(file: string, dir: string, options: JsonOption & { rep
   const { restoreBackup } = await loadBackup()
   const { isProgramWhole } = await loadPrograms()
   const { replay } = options
-  const report = await runLongTask(options, (task) => restoreBackup(file, dir, { replay, isProgramWhole, ...task }))
+  const report = await withInputFile(file, (path) =>
+    runLongTask(options, (task) => restoreBackup(path, dir, { replay, isProgramWhole, ...task }))
+  )
   if (report.isNewKey) await withCommandLock(dir, async () => (await loadRekey()).adoptNewKey(dir, report.publicKey))
   for (const note of report.notes) printNote(`note: ${note}`)
   if (options.json) return printValue(report)

@@ -25,6 +25,7 @@ import {
 } from '../../client/node.js'
 import { decodeTicket } from '../../client/signed/ticket.js'
 import { CliError, EXIT, lostOutput, usageError } from '../errors.js'
+import { refuseSharedStdin, STDIO } from '../named-file.js'
 import { collectNumberedRecovery, type RecoveryOption } from '../operator/recovery-option.js'
 import { collect, seconds, wholeNumber } from '../options.js'
 import { writeClientPackage } from '../project/client-package.js'
@@ -32,7 +33,7 @@ import { openInteractiveSession, sendLines, sendOneByOne, showPlain } from '../t
 import { formatJson, printable, printLine, printNote } from '../terminal/output.js'
 import { readNetworkId, readUrl } from '../terminal/pasted.js'
 import { connectUser } from '../user/connect.js'
-import { phraseOption, readPhraseFile, type UserOptions } from '../user/key-pair.js'
+import { phraseOption, readPhraseFile, readPipedKey, type UserOptions } from '../user/key-pair.js'
 import { ReceiptFile } from '../user/receipt-file.js'
 import { type Answer, answerOf, SESSION_NOTICES, type Signing, UserSession } from '../user/session.js'
 import { checkSubscribeFlags, printEvents, type SubscribeFlags } from '../user/subscribe.js'
@@ -72,6 +73,7 @@ const MAY_HAVE_RUN = new Set(['timeout', 'closed', 'unknown_outcome', 'answer_dr
 const signingOf = ({ network }: ClientOptions): Signing => (network === undefined ? 'if-needed' : 'always')
 
 async function loadKeyPair({ key, phrase }: UserOptions): Promise<KeyPair | undefined> {
+  if (key === STDIO && phrase === undefined) return await readPipedKey()
   if (phrase === undefined) return key === undefined ? undefined : await loadOrCreateKeyFile(key)
   if (key !== undefined) throw usageError('--key and --phrase exclude each other')
   return await readPhraseFile(phrase)
@@ -124,7 +126,9 @@ async function runCalls(
 ): Promise<void> {
   // A signed request outlasts a lost connection.
   const client = await connect(url, options, call !== 'read')
-  const show = options.json ? (answer: Answer) => printLine(formatJson({ ...answer, seq: client.seenSeq })) : showPlain
+  const print = options.json ? (answer: Answer) => printLine(formatJson({ ...answer, seq: client.seenSeq })) : showPlain
+  // A receipt holds its answer, and `verify -` takes nothing but receipts.
+  const show = options.receipt === STDIO ? () => {} : print
   const { after } = options
   const timeoutMs = options.timeout * 1000
   let receipts: ReceiptFile | undefined
@@ -242,6 +246,11 @@ async function runClient(url: string | undefined, options: ClientOptions): Promi
   const [one, other] = modes.filter((name) => options[name] !== undefined)
   if (other !== undefined) throw usageError(`--${one} and --${other} exclude each other`)
   checkSubscribeFlags(options)
+  refuseSharedStdin({
+    'the key': (options.key ?? options.phrase) === STDIO,
+    'the tickets': options.outcome === STDIO,
+    'the lines to send': one === undefined || one === 'lines'
+  })
   if (options.subscribe !== undefined) return runSubscription(url, options)
   if (options.request !== undefined) return runCalls(url, 'request', options.request, options)
   if (options.outcome !== undefined) return runOutcome(url, options.outcome, options)

@@ -1,13 +1,14 @@
 /** `hp-p2p unseal` opens a value or a file that a client has sealed for this user. It needs no node. */
-import { readFile, writeFile } from 'node:fs/promises'
-import { buffer } from 'node:stream/consumers'
+
+import { writeFile } from 'node:fs/promises'
 import type { Command } from 'commander'
 import { errorCodeOf } from '../../base/thrown.js'
 import { readKeyFile } from '../../client/key-file.js'
 import type { KeyPair } from '../../client/keys.js'
 import { CliError, usageError } from '../errors.js'
+import { readNamedFile, refuseSharedStdin, STDIO } from '../named-file.js'
 import { printableLines, printLine } from '../terminal/output.js'
-import { phraseOption, readPhraseFile, type UserOptions } from '../user/key-pair.js'
+import { phraseOption, readPhraseFile, readPipedKey, type UserOptions } from '../user/key-pair.js'
 
 interface UnsealOptions extends UserOptions {
   output?: string
@@ -21,18 +22,19 @@ Example:
 async function loadKeyPair({ key, phrase }: UnsealOptions): Promise<KeyPair> {
   if (phrase !== undefined && key === undefined) return await readPhraseFile(phrase)
   if (phrase !== undefined || key === undefined) throw usageError('give either --key or --phrase')
-  const keyPair = await readKeyFile(key)
+  const keyPair = await (key === STDIO ? readPipedKey() : readKeyFile(key))
   if (keyPair === null) throw new CliError(`there is no key file ${key}: name the one that this user connects with`)
   return keyPair
 }
 
-async function runUnseal(file: string | undefined, options: UnsealOptions): Promise<void> {
-  if (file === undefined && process.stdin.isTTY) throw usageError('name the sealed file, or pipe it into this command')
+async function runUnseal(file: string = STDIO, options: UnsealOptions): Promise<void> {
+  if (file === STDIO && process.stdin.isTTY) throw usageError('name the sealed file, or pipe it into this command')
+  refuseSharedStdin({ 'the sealed data': file === STDIO, 'the key': (options.key ?? options.phrase) === STDIO })
   const keyPair = await loadKeyPair(options)
   // No other command needs the cipher's code.
   const { unseal } = await import('../../client/seal.js')
-  const plain = await unseal(await (file === undefined ? buffer(process.stdin) : readFile(file)), keyPair)
-  if (options.output !== undefined) await writeNewFile(options.output, plain)
+  const plain = await unseal(await readNamedFile(file), keyPair)
+  if (options.output !== undefined && options.output !== STDIO) await writeNewFile(options.output, plain)
   else if (process.stdout.isTTY) printLine(printableLines(new TextDecoder().decode(plain)))
   else process.stdout.write(plain)
 }

@@ -3,11 +3,10 @@
  * Markdown code block, or as UTF-16. This file extracts them, or explains what went wrong in saving. It verifies
  * nothing.
  */
-import { createReadStream } from 'node:fs'
-import { formatBytes } from '../../base/format.js'
 import { tryParseJson } from '../../base/json.js'
-import { errorCodeOf, messageOf } from '../../base/thrown.js'
+import { decodeSavedText } from '../../base/saved-text.js'
 import { CliError } from '../errors.js'
+import { describeFile, readNamedFile } from '../named-file.js'
 
 /** The largest request and the largest answer fit, in base64. */
 const FILE_BYTES_MAX = 192 * 1024 * 1024
@@ -17,36 +16,9 @@ const LINES_MAX = 10_000
 
 /** @param path `-` for standard input @throws CliError */
 export async function readSavedReceipts(path: string): Promise<unknown[]> {
-  const name = path === '-' ? 'the standard input' : path
-  const text = decode(await readBounded(path, name))
-  const receipts = findReceipts(text)
-  if (typeof receipts === 'string') throw new CliError(`${name} ${receipts}`)
+  const receipts = findReceipts(decodeSavedText(await readNamedFile(path, FILE_BYTES_MAX)))
+  if (typeof receipts === 'string') throw new CliError(`${describeFile(path)} ${receipts}`)
   return receipts
-}
-
-async function readBounded(path: string, name: string): Promise<Buffer> {
-  const chunks: Buffer[] = []
-  let size = 0
-  try {
-    for await (const chunk of path === '-' ? process.stdin : createReadStream(path)) {
-      size += (chunk as Buffer).length
-      if (size > FILE_BYTES_MAX)
-        throw new Error(`it is larger than any receipt: more than ${formatBytes(FILE_BYTES_MAX)}`)
-      chunks.push(chunk as Buffer)
-    }
-  } catch (error) {
-    const reasons: Record<string, string> = { ENOENT: 'there is no such file', EISDIR: 'it is a folder' }
-    throw new CliError(`${name} cannot be read: ${reasons[errorCodeOf(error) ?? ''] ?? messageOf(error)}`)
-  }
-  return Buffer.concat(chunks)
-}
-
-/** Windows' editors and shells write a byte order mark, or UTF-16. */
-export function decode(bytes: Buffer): string {
-  const mark = bytes.toString('hex', 0, 2)
-  const even = bytes.subarray(0, bytes.length & ~1)
-  if (mark === 'feff') return Buffer.from(even).swap16().toString('utf16le', 2)
-  return mark === 'fffe' ? even.toString('utf16le', 2) : bytes.toString().replace(/^\ufeff/, '')
 }
 
 /** Returns at least one value to verify, or else the rest of a sentence that says what is wrong with the file. */

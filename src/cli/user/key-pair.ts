@@ -1,8 +1,10 @@
 /** The two ways to tell a command who the user is: a key file, or the recovery phrase that a browser has shown. */
-import { readFile } from 'node:fs/promises'
+
 import { Option } from 'commander'
+import { parseKeyFile } from '../../client/key-file.js'
 import type { KeyPair } from '../../client/keys.js'
 import { fromRecoveryPhrase } from '../../client/recovery-phrase.js'
+import { readNamedText, STDIO } from '../named-file.js'
 
 export interface UserOptions {
   key?: string
@@ -14,5 +16,10 @@ export function phraseOption(): Option {
 }
 
 export async function readPhraseFile(path: string): Promise<KeyPair> {
-  return fromRecoveryPhrase(await readFile(path, 'utf8'))
+  return fromRecoveryPhrase(await readNamedText(path))
+}
+
+/** Reads a key file from standard input, as a password manager prints it. */
+export async function readPipedKey(): Promise<KeyPair> {
+  return parseKeyFile('on the standard input', await readNamedText(STDIO))
 }

@@ -2,6 +2,8 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { messageOf } from '../../base/thrown.js'
 import type { Receipt } from '../../client/node.js'
 import { CliError, EXIT } from '../errors.js'
+import { STDIO } from '../named-file.js'
+import { formatJson, printLine } from '../terminal/output.js'
 
 /**
  * The file of `client --receipt`, with one receipt in each line. A receipt proves a request's answer to third parties.
@@ -12,19 +14,21 @@ export class ReceiptFile {
 
   private constructor(
     private readonly path: string,
-    private readonly file: FileHandle
+    /** Null for standard output. */
+    private readonly file: FileHandle | null
   ) {}
 
   /** Opens the file before any request is sent, so that a wrong path costs no receipt. */
   static async open(path: string): Promise<ReceiptFile> {
     try {
-      return new ReceiptFile(path, await open(path, 'a', 0o600))
+      return new ReceiptFile(path, path === STDIO ? null : await open(path, 'a', 0o600))
     } catch (error) {
       throw new CliError(`the node was not asked, because ${path} cannot be written: ${messageOf(error)}`)
     }
   }
 
   async add(receipt: Receipt): Promise<void> {
+    if (this.file === null) return printLine(formatJson(receipt))
     try {
       if (!this.#isEmptied && (await this.file.stat()).isFile()) await this.file.truncate()
       this.#isEmptied = true
@@ -35,7 +39,7 @@ export class ReceiptFile {
     }
   }
 
-  close(): Promise<void> {
-    return this.file.close()
+  async close(): Promise<void> {
+    await this.file?.close()
   }
 }

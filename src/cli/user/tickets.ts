@@ -2,24 +2,28 @@
  * The tickets of `hp-p2p client`. A ticket holds a signed request in one word. It can be saved before the request is
  * sent, so that after a crash or a timeout `--outcome` can learn the result without running the request twice.
  */
-import { type FileHandle, mkdtemp, open, readFile, writeFile } from 'node:fs/promises'
+
+import { type FileHandle, mkdtemp, open, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { pipeline } from 'node:stream/promises'
 import { errorCodeOf, messageOf } from '../../base/thrown.js'
 import { decodeTicket } from '../../client/signed/ticket.js'
 import { CliError, usageError } from '../errors.js'
+import { describeFile, readNamedText, STDIO } from '../named-file.js'
 
 /** A longer ticket goes into a file, because nobody could copy it. */
 const SHOWN_LENGTH = 2000
 
 /** The file of `client --ticket`, with one ticket in each line. */
 export class TicketFile {
-  private constructor(private readonly file: FileHandle) {}
+  /** @param file null for standard output */
+  private constructor(private readonly file: FileHandle | null) {}
 
   /** A file that exists is refused: a script that starts again must not repeat a request whose outcome is open. */
   static async create(path: string): Promise<TicketFile> {
     try {
-      return new TicketFile(await open(path, 'wx', 0o600))
+      return new TicketFile(path === STDIO ? null : await open(path, 'wx', 0o600))
     } catch (error) {
       const exists = `${path} exists: learn what became of its requests with --outcome, and then remove it`
       const reason = errorCodeOf(error) === 'EEXIST' ? exists : `${path} cannot be written: ${messageOf(error)}`
@@ -28,12 +32,13 @@ export class TicketFile {
   }
 
   readonly add = async (ticket: string): Promise<void> => {
+    if (this.file === null) return await pipeline([`${ticket}\n`], process.stdout, { end: false })
     await this.file.appendFile(`${ticket}\n`)
     await this.file.datasync()
   }
 
-  close(): Promise<void> {
-    return this.file.close()
+  async close(): Promise<void> {
+    await this.file?.close()
   }
 }
 
@@ -41,11 +46,11 @@ export class TicketFile {
 export async function readTickets(given: string): Promise<string[]> {
   const text = given.trim().startsWith('hpticket')
     ? given
-    : await readFile(given, 'utf8').catch((error: unknown) => {
+    : await readNamedText(given).catch((error: unknown) => {
         throw usageError(`--outcome takes a ticket or a file of tickets: ${messageOf(error)}`)
       })
   const tickets = text.match(/\S+/g) ?? []
-  if (tickets.length === 0) throw new CliError(`${given} holds no ticket, so no request was sent`)
+  if (tickets.length === 0) throw new CliError(`${describeFile(given)} holds no ticket, so no request was sent`)
   try {
     for (const ticket of tickets) decodeTicket(ticket)
   } catch (error) {

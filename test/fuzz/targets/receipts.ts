@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
-import { decode, findReceipts } from '../../../src/cli/receipts/saved-receipts.js'
+import { decodeSavedText } from '../../../src/base/saved-text.js'
+import { findReceipts } from '../../../src/cli/receipts/saved-receipts.js'
 import { ReceiptError, verifyReceipt } from '../../../src/client/receipts/verify.js'
 import { RequestFrames } from '../../../src/replication/execution/request-frames.js'
 import { SIGNERS } from '../../unit/ledger/chain.js'
@@ -55,7 +56,7 @@ export const receiptTargets = [
       `\`\`\`\n${JSON.stringify(json)}\n\`\`\``
     ]
     const run = (input: Uint8Array): void => {
-      const found = findReceipts(decode(Buffer.from(input)))
+      const found = findReceipts(decodeSavedText(Buffer.from(input)))
       claim(
         typeof found === 'string' ? /^[ -~]{1,200}$/.test(found) : found.length > 0,
         'no receipt and no plain cause'

@@ -1,0 +1,88 @@
+/** The files that a user names on the command line. The name `-` means standard input or standard output. */
+import { randomBytes } from 'node:crypto'
+import { createReadStream, createWriteStream } from 'node:fs'
+import { open, rm } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import { pipeline } from 'node:stream/promises'
+import { formatBytes } from '../base/format.js'
+import { decodeSavedText } from '../base/saved-text.js'
+import { errorCodeOf, messageOf } from '../base/thrown.js'
+import { CliError, usageError } from './errors.js'
+import { untilSignal } from './operator/long-task.js'
+import { inWorkFolder } from './work-folder.js'
+
+export const STDIO = '-'
+const TEXT_BYTES_MAX = 256 * 1024 * 1024
+const REASONS: Record<string, string> = { ENOENT: 'there is no such file', EISDIR: 'it is a folder' }
+
+export const describeFile = (path: string): string => (path === STDIO ? 'the standard input' : path)
+
+/** A second reader would find standard input empty. `uses` says for each of its possible readers whether it reads. */
+export function refuseSharedStdin(uses: Record<string, boolean>): void {
+  const [one, other] = Object.keys(uses).filter((name) => uses[name])
+  if (other !== undefined) throw usageError(`${one} and ${other} cannot both come from the standard input`)
+}
+
+/** @throws CliError */
+export async function readNamedFile(path: string, bytesMax = Number.POSITIVE_INFINITY): Promise<Buffer> {
+  const chunks: Buffer[] = []
+  let size = 0
+  try {
+    for await (const chunk of path === STDIO ? process.stdin : createReadStream(path)) {
+      size += (chunk as Buffer).length
+      if (size > bytesMax) throw new Error(`it is larger than ${formatBytes(bytesMax)}`)
+      chunks.push(chunk as Buffer)
+    }
+    return Buffer.concat(chunks)
+  } catch (error) {
+    throw new CliError(`${describeFile(path)} cannot be read: ${REASONS[errorCodeOf(error) ?? ''] ?? messageOf(error)}`)
+  }
+}
+
+/** Reads UTF-8 or UTF-16, without its byte order mark. @throws CliError */
+export async function readNamedText(path: string): Promise<string> {
+  const bytes = await readNamedFile(path, TEXT_BYTES_MAX)
+  try {
+    return decodeSavedText(bytes, { fatal: true })
+  } catch {
+    throw new CliError(`${describeFile(path)} cannot be read as UTF-8 text: save it in that encoding`)
+  }
+}
+
+/** For work that reads a file more than once, or by position. Standard input is saved in a temporary file first. */
+export async function withInputFile<T>(path: string, work: (path: string) => Promise<T>): Promise<T> {
+  if (path !== STDIO) return await work(path)
+  if (process.stdin.isTTY) throw usageError('"-" means the standard input: pipe the file into this command')
+  return await inWorkFolder('input', async (folder) => {
+    const copy = join(folder, 'stdin')
+    await untilSignal((signal) => pipeline(process.stdin, createWriteStream(copy, { mode: 0o600 }), { signal }))
+    return await work(copy)
+  })
+}
+
+/**
+ * For a binary file that a node writes, which cannot reach this process's standard output. The file is finished first,
+ * so that a failure sends nothing down the pipe.
+ *
+ * @param folder takes that temporary file. A service's node has a /tmp of its own, so it must be a folder of the node.
+ */
+export async function withOutputFile<T>(
+  path: string,
+  { folder, json }: { folder: string; json?: boolean | undefined },
+  write: (path: string) => Promise<T>
+): Promise<T> {
+  if (path !== STDIO) return await write(resolve(path))
+  if (json) throw usageError('--json and the file cannot both go to the standard output')
+  if (process.stdout.isTTY) throw usageError('"-" means the standard output: pipe it into a command or a file')
+  const copy = resolve(folder, `stdout-${randomBytes(6).toString('hex')}.tmp`)
+  try {
+    const result = await write(copy)
+    const file = await open(copy)
+    // From here on, even a kill leaves nothing behind.
+    await rm(copy)
+    await pipeline(file.createReadStream(), process.stdout, { end: false })
+    return result
+  } finally {
+    await rm(copy, { force: true })
+  }
+}
