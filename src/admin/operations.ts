@@ -90,6 +90,8 @@ export interface ExportView {
   digest: Hash
   first: number
   last: number
+  /** The kept ledgers that a gap separates from the exported ones; absent if there are none. */
+  apart?: { first: number; last: number }[]
 }
 
 export interface StateDiffRequest {

@@ -17,7 +17,7 @@ import type { FrameQueue } from './ledger-frames.js'
  * The frames that a backup adds to the chain's frames: the manifest, directory entries with their content, and small
  * stored values.
  */
-export const BACKUP_FRAMES = { manifest: 16, entry: 17, piece: 18, meta: 19 } as const
+export const BACKUP_FRAMES = { manifest: 16, entry: 17, piece: 18, meta: 19, earlier: 20 } as const
 
 export const PROGRAMS = 'hist/programs'
 /** Matches the folder of the deployed programs, each program in it, and their content. */

@@ -4,7 +4,7 @@
  * ledger-frames.ts encodes and verifies them.
  */
 import { genesisLedger, networkIdOf } from '../codec/index.js'
-import type { AcceptedRecoveries, LedgerStore, Recovery } from '../ledger/index.js'
+import { type AcceptedRecoveries, describeRanges, type LedgerStore, type Recovery } from '../ledger/index.js'
 import type { Genesis, Hash, LedgerHeader } from '../model/index.js'
 import { ArchiveReader, type ArchiveWriter, type Written, writeArchive } from './archive.js'
 import { ArchiveError } from './errors.js'
@@ -21,13 +21,16 @@ import {
 const SYNC_EVERY = 256
 
 export interface ExportOptions extends LedgerProgress {
-  /** Default: the oldest ledger kept. */
+  /** Default: the oldest ledger from which there is no gap up to `to`. */
   from?: number | undefined
-  /** Default: the last ledger. */
+  /** Default: the last ledger, or the last one before a gap that follows `from`. */
   to?: number | undefined
 }
 
-export interface ExportResult extends Written, LedgerRange {}
+export interface ExportResult extends Written, LedgerRange {
+  /** The kept ledgers that a gap separates from the exported ones; absent if there are none. */
+  apart?: LedgerRange[]
+}
 
 /**
  * Writes ledgers and their proofs into a new file. The store may stay in use meanwhile.
@@ -41,11 +44,19 @@ export async function exportLedgers(
 ): Promise<ExportResult> {
   const unpin = await store.pin()
   try {
-    const last = options.to ?? store.tip().seq
-    const first = options.from ?? Math.min(store.first(), last + 1)
-    const write = (archive: ArchiveWriter) => writeLedgerFrames(archive, store, { first, last }, options)
+    const range = await store.rangeOf(options.from ?? options.to ?? store.first())
+    const last = options.to ?? range.tip().seq
+    const first = options.from ?? Math.min(range.first(), last + 1)
+    const ranges = [...store.earlier(), { first: store.first(), last: store.tip().seq }]
+    const apart = ranges.filter((other) => other.first !== range.first() && other.first <= other.last)
+    if (apart.length > 0 && last <= store.tip().seq && (first < range.first() || last > range.tip().seq))
+      throw new ArchiveError(
+        'missing',
+        `a file holds ledgers without a gap, and ${describeRanges(ranges)} are kept here`
+      )
+    const write = (archive: ArchiveWriter) => writeLedgerFrames(archive, range, { first, last }, options)
     const { result: _, ...written } = await writeArchive(path, 'ledgers', write)
-    return { ...written, first, last }
+    return { ...written, first, last, ...(apart.length > 0 && { apart }) }
   } finally {
     unpin()
   }
@@ -141,10 +152,10 @@ export async function importFrames(
   store: LedgerStore,
   frames: LedgerFrames,
   path: string,
-  { onProgress, signal }: LedgerProgress,
+  { onProgress, signal, isBehindGap }: LedgerProgress & { isBehindGap?: boolean },
   isWanted: (header: LedgerHeader) => boolean = () => true
 ): Promise<ImportReport> {
-  await openChain(store, frames, path)
+  await (isBehindGap ? skipGap : openChain)(store, frames, path)
   const before = store.tip().seq
   let added = 0
   let hasEnded = false
@@ -187,6 +198,16 @@ async function openChain(store: LedgerStore, frames: LedgerFrames, path: string)
   }
   if (stored === null) await store.putGenesis(genesis)
   await store.startFrom({ milestones: frames.start(), base })
+}
+
+/** Makes the store's ledgers an earlier range, and goes on where the frames start. */
+async function skipGap(store: LedgerStore, frames: LedgerFrames, path: string): Promise<void> {
+  const { base } = frames
+  if (base === null || frames.first <= store.tip().seq + 1)
+    throw new ArchiveError('damaged', `${path} is damaged: its ranges of ledgers are out of order`)
+  const milestones: Uint8Array[] = []
+  for await (const milestone of frames.start()) milestones.push(milestone)
+  await store.skipTo({ milestones, base })
 }
 
 /** The store and the file must agree on the ledgers that both contain. */

@@ -21,9 +21,9 @@ import {
   type AcceptedRecoveries,
   checkClosedLedger,
   decodeLinkRecord,
+  type KeptLedgers,
   type LedgerEntry,
   type LedgerLink,
-  type LedgerStore,
   LINK_RECORD_BYTES,
   type Recovery,
   TrustChain
@@ -70,7 +70,7 @@ export interface LedgerProgress {
  */
 export async function writeLedgerFrames(
   archive: ArchiveWriter,
-  store: LedgerStore,
+  store: KeptLedgers,
   { first, last }: LedgerRange,
   { onProgress, signal }: LedgerProgress = {}
 ): Promise<void> {
@@ -93,7 +93,7 @@ export async function writeLedgerFrames(
   }
 }
 
-function checkRange(store: LedgerStore, first: number, last: number): void {
+function checkRange(store: KeptLedgers, first: number, last: number): void {
   const kept = store.first()
   const tip = store.tip().seq
   if (first < kept) {
@@ -103,7 +103,7 @@ function checkRange(store: LedgerStore, first: number, last: number): void {
   if (first > last + 1) throw new ArchiveError('missing', `there is no ledger from ${first} to ${last}`)
 }
 
-async function writeStart(archive: ArchiveWriter, store: LedgerStore, base: number): Promise<void> {
+async function writeStart(archive: ArchiveWriter, store: KeptLedgers, base: number): Promise<void> {
   const record = await store.linkRecord(base)
   if (record === null) throw new ArchiveError('missing', `ledger ${base} is missing here`)
   await archive.write(LEDGER_FRAMES.base, record)
@@ -116,7 +116,7 @@ async function writeStart(archive: ArchiveWriter, store: LedgerStore, base: numb
 }
 
 /** Outputs of an execution are certain once the next ledger has agreed on them. */
-async function writeOutputs(archive: ArchiveWriter, store: LedgerStore, seq: number): Promise<void> {
+async function writeOutputs(archive: ArchiveWriter, store: KeptLedgers, seq: number): Promise<void> {
   const agreed = (await store.header(seq + 1))?.result
   const outputs = agreed?.status === 'ok' ? await store.getOutputs(seq) : null
   if (outputs === null || outputsRootOf(outputs) === EMPTY_OUTPUTS_ROOT) return

@@ -147,6 +147,7 @@ async function putInPlace(draft: string, place: string): Promise<void> {
 
 function frameBytes(type: number): number | undefined {
   if (type === BACKUP_FRAMES.piece) return PIECE_BYTES_MAX
+  if (type === BACKUP_FRAMES.earlier) return 0
   const isJson = type === BACKUP_FRAMES.manifest || type === BACKUP_FRAMES.entry || type === BACKUP_FRAMES.meta
   return isJson ? JSON_BYTES_MAX : ledgerFrameBytes(type)
 }
@@ -228,16 +229,26 @@ class Restore {
     return { publicKey: config.keys.publicKey, notes }
   }
 
-  async #restoreLedgers(store: LedgerStore, { networkId, seq, stateRoot }: Manifest): Promise<RestoredChain> {
+  async #openLedgers(store: LedgerStore, networkId: Hash): Promise<LedgerFrames> {
     const ledgers = await LedgerFrames.open(this.#archive, this.#frames, store.recoveries)
     if (networkIdOf(ledgers.genesis) !== networkId) throw this.#archive.damaged('its ledgers are of another network')
+    return ledgers
+  }
+
+  async #restoreLedgers(store: LedgerStore, { networkId, seq, stateRoot }: Manifest): Promise<RestoredChain> {
+    const options = { ...this.#options, isBehindGap: false }
+    while ((await this.#frames.take(BACKUP_FRAMES.earlier)) !== null) {
+      await importFrames(store, await this.#openLedgers(store, networkId), this.#archive.path, options)
+      options.isBehindGap = true
+    }
+    const ledgers = await this.#openLedgers(store, networkId)
     let newest = seq
     const isWanted = (header: LedgerHeader): boolean => {
       // Ledgers that have left the state as it was need no execution.
       if (header.seq === newest + 1 && header.result.stateRoot === stateRoot) newest = header.seq
       return header.seq <= newest || this.#options.replay === true
     }
-    const { tip, last } = await importFrames(store, ledgers, this.#archive.path, this.#options, isWanted)
+    const { tip, last } = await importFrames(store, ledgers, this.#archive.path, options, isWanted)
     const { ok, problem } = await verifyChain(store, { from: Math.max(1, tip), signal: this.#options.signal })
     if (!ok) throw this.#archive.damaged(`ledger ${problem?.seq}: ${problem?.what}`)
     const agreeing = await store.header(newest)

@@ -14,7 +14,7 @@ import { VERSION } from '../base/package.js'
 import { errorCodeOf } from '../base/thrown.js'
 import { hasWork } from '../codec/index.js'
 import { contractPaths, findOriginalRoot, loadConfig, parseConfigText, readConfigText } from '../config/index.js'
-import type { LedgerStore } from '../ledger/index.js'
+import { type LedgerStore, verifyChain } from '../ledger/index.js'
 import type { Hash, LedgerHeader } from '../model/index.js'
 import { type DirNode, type FileNode, type PinnedState, StateError, type StateStore } from '../state/index.js'
 import { checkLinkTarget } from '../state/tree/tree.js'
@@ -146,6 +146,7 @@ async function writePinned(
     // Release the state before the slow writing of ledgers, so that commits need not preserve its old blocks any
     // longer.
     pinned.release()
+    notes.push(...(await writeEarlier(archive, ledgers, options)))
     await writeLedgerFrames(archive, ledgers, { first: Math.min(ledgers.first(), last + 1), last }, options)
     for (const name of METAS) {
       const value = await ledgers.getMeta(name)
@@ -157,6 +158,25 @@ async function writePinned(
   })
   const place = { seq, timeMs, hasOpenInputs: hasWork(header), tip: last }
   return { path: written.path, bytes: written.bytes, ...place, stateRoot: root, notes: written.result }
+}
+
+/** Writes the ledgers that are kept before gaps. No peer can repair them, so damage there must not prevent all backups. */
+async function writeEarlier(archive: ArchiveWriter, ledgers: LedgerStore, options: BackupOptions): Promise<string[]> {
+  const notes: string[] = []
+  const { signal } = options
+  for (const { first, last } of ledgers.earlier()) {
+    const range = await ledgers.rangeOf(last)
+    const { problem, lastSeq } = await verifyChain(range, { trustsInputs: true, ...(signal && { signal }) })
+    const sound = problem === null ? lastSeq : problem.seq - 1
+    if (sound < last)
+      notes.push(
+        `ledgers ${Math.max(first, sound + 1)} to ${last} are not in it: \`hp-p2p ledger verify\` shows the damage`
+      )
+    if (sound < first) continue
+    await archive.write(BACKUP_FRAMES.earlier, new Uint8Array())
+    await writeLedgerFrames(archive, range, { first, last: sound }, options)
+  }
+  return notes
 }
 
 async function writeConfigEntry(archive: ArchiveWriter, dir: string, keys: boolean): Promise<string[]> {

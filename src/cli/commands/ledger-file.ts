@@ -29,6 +29,8 @@ async function runExport(dir: string, file: string, options: ExportCommandOption
     const { exportDirectory } = await loadBackup()
     return await runLongTask(options, (task) => exportDirectory(dir, path, { ...range, ...task }))
   })
+  for (const { first, last } of result.apart ?? [])
+    printNote(`note: a gap keeps ledgers ${first} to ${last} out of this file: export them with --from ${first}`)
   if (options.json) return printValue(result)
   printFields([
     ['file', result.path],
@@ -98,7 +100,11 @@ export function addLedgerFileCommands(ledger: Command): void {
   ledger
     .command('export <dir> <file>')
     .description('Write ledgers, with all that proves them, into one new file; the node may run.')
-    .option('--from <seq>', 'first ledger; default: the oldest that is kept', wholeNumber(1, MAX_SEQ))
+    .option(
+      '--from <seq>',
+      'first ledger; default: the oldest that is kept, or the first after a gap',
+      wholeNumber(1, MAX_SEQ)
+    )
     .option('--to <seq>', 'last ledger; default: the newest', wholeNumber(1, MAX_SEQ))
     .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  hp-p2p ledger export ./node1 ./ledgers.hpl')

@@ -24,7 +24,9 @@ import {
   ArchiveError,
   type BackupParts,
   backupDirectory,
+  exportLedgers,
   restoreBackup,
+  verifyExport,
   writeBackup
 } from '../../../src/backup/index.js'
 import { genesisLedger } from '../../../src/codec/index.js'
@@ -38,7 +40,7 @@ import {
 } from '../../../src/config/index.js'
 import { blake3, createKeyPair } from '../../../src/crypto/index.js'
 import { isProgramWhole } from '../../../src/governance/deploy/store.js'
-import { type LedgerLink, LedgerStore, verifyChain } from '../../../src/ledger/index.js'
+import { encodeLinkRecord, type LedgerLink, LedgerStore, verifyChain, verifyKept } from '../../../src/ledger/index.js'
 import type { Genesis, Hash } from '../../../src/model/index.js'
 import { StateStore } from '../../../src/state/index.js'
 import { needs } from '../../helpers/needs.js'
@@ -146,6 +148,32 @@ afterEach(async () => {
 async function closeNode(): Promise<void> {
   for (const stop of closers.splice(0).reverse()) await stop()
 }
+
+it('holds the ledgers before a gap, which can also be exported', async () => {
+  await close(5)
+  const skipped = makeLedger(makeLedger(node.last))
+  const base = encodeLinkRecord(skipped, certify(skipped), makeConfig().unl)
+  await node.ledgers.skipTo({ milestones: [], base })
+  node.last = skipped
+  await close(3)
+  const early = await node.ledgers.rangeOf(3).then((range) => range.get(3))
+  expect(early?.ledger.inputs).not.toEqual([])
+
+  await writeBackup(node, fileOf('backup'))
+  await restoreBackup(fileOf('backup'), fileOf('restored'))
+  const restored = await LedgerStore.open(contractPaths(fileOf('restored')).ledgers, { log })
+  closers.push(() => restored.close())
+  const before = { first: 1, last: 5 }
+  expect(await verifyKept(restored)).toMatchObject({ ok: true, firstSeq: 8, lastSeq: 10, earlier: [before] })
+  expect(await (await restored.rangeOf(3)).get(3)).toEqual(early)
+
+  expect(await exportLedgers(restored, fileOf('new'))).toMatchObject({ first: 8, last: 10, apart: [before] })
+  await exportLedgers(restored, fileOf('old'), { from: 1 })
+  expect(await verifyExport(fileOf('old'))).toMatchObject(before)
+  await expect(exportLedgers(restored, fileOf('all'), { from: 1, to: 10 })).rejects.toThrow(
+    '1 to 5 and 8 to 10 are kept'
+  )
+})
 
 /** Makes a backup wait for `work` after each full piece of a large file. */
 function afterEachPiece(work: () => Promise<void>): void {
