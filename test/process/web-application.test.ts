@@ -1,4 +1,5 @@
 /** Follows docs/web-application.md as a reader would: it saves the page's files, types its commands, and clicks in Chromium. */
+
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -9,6 +10,8 @@ import { json } from 'node:stream/consumers'
 import { stripVTControlCharacters } from 'node:util'
 import type { Locator, Page } from 'playwright-core'
 import { describe, expect, it } from 'vitest'
+import { adminRequest } from '../../src/admin/index.js'
+import { parseCursor } from '../../src/codec/events/cursor.js'
 import { findInPath } from '../../src/config/index.js'
 import { readNodePid } from '../../src/system/directory-lock.js'
 import { HAS_BROWSER, openPage } from '../helpers/browser.js'
@@ -203,11 +206,16 @@ async function tryWorker(reader: Reader, north: Page, south: Page): Promise<void
   const start = reader.steps.find((step) => 'command' in step && WORKER.test(step.command))!
   const printed = await reader.followTo(WORKER)
   const readCursor = () => readFileSync(reader.path('../worker.cursor'), 'utf8')
-  const firstCursor = readCursor()
   await invite(south, await waitUntil('its key', () => /key is (\w{64})/.exec(printed())?.[1]), 'Worker', 'viewer')
   await south.getByText('Worker, viewer').waitFor()
   await button(south, 'Mark paid').click()
-  await waitUntil('the delivery', () => readCursor() !== firstCursor, { describe: printed })
+  await waitUntil('the delivery', () => calls.length > 1, { describe: printed })
+  // The cursor must follow the ledgers while the firm has no events, or a limited history would overtake it.
+  const { seq } = await adminRequest(reader.path('.devnet/node1'), '/v1/status')
+  await waitUntil('a later cursor', () => (parseCursor(readCursor())?.seq ?? 0) > seq + 1, {
+    timeoutMs: 4 * PATIENCE_MS,
+    describe: readCursor
+  })
   await reader.pressCtrlC(WORKER)
 
   await order(north, 'Nuts')
