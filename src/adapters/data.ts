@@ -11,7 +11,7 @@ export const FIRST_DATA = 'hp-first-data'
 /** The folder of bin/ that holds the bytecode of its Python modules. */
 export const BYTECODE = 'hp-bytecode'
 /** A file in the state that lists the paths already initialised, so that deleted data does not come back. */
-const RECORD = '.hp-first-data'
+export const RECORD = '.hp-first-data'
 /** A program's manifest lists only files, so an empty folder is represented by a file of this name. */
 export const FOLDER_MARK = '.hp-folder'
 export const DATA_PATHS_MAX = 64
@@ -33,11 +33,15 @@ function readRecord(stateDir: string): string[] {
   return isThere(path) ? fs.readFileSync(path, 'utf8').split('\n') : []
 }
 
+/** True if the state has the path, or has had it. */
+export function isProvided(inner: string, stateDir: string): boolean {
+  return isThere(`${stateDir}/${inner}`) || readRecord(stateDir).includes(inner)
+}
+
 /** Returns where the program's first content for a path lies, if the state has yet to get it. */
 export function findFirstContent(inner: string, bin: string, stateDir: string): string | null {
   const first = `${bin}/${FIRST_DATA}/${inner}`
-  const isDue = isThere(first) && !isThere(`${stateDir}/${inner}`) && !readRecord(stateDir).includes(inner)
-  return isDue ? first : null
+  return isThere(first) && !isProvided(inner, stateDir) ? first : null
 }
 
 /** Creates the folder that a data path is, or that it lies in. */
@@ -58,6 +62,6 @@ export function provideData(path: string, bin: string, stateDir: string): void {
   if (first !== null) fs.cpSync(first, `${stateDir}/${inner}`, { recursive: true, verbatimSymlinks: true, filter })
   provideFolder(path, stateDir)
   // A file that the program makes by itself is not listed, because it would be listed only at the next start.
-  const isProvided = path.endsWith('/') || isThere(`${bin}/${FIRST_DATA}/${inner}`)
-  if (isProvided && !readRecord(stateDir).includes(inner)) fs.appendFileSync(`${stateDir}/${RECORD}`, `${inner}\n`)
+  const isListed = path.endsWith('/') || isThere(`${bin}/${FIRST_DATA}/${inner}`)
+  if (isListed && !readRecord(stateDir).includes(inner)) fs.appendFileSync(`${stateDir}/${RECORD}`, `${inner}\n`)
 }

@@ -42,6 +42,7 @@ function describeConnection(peer: Peer) {
     wireVersion: newestOf(peer.hello),
     nonVotingReasons: status.nonVotingReasons ?? null,
     fullHistory: status.fullHistory ?? null,
+    ...(peer.hello.historyMs !== undefined && { historyMs: peer.hello.historyMs }),
     seq: status.seq,
     lcl: status.lcl,
     offersRelay: status.relay,

@@ -35,6 +35,8 @@ export interface SelfDescription {
   nonVotingReasons?: NonVotingReason[]
   /** The node has every ledger, and deletes none. Those releases omit this too. */
   fullHistory?: boolean
+  /** The node erases what is older than this, or has no such limit if it is 0. Releases up to 0.5 omit it. */
+  historyMs?: number
 }
 
 /** The message that each side sends in the hello handshake. */
@@ -111,6 +113,8 @@ export interface PeerInfo {
   nonVotingReasons: NonVotingReason[] | null
   /** Whether it says that it keeps every ledger; null in the same cases. */
   fullHistory: boolean | null
+  /** The age at which it says that it erases data, or 0 for none; absent unless it is connected and says so. */
+  historyMs?: number
   seq: number | null
   lcl: Hash | null
   /** True if the peer offers to relay for other nodes. */

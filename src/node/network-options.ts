@@ -4,6 +4,7 @@
  */
 
 import type { Logger } from 'pino'
+import { durationMs } from '../base/duration.js'
 import { VERSION } from '../base/package.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
 import type { Guests } from '../governance/guests.js'
@@ -43,7 +44,8 @@ export function networkOptions(
         seq: ledgers.tip().seq,
         lcl: ledgers.tip().hash,
         nonVotingReasons: nonVotingReasons.current,
-        fullHistory: keepsFullHistory(config, ledgers)
+        fullHistory: keepsFullHistory(config, ledgers),
+        historyMs: durationMs(config.history) ?? 0
       }),
       oldestWire: (peer) => wire.oldestFor(peer),
       judgeBranch: (theirs) => disk.recoveries.judge(theirs),

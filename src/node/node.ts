@@ -191,7 +191,7 @@ async function assemble(configured: NodeConfig, log: Logger, lifecycle: Lifecycl
   const partyLine = connectPartyLine(base)
   connectContractPeers(base)
   const scrub = createScrub({ ...base, ...execution, driver, knownFrom })
-  const eraser = new Eraser({ ...baseFor('ledger'), journal, checkpoints, reads, events, aside: disk.aside })
+  const eraser = new Eraser({ ...baseFor('ledger'), journal, checkpoints, reads, events, programs, aside: disk.aside })
   const pacemaker = new Pacemaker({ ...base, driver, closes, approvals, executor, backlog, forwarding })
   const stateScrub = new StateScrub({ ...baseFor('state'), stateRepair, executor })
 

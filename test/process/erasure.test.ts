@@ -102,14 +102,15 @@ it('what the program has deleted leaves all files, and reaches no backup and no 
   })
 
   expect(readFileSync(inUse, 'utf8')).toBe('in use')
-  expect((await succeed('invite', founder.dir, '--observer')).stderr).toContain(`<line> --history ${HISTORY}`)
+  expect((await succeed('invite', founder.dir, '--observer')).stderr).toContain(`your history of ${HISTORY}`)
 
   const [backup, restored] = [join(network.dir, 'new.backup'), join(network.dir, 'restored')]
   await succeed('backup', founder.dir, backup)
   await succeed('restore', backup, restored)
-  const flags = { invite: ['--observer'], join: ['--history', '30d'] }
+  const flags = { invite: ['--observer'], join: ['--history', '1 month'] }
   const joined = await network.start(await network.join('joined', founder, flags))
-  expect(network.joinOutput).toContain('the last 30 days')
+  expect(network.joinOutput).toMatch(/the last 31 days.*the other node erases data after 4 s/s)
+  expect(await network.configure(await network.join('heir', founder), {})).toMatchObject({ history: HISTORY })
   expect(await network.read(joined, 'get')).toBe('nothing')
   expect(search(network.dir, secret)).toEqual([])
 

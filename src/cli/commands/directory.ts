@@ -19,6 +19,7 @@ import {
   DEFAULT_CONTRACT_ID,
   loadConfig
 } from '../../config/index.js'
+import type { History } from '../../model/history.js'
 import { QUIET_ROUNDTIME_MS } from '../../model/pace.js'
 import { WIRE } from '../../model/wire.js'
 import { hasSecretName } from '../../programs/left-out.js'
@@ -27,6 +28,7 @@ import { DirectoryError } from '../../system/directory-error.js'
 import { withCommandLock } from '../../system/directory-lock.js'
 import { readDevkitFolder } from '../devnet/devkit.js'
 import { CliError, usageError } from '../errors.js'
+import { readPlainHistory } from '../operator/history-option.js'
 import { identify } from '../operator/identity.js'
 import { untilSignal } from '../operator/long-task.js'
 import { adviseOnEntry, adviseOnKey, loadRekey, readAgreed } from '../operator/new-key.js'
@@ -35,6 +37,7 @@ import { warnIfExposed } from '../operator/open-network.js'
 import { findContract, findImportsBehind } from '../operator/own-program.js'
 import { addPortOptions, type JsonOption, type PortOptions, requireContractDir } from '../options.js'
 import { type AdapterChoice, adapterOption, isAdapter } from '../project/adapters/choice.js'
+import { moveFirstDataToState } from '../project/adapters/first-data.js'
 import { readContractJson } from '../project/contract-json.js'
 import { type ExecTimeoutOption, execTimeoutOption, refuseLongBudget } from '../project/exec-timeout.js'
 import { addGrantOptions, decideOnNeeds, type GrantOptions } from '../project/grants.js'
@@ -48,6 +51,7 @@ interface NewOptions extends PortOptions, GrantOptions, ExecTimeoutOption {
   adapter?: AdapterChoice
   closed?: boolean
   contractid?: string
+  history?: History
   hotpocket?: string
   json?: boolean
 }
@@ -121,7 +125,11 @@ async function createWithProgram(
       const { binary, args: binargs, settings } = program.manifest
       const keys = { ...extra, ...(settings && { binsettings: settings }), ...decideOnNeeds(settings, options) }
       await createContractDir(dir, { ...options, binary, binargs, extra: keys })
-      await fillNew(dir, () => writeProgram(program, dir).then(() => signal.throwIfAborted()))
+      await fillNew(dir, async () => {
+        await writeProgram(program, dir)
+        await moveFirstDataToState(program.manifest, dir)
+        signal.throwIfAborted()
+      })
       for (const note of program.notes) printNote(printable(note))
     })
   )
@@ -150,6 +158,7 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
     ...(whole !== null && { roundtime: QUIET_ROUNDTIME_MS }),
     ...(project !== null && (await foundingKeysOf(project))),
     ...(options.exectimeout !== undefined && { exectimeout: options.exectimeout }),
+    ...(options.history !== undefined && { history: options.history }),
     ...(options.closed && { restrict: true }),
     ...(options.contractid !== undefined && { contractid: options.contractid })
   }
@@ -254,6 +263,11 @@ export function addDirectoryCommands(program: Command): void {
     )
   addGrantOptions(addPortOptions(create))
     .option('--closed', 'admit only invited nodes, so that strangers get no ledgers, state or program')
+    .option(
+      '--history <extent>',
+      'ledgers to keep: "full" (default), a number, or a time such as 30d, which erases older data and which invited nodes take over',
+      readPlainHistory
+    )
     .addOption(execTimeoutOption())
     .option('--contractid <text>', 'name of the contract, the same on every node (default: name in contract.json)')
     .option('--json', 'print JSON')

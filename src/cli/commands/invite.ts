@@ -7,7 +7,7 @@
 import { randomBytes } from 'node:crypto'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { adminPost, adminRequest, type NodeStatus } from '../../admin/index.js'
-import { DAY_MS, durationMs, isDuration } from '../../base/duration.js'
+import { DAY_MS, durationMs, toDuration } from '../../base/duration.js'
 import { formatCount } from '../../base/format.js'
 import { loadConfig, readRecoveries } from '../../config/index.js'
 import { parseNetworkId } from '../../model/network-id.js'
@@ -109,11 +109,13 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
     )
   // The invitation names no recovery, because the new operator must accept each one knowingly.
   const flags = (await readRecoveries(dirs[0] as string)).map((hash) => ` --recovery ${hash}`).join('')
-  const limit = isDuration(history) ? ` --history ${history}` : ''
-  printNote(`On the new machine: hp-p2p join <new dir> <line>${flags}${limit}`)
-  if (limit !== '')
+  printNote(`On the new machine: hp-p2p join <new dir> <line>${flags}`)
+  const limitMs = durationMs(history)
+  // Older releases know no longer unit than days, and write minutes as m.
+  const limit = limitMs === null ? null : toDuration(limitMs)?.replace('min', 'm')
+  if (limit)
     printNote(
-      'The line does not carry your limit on the history. Without that option, the new node keeps what yours erases.'
+      `The new node takes over your history of ${history}. If either node runs release 0.5 or older, add: --history ${limit}`
     )
   if (approvalsMissing > 0)
     printNote(

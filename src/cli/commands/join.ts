@@ -4,16 +4,17 @@
  * observer, which does not vote. src/governance/join does the fetching and verifying.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { type Command, InvalidArgumentError, Option } from 'commander'
-import { describeSpan, durationMs, isDuration } from '../../base/duration.js'
+import { type Command, Option } from 'commander'
+import { describeSpan, durationMs, isBareM, spellOutM } from '../../base/duration.js'
 import { formatBytes, formatCount } from '../../base/format.js'
 import { shellWord } from '../../base/shell-word.js'
 import { errorCodeOf } from '../../base/thrown.js'
-import { HISTORY_MIN, LOG_LEVELS, type NodeConfig } from '../../config/index.js'
+import { LOG_LEVELS, type NodeConfig } from '../../config/index.js'
 import type { History } from '../../model/history.js'
 import type { Joined, JoinOptions, NodeProgress, RunningNode } from '../../node/index.js'
 import { CliError, EXIT } from '../errors.js'
 import { describeSupport } from '../operator/approvals.js'
+import { readHistory } from '../operator/history-option.js'
 import { type Invitation, isInvitation, networkIdIn, parseInvitation } from '../operator/invitation-line.js'
 import { loadNode } from '../operator/node-api.js'
 import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
@@ -38,28 +39,26 @@ const ADMISSION_POLL_MS = 1000
 /** The interval between progress lines when the output is no terminal. */
 const LINE_MS = 5000
 const BAR_WIDTH = 30
-const HISTORY_MAX = 10_000_000
 /** An observer should join quickly, and nobody relies on its history. */
 const OBSERVER_HISTORY = 5000
 
-function historyOf(text: string): History {
-  if (text === 'full' || isDuration(text)) return text
-  const count = /^\d{1,9}$/.test(text) ? Number(text) : 0
-  if (count < HISTORY_MIN || count > HISTORY_MAX) {
-    throw new InvalidArgumentError(
-      `It must be "full", a time such as 30d or 12h, or a number of ledgers from ${HISTORY_MIN} to ${HISTORY_MAX}.`
-    )
-  }
-  return count
-}
-
-function describeHistory(history: History, { base, roundtimeMs }: Joined): string {
+function describeHistory({ history, base, roundtimeMs }: Joined): string {
   if (typeof history === 'number')
     return `The node keeps the newest ${history} ledgers: ${describeSpan(history * roundtimeMs)} of an idle network, and less of a busy one. To keep more, set "history" in hp.cfg to a time such as "30d".`
   const spanMs = durationMs(history)
   if (spanMs !== null) return `The node keeps the ledgers of the last ${describeSpan(spanMs)}.`
   if (base === 0) return 'The node keeps the full history.'
   return `The node keeps all ledgers from ${base + 1} on, because the other node offers no older ones. If this network limits its history to erase data, set "history" in hp.cfg as the other operators have.`
+}
+
+/** Erasure works only if all nodes take part. */
+function warnOfHistory({ history, peersHistory }: Joined): void {
+  if (isBareM(history)) printNote(`warning: --history ${history} means minutes: in hp.cfg, ${spellOutM(history)}`)
+  const limitMs = durationMs(peersHistory)
+  if (limitMs === null || (durationMs(history) ?? Number.POSITIVE_INFINITY) <= limitMs) return
+  printNote(
+    `warning: the other node erases data after ${describeSpan(limitMs)}, and this one may keep it longer: to erase it too, set "history": "${peersHistory}" in hp.cfg`
+  )
 }
 
 function bar(share: number): string {
@@ -158,7 +157,8 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
     recoveries: options.recovery,
     history,
     isFromGenesis: options.history === 'full',
-    config: { ...chosen, history },
+    takesPeersHistory: invitation !== undefined && options.history === undefined,
+    config: chosen,
     decide: (settings) => decideOnNeeds(settings, options),
     willStart: options.start,
     log: createLogger(options.loglevel ?? 'error', process.stderr),
@@ -182,7 +182,8 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
       `Only ${addresses[0]} vouches for this network. Compare the network id and the contract with another operator. To make join check the id, add: --network ${joined.networkId}`
     )
   }
-  printNote(describeHistory(history, joined))
+  printNote(describeHistory(joined))
+  warnOfHistory(joined)
   if (joined.isClosed) printNote('The network is closed, so this node admits only validators and their guests too.')
   const goal = isCandidate ? 'asks to become a validator' : 'follows as an observer'
   if (!options.start) return printLine(`Next: \`hp-p2p run ${shellWord(dir)}\`; it copies the state and ${goal}.`)
@@ -212,8 +213,8 @@ export function addJoinCommand(program: Command): void {
     .addOption(recoveryOption())
     .option(
       '--history <extent>',
-      `ledgers to fetch and to keep: "full", a time such as 30d, or how many of the newest (default: all for an invited validator, and ${OBSERVER_HISTORY} for an observer)`,
-      historyOf
+      `ledgers to fetch and to keep: "full", a time such as 30d, or how many of the newest (default: the inviter's time if it has one; otherwise all for an invited validator, and ${OBSERVER_HISTORY} for an observer)`,
+      readHistory
     )
   addGrantOptions(addPortOptions(join))
     .option('--no-start', 'make the directory and do not run the node')

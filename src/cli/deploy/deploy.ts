@@ -22,6 +22,7 @@ import { WIRE } from '../../model/wire.js'
 import { checkBudget, raiseByConfigSet } from '../../programs/budget.js'
 import { CLOSING_ADVICE } from '../../programs/exposure.js'
 import { copyFiles } from '../../programs/files.js'
+import { holdsFirstData } from '../../programs/first-data.js'
 import { type FaultyFile, findFaults } from '../../programs/known-faults.js'
 import {
   type ContractManifest,
@@ -39,6 +40,7 @@ import { loadNames } from '../operator/node-names.js'
 import { warnIfExposed } from '../operator/open-network.js'
 import type { JsonOption } from '../options.js'
 import { isAdapter } from '../project/adapters/choice.js'
+import { withoutSpentData } from '../project/adapters/first-data.js'
 import { findUndecided, formatDenial, type GrantOptions } from '../project/grants.js'
 import { type PrepareOptions, prepareProgram } from '../project/prepare.js'
 import type { CommandOptions } from '../project/start-command.js'
@@ -70,6 +72,9 @@ interface Target {
 
 /** A program in force that no node has any more must not block its replacement. */
 const LOST: ProgramView = { binary: '', args: [], files: [] }
+
+const HOLDS_FIRST_DATA =
+  'note: the program holds the first content of its data, in bin/hp-first-data. Nodes can erase that only after a later deploy has replaced this program'
 
 const TAKES_UNSIGNED =
   'warning: contract.json sets "unsignedinputs": "off", but this network accepts unsigned inputs, and a deploy cannot change that. ' +
@@ -128,7 +133,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
     inWorkFolder('deploy', async (workDir) => {
       const target =
         known === null
-          ? await prepare(named, { ...options, replaces: current, workDir, signal }, wireVersion)
+          ? await prepare(named, { ...options, replaces: current, workDir, signal }, { dir, inForce, wireVersion })
           : { hash: known, program: await (options.dryRun ? fetchProgram : describeProgram)(dir, known, signal) }
       const view = await show(target, inForce, current, options)
       if (options.dryRun && !options.json)
@@ -222,8 +227,15 @@ function findHash(named: string, deployments: Deployment[]): Hash | null {
   return previous.hash
 }
 
+/** What a deploy knows of the node that it asks. */
+interface Destination {
+  dir: string
+  inForce: Hash
+  wireVersion: number
+}
+
 /** The command itself stores the files, because a node that runs as a service may not see the operator's folders. */
-async function prepare(path: string, options: PrepareOptions, wireVersion: number): Promise<Target> {
+async function prepare(path: string, options: PrepareOptions, to: Destination): Promise<Target> {
   const found = await stat(path).catch((error: unknown) => {
     if (errorCodeOf(error) === 'EACCES')
       throw new CliError(`${path} cannot be read by this user: put it where the node's user may read`)
@@ -232,9 +244,14 @@ async function prepare(path: string, options: PrepareOptions, wireVersion: numbe
   const mayBeInstalled = isAdapter(options.adapter) && options.binary === undefined
   if (!found?.isFile() && !found?.isDirectory() && !mayBeInstalled)
     throw new CliError(`there is no file or folder ${path}: name one, or a hash of 64 digits, "previous" or "original"`)
-  const { manifest: whole, sourceOf, notes, wantsSignedOnly } = await prepareProgram(path, options)
+  const program = await prepareProgram(path, options)
+  const { notes, wantsSignedOnly } = program
   for (const note of notes) printNote(printable(note))
-  const manifest = fitToWire(whole, wireVersion)
+  // An operator who approves late must get the hash that the others have approved, when the state lacked the data.
+  const isInForce = manifestHash(program.manifest) === to.inForce
+  const { manifest: whole, sourceOf } = isInForce ? program : await withoutSpentData(program, to.dir, options.workDir)
+  if (holdsFirstData(whole.files)) printNote(HOLDS_FIRST_DATA)
+  const manifest = fitToWire(whole, to.wireVersion)
   const store = async (dir: string) => {
     await refuseAsRoot(dir)
     await refuseNewerFormat(dir)

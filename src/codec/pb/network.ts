@@ -38,6 +38,7 @@ export interface Hello {
   handicaps: number
   recoveries: AcceptedRecovery[]
   fullHistory?: boolean
+  historyMs?: number
 }
 
 export const Hello = new MessageType<Hello>(() => ({ protocolVersion: 0, agent: '', networkId: NO_BYTES, contractId: '', unlHash: NO_BYTES, configHash: NO_BYTES, genesisStateRoot: NO_BYTES, threshold: 0, roundtimeMs: 0, minRoundtimeMs: 0, limitsHash: NO_BYTES, role: 0, publicKey: NO_BYTES, addresses: [], seq: 0, lcl: NO_BYTES, timeMs: 0, instance: NO_BYTES, alone: false, relay: false, observed: '', newestVersion: 0, handicaps: 0, recoveries: [] }), [
@@ -65,7 +66,8 @@ export const Hello = new MessageType<Hello>(() => ({ protocolVersion: 0, agent: 
   [22, 'newestVersion', 'uint32'],
   [23, 'handicaps', 'uint32'],
   [24, 'recoveries', AcceptedRecovery, 'repeated'],
-  [25, 'fullHistory', 'bool', 'optional']
+  [25, 'fullHistory', 'bool', 'optional'],
+  [26, 'historyMs', 'uint64', 'optional']
 ])
 
 export interface Verdict {

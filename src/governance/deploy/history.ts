@@ -48,9 +48,21 @@ export function withoutUndone(deployments: Deployment[]): Deployment[] {
  * not count among the latest, so they cannot displace a program that worked.
  */
 export function selectKept(deployments: Deployment[], firstSeq: number): Hash[] {
-  const oldest = deployments.findLastIndex(({ seq }) => seq <= firstSeq)
-  const kept = [...withoutUndone(deployments).slice(-RECENT_KEPT), ...deployments.slice(Math.max(0, oldest))]
+  const kept = [...withoutUndone(deployments).slice(-RECENT_KEPT), ...selectSince(deployments, firstSeq)]
   return [...new Set(kept.sort((a, b) => a.seq - b.seq).map(({ hash }) => hash))]
+}
+
+/** Selects the programs that ran only ledgers before `firstSeq`. */
+export function selectOutlived(deployments: Deployment[], firstSeq: number): Hash[] {
+  // The program before a trial comes back if that fails.
+  const fromSeq = Math.min(firstSeq, ...deployments.flatMap(({ seq, trial }) => (trial === 'running' ? seq - 1 : [])))
+  const needed = new Set(selectSince(deployments, fromSeq).map(({ hash }) => hash))
+  return [...new Set(deployments.map(({ hash }) => hash))].filter((hash) => !needed.has(hash))
+}
+
+function selectSince(deployments: Deployment[], firstSeq: number): Deployment[] {
+  const oldest = deployments.findLastIndex(({ seq }) => seq <= firstSeq)
+  return deployments.slice(Math.max(0, oldest))
 }
 
 /** True if the program is in force or has been, so that a deploy of it only goes back. */

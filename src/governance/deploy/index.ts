@@ -10,9 +10,11 @@ import type { Hash } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import { commandOf } from '../../programs/published.js'
 import type { PeerChoice } from '../../replication/fetch/peer-choice.js'
+import type { StateStore } from '../../state/index.js'
 import { serveSettings } from '../join/settings.js'
 import { FaultWatch } from './fault-watch.js'
-import { readDeployments, selectKept } from './history.js'
+import { eraseOriginalData } from './first-data.js'
+import { readDeployments, selectKept, selectOutlived } from './history.js'
 import { Programs } from './programs.js'
 import { ProgramStore } from './store.js'
 import { ProgramFetcher, servePrograms } from './transfer.js'
@@ -20,6 +22,7 @@ import { ProgramFetcher, servePrograms } from './transfer.js'
 export interface DeployParts {
   config: NodeConfig
   ledgers: LedgerStore
+  state: Pick<StateStore, 'pin'>
   network: Network
   peers: PeerChoice
   approvals: { readonly program: Hash | undefined }
@@ -29,7 +32,7 @@ export interface DeployParts {
 
 /** Opens the node's programs, and serves them to peers. */
 export async function openPrograms(parts: DeployParts): Promise<Programs> {
-  const { config, ledgers, network, peers, approvals, signal, log } = parts
+  const { config, ledgers, state, network, peers, approvals, signal, log } = parts
   const store = new ProgramStore(config.dir, log)
   await servePrograms(network, store)
   // Validators come first, in random order, so that not all nodes fetch from the same one.
@@ -43,12 +46,23 @@ export async function openPrograms(parts: DeployParts): Promise<Programs> {
     const firstSeq = config.history === 'full' ? 0 : ledgers.oldest()
     return { hashes: [...approved, ...selectKept(await readDeployments(ledgers), firstSeq)], agreedMs }
   }
+  const eraseFirstData = async () => {
+    // The first ledgers cannot be executed without the first data.
+    if (ledgers.oldest() === 1) return
+    if (await eraseOriginalData(config.dir, state)) log.info('the first data is erased from the original program')
+    const approved = approvals.program
+    const agreedMs = ledgers.tipLink().header.timeMs
+    for (const hash of selectOutlived(await readDeployments(ledgers), ledgers.oldest())) {
+      if (hash !== approved && (await store.removeIfHoldsData(hash, agreedMs)))
+        log.info(`the former program ${hash} is erased, because it holds first data`)
+    }
+  }
   const faults = new FaultWatch(config.dir, log)
   faults.rescan()
   // A stored approval is held back until its program is examined.
   if (approvals.program !== undefined) await faults.examine(approvals.program)
   const originalBinary = commandOf(config).binary
-  const programs = new Programs({ store, fetcher, faults, originalBinary, findNeeded, signal, log })
+  const programs = new Programs({ store, fetcher, faults, originalBinary, findNeeded, eraseFirstData, signal, log })
   await serveSettings(network, () => programs.settingsOr(config.contract.settings))
   return programs
 }

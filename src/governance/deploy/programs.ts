@@ -27,6 +27,8 @@ export interface ProgramsOptions {
   originalBinary: string
   /** Lists the programs that the store must keep, with the time of a ledger that the list takes into account. */
   findNeeded: () => Promise<{ hashes: Hash[]; agreedMs: number }>
+  /** Erases first data from the programs that no longer need it. */
+  eraseFirstData?: () => Promise<void>
   signal: AbortSignal
   log: Logger
 }
@@ -134,6 +136,16 @@ export class Programs {
       const { hashes, agreedMs } = await this.#options.findNeeded()
       await this.store.prune(new Set(hashes), agreedMs)
     }).catch((error: unknown) => this.#options.log.warn(`old programs could not be removed: ${messageOf(error)}`))
+  }
+
+  /** A step of the eraser. It may change the original program, so no switch begins meanwhile. */
+  eraseFirstData(): Promise<void> {
+    return this.#tidy(async () => {
+      while (this.#switching !== null) await this.#switching.catch(() => {})
+      const erasing = Promise.resolve(this.#options.eraseFirstData?.())
+      this.#reads.add(erasing)
+      await erasing.finally(() => this.#reads.delete(erasing))
+    })
   }
 
   #tidy(work: () => Promise<void>): Promise<void> {

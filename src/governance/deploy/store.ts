@@ -23,6 +23,7 @@ import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import type { Hash } from '../../model/index.js'
 import { findDeployedBinary } from '../../programs/command.js'
 import { copyFiles, describeFiles, forEachFile, holds } from '../../programs/files.js'
+import { holdsFirstData } from '../../programs/first-data.js'
 import { copyFolder, emptyFolder } from '../../programs/folders.js'
 import {
   type ContractFile,
@@ -159,6 +160,17 @@ export class ProgramStore {
     for (const { path, timeMs } of spare.sort((a, b) => b.timeMs - a.timeMs).slice(SPARE_MAX)) {
       if (timeMs < agreedMs - UNUSED_MIN_MS) await removeAll(path)
     }
+  }
+
+  /** Removes a program if it holds first data, unless an approval of it may still count. @param agreedMs as for `prune` */
+  async removeIfHoldsData(hash: Hash, agreedMs: number): Promise<boolean> {
+    const usedMs = (await statOrNull(this.rootOf(hash)))?.mtimeMs
+    if (usedMs === undefined || usedMs >= agreedMs - UNUSED_MIN_MS) return false
+    // The manifest goes last, so that a removal which a crash has cut off is repeated.
+    if (!holdsFirstData((await this.manifest(hash))?.files ?? [])) return false
+    await removeAll(join(this.rootOf(hash), 'bin'))
+    await removeAll(this.rootOf(hash))
+    return true
   }
 
   async #fillBin(root: string): Promise<void> {

@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
 import type { Logger } from 'pino'
 import { syncFolder, syncUpwards } from '../../base/durable-file.js'
+import { toDuration } from '../../base/duration.js'
 import { exists, removeAll, withOpen, withTempDir } from '../../base/files.js'
 import { formatCount } from '../../base/format.js'
 import { NodeError } from '../../base/node-error.js'
@@ -35,7 +36,7 @@ import {
 } from '../../config/index.js'
 import { createKeyPair, type KeyPair } from '../../crypto/index.js'
 import { LedgerStore } from '../../ledger/index.js'
-import type { History } from '../../model/history.js'
+import type { Duration, History } from '../../model/history.js'
 import type { Genesis, Hash, PublicKey } from '../../model/index.js'
 import { bareIdOf } from '../../model/network-id.js'
 import {
@@ -84,6 +85,8 @@ export interface JoinOptions {
   invitation?: (InvitationSecret & { networkId: Hash; isForObserver?: boolean }) | undefined
   /** The ledgers to fetch, as far as the peer has them, and to keep. */
   history: History
+  /** If the peer limits its history to a time, that takes the place of `history`. */
+  takesPeersHistory?: boolean
   /** Starts from the genesis even if the peer lacks the first ledgers. The node then searches other peers for them. */
   isFromGenesis?: boolean
   /** Further keys of hp.cfg. */
@@ -105,6 +108,10 @@ export interface Joined {
   /** The contract's hash, which is equal on all nodes that run the same contract. */
   contractHash: Hash
   contract: ContractManifest
+  /** As written into hp.cfg. */
+  history: History
+  /** The time to which the peer limits its history, if it says so. */
+  peersHistory: Duration | null
   /** The ledger to begin after; 0 for the genesis. */
   base: number
   /** The time between idle ledgers, as of that ledger. */
@@ -163,8 +170,11 @@ async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
     try {
       await waitForPeer(network, invited.peer, AbortSignal.any([signal, branch.signal]))
       const { peer, isClosed } = invited
-      const fetched = await fetchAll({ network, peer, isClosed, dir, genesis, keyPair, claim }, options)
-      return { publicKey: keyPair.publicKey, networkId, contractId: genesis.contractId, isClosed, ...fetched }
+      const peersHistory = toDuration(network.peer(peer).historyMs ?? 0)
+      const history = (options.takesPeersHistory ? peersHistory : null) ?? options.history
+      const fetched = await fetchAll({ network, peer, isClosed, dir, genesis, keyPair, claim }, { ...options, history })
+      const { contractId } = genesis
+      return { publicKey: keyPair.publicKey, networkId, contractId, isClosed, history, peersHistory, ...fetched }
     } finally {
       await network.stop()
     }
@@ -207,6 +217,7 @@ async function fetchAll(
       ...(contract.settings && { binsettings: contract.settings }),
       ...granted,
       ...options.config,
+      history: options.history,
       ...(parts.isClosed && { restrict: true }),
       ...(options.recoveries !== undefined && { recoveries: options.recoveries }),
       peers: [options.address]

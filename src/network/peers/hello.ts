@@ -77,7 +77,8 @@ export function encodeHello(info: HelloInfo): Uint8Array {
     recoveries: (info.recoveries ?? []).map(({ hash, seq }) => ({ hash: fromHex(hash), seq })),
     observed: info.observed,
     handicaps: encodeNonVotingReasons(info.nonVotingReasons),
-    fullHistory: info.fullHistory
+    fullHistory: info.fullHistory,
+    historyMs: info.historyMs
   })
 }
 
@@ -111,7 +112,10 @@ export function decodeHello(body: Uint8Array, from: PublicKey): HelloInfo {
     ...(hello.recoveries.length > 0 && { recoveries: hello.recoveries.map(readRecovery) }),
     observed: text('observed', hello.observed),
     ...decodeNonVotingReasons(hello.handicaps),
-    fullHistory: hello.fullHistory
+    fullHistory: hello.fullHistory,
+    ...(hello.historyMs !== undefined && {
+      historyMs: checkInteger(hello.historyMs, 0, Number.MAX_SAFE_INTEGER, 'historyMs')
+    })
   }
 }
 

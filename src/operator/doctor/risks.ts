@@ -5,8 +5,9 @@
  */
 
 import type { DoctorCheck } from '../../admin/index.js'
-import { isDuration } from '../../base/duration.js'
+import { describeSpan, isDuration, toDuration } from '../../base/duration.js'
 import { abbreviate } from '../../base/format.js'
+import type { History } from '../../model/history.js'
 import type { PeerInfo } from '../../network/index.js'
 import { CLOSING_ADVICE, describeExposure } from '../../programs/exposure.js'
 import { keepsFullHistory } from '../../replication/history/full-history.js'
@@ -21,22 +22,30 @@ export function examineCertificate(chain: Buffer | string | undefined): DoctorCh
     : [check('certificate', fault.isInvalid ? 'problem' : 'warning', fault.found, fault.advice)]
 }
 
-type Keeper = Pick<PeerInfo, 'publicKey' | 'inUnl' | 'connected' | 'fullHistory'>
+type Keeper = Pick<PeerInfo, 'publicKey' | 'inUnl' | 'connected' | 'fullHistory' | 'historyMs'>
 
 /**
  * Warns if fewer than two nodes keep the full history. It reports nothing if that is unknown, because an absent
  * validator or a peer of an older release may keep it.
  *
- * @param isLimitMeant this operator has chosen a time. The network is then meant to forget, and the warning is
- * about the nodes that do not.
+ * If this node or a validator limits its history to a time, the network is meant to forget, and the warning is about
+ * the nodes that do not.
  */
-export function examineHistory(isOwnFull: boolean, peers: Keeper[], isLimitMeant = false): DoctorCheck[] {
+export function examineHistory(isOwnFull: boolean, peers: Keeper[], history: History = 'full'): DoctorCheck[] {
   const others = peers.filter(({ connected, inUnl }) => connected || inUnl)
   const keepers = others.filter(({ fullHistory }) => fullHistory).map(({ publicKey }) => abbreviate(publicKey))
-  if (isLimitMeant) {
-    const found = `this node erases old data, but the full history stays on ${keepers.join(', ')}`
+  if (isDuration(history)) {
+    // A validator that has joined later lacks the first ledgers, and may keep all others.
+    const unlimited = others.filter(({ fullHistory, inUnl, historyMs }) => fullHistory || (inUnl && historyMs === 0))
+    const found = `this node erases old data, but it stays on ${unlimited.map(({ publicKey }) => abbreviate(publicKey)).join(', ')}`
     const advice = 'deleted data is gone only if every operator sets `history` in hp.cfg to a time'
-    return keepers.length === 0 ? [] : [check('history', 'warning', found, advice)]
+    return unlimited.length === 0 ? [] : [check('history', 'warning', found, advice)]
+  }
+  for (const { publicKey, inUnl, historyMs = 0 } of others) {
+    const limit = inUnl ? toDuration(historyMs) : null
+    if (limit === null) continue
+    const found = `the validator ${abbreviate(publicKey)} erases data after ${describeSpan(historyMs)}, but this node has no such limit`
+    return [check('history', 'warning', found, `unless it is meant as an archive, set "history": "${limit}" in hp.cfg`)]
   }
   if (others.length === 0 || others.some(({ fullHistory }) => fullHistory === null)) return []
   if (isOwnFull) keepers.push('this node')
@@ -65,7 +74,7 @@ export function examineRisks(node: NodeView): DoctorCheck[] {
   return [
     ...examineExposure(node),
     ...examineCertificate(users.server?.certificate),
-    ...examineHistory(keepsFullHistory(config, ledgers), network.peers(), isDuration(config.history))
+    ...examineHistory(keepsFullHistory(config, ledgers), network.peers(), config.history)
   ]
 }
 

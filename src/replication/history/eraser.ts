@@ -1,6 +1,6 @@
 /**
  * Makes a limited history erase data. Pruning alone only marks old ledgers as deleted, and a node has further copies of
- * old inputs and of earlier states: in its two journals, in checkpoints, in replicas for reads, and in its logs. Each of
+ * old inputs and of earlier states: in its two journals, in checkpoints, in replicas for reads, in programs, and in its logs. Each of
  * these is bounded by size, so on a quiet network it could keep a deleted value for years.
  *
  * A sweep visits all these places. Take a value that the program deletes at time T, on a node with the history D:
@@ -39,6 +39,7 @@ export interface EraserOptions {
   checkpoints: Pick<Checkpoints, 'removePruned'>
   reads: { removeStaleReplicas(): void }
   events: { forgetPruned(): void }
+  programs: { eraseFirstData(): Promise<void> }
   aside: Pick<SetAside, 'expire'>
   signal: AbortSignal
   log: Logger
@@ -75,7 +76,7 @@ export class Eraser implements LedgerListener {
   }
 
   async #sweep(): Promise<void> {
-    const { config, ledgers, journal, state, checkpoints, reads, events, aside, signal, log } = this.#options
+    const { config, ledgers, journal, state, checkpoints, reads, events, programs, aside, signal, log } = this.#options
     const steps: Record<string, () => unknown> = {
       'the ledgers': () => ledgers.pruneToHistory(),
       'the cache of events': () => events.forgetPruned(),
@@ -90,6 +91,7 @@ export class Eraser implements LedgerListener {
     const spanMs = this.#spanMs
     if (spanMs !== null) {
       steps['the logs'] = () => expireLogs(contractPaths(config.dir).log, spanMs)
+      steps['the programs'] = () => programs.eraseFirstData()
       steps['what repairs have set aside'] = () => aside.expire(spanMs)
     }
     for (const [place, erase] of Object.entries(steps)) {

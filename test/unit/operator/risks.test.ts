@@ -88,14 +88,20 @@ describe('the warning about the history', () => {
   })
 
   it('is not given in a network that is meant to forget', () => {
-    expect(examineHistory(false, [peer(false)], true)).toEqual([])
+    expect(examineHistory(false, [peer(false)], '30d')).toEqual([])
   })
 
   it('names the nodes that keep what this one erases, however many they are', () => {
-    for (const peers of [[peer(true)], [peer(true), peer(true), peer(null)]])
-      expect(examineHistory(false, peers, true)).toMatchObject([
+    for (const peers of [[peer(true)], [peer(true), peer(true), peer(null)], [{ ...peer(false), historyMs: 0 }]])
+      expect(examineHistory(false, peers, '30d')).toMatchObject([
         { found: expect.stringMatching(/erases.*stays on abab/) }
       ])
+  })
+
+  it('advises the time of a validator that erases, and no further archive', () => {
+    const erasing = { ...peer(false), historyMs: 30 * 86_400_000 }
+    expect(examineHistory(true, [erasing])).toMatchObject([{ advice: expect.stringContaining('"history": "30d"') }])
+    expect(examineHistory(true, [peer(true), { ...erasing, inUnl: false }])).toEqual([])
   })
 
   it('counts no node that lacks old ledgers or will delete them', () => {

@@ -1,0 +1,29 @@
+/** Reads the option `--history` of `new` and `join`, which becomes `history` in hp.cfg. */
+import { InvalidArgumentError } from 'commander'
+import { isBareM, isDuration, spellOutM } from '../../base/duration.js'
+import { HISTORY_MIN } from '../../config/index.js'
+import type { History } from '../../model/history.js'
+
+const HISTORY_MAX = 10_000_000
+
+/** Takes `6m` for minutes, as `join` always has. */
+export function readHistory(text: string): History {
+  if (text === 'full' || isDuration(text)) return text
+  refuseBareM(text)
+  const count = /^\d{1,9}$/.test(text) ? Number(text) : 0
+  if (count < HISTORY_MIN || count > HISTORY_MAX) {
+    throw new InvalidArgumentError(
+      `It must be "full", a time such as 30d or 6mo, or a number of ledgers from ${HISTORY_MIN} to ${HISTORY_MAX}.`
+    )
+  }
+  return count
+}
+
+export function readPlainHistory(text: string): History {
+  refuseBareM(text)
+  return readHistory(text)
+}
+
+function refuseBareM(text: string): void {
+  if (isBareM(text)) throw new InvalidArgumentError(`That may mean two things: ${spellOutM(text)}.`)
+}
