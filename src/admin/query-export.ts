@@ -6,7 +6,7 @@
 import { printableJson } from '../base/printable-json.js'
 import type { Cell, QueryReader } from './query.js'
 
-export type ExportFormat = 'csv' | 'json'
+export type ExportFormat = 'csv' | 'json' | 'jsonl'
 
 /** Without this mark, Excel reads the file in a legacy encoding. */
 const BYTE_ORDER_MARK = '\ufeff'
@@ -19,6 +19,8 @@ const CONTROLS = /(?![\t\n]|\r\n)[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu
  */
 const FORMULA =
   /(^|[;\t\n])(?=["\r \u00a0\u1680\u2000-\u200a\u202f\u205f\u3000\ufeff]*[=+\-@\uff1d\uff0b\uff0d\uff20])/g
+/** Money is usually kept or formatted as such text. A spreadsheet reads it as the number, and it can call nothing. */
+const NEGATIVE_NUMBER = /^-(\d[\d.,]*|[.,]\d+)(e[+-]?\d+)?$/i
 
 /** A cell as plain text, which is not yet safe to print. */
 export function textOfCell(cell: Exclude<Cell, null>): string {
@@ -33,6 +35,7 @@ const isNumber = (cell: Cell): boolean =>
 function toCsvField(cell: Cell): string {
   if (cell === null) return ''
   if (isNumber(cell)) return textOfCell(cell)
+  if (typeof cell === 'string' && NEGATIVE_NUMBER.test(cell)) return `"${cell}"`
   const text = textOfCell(cell)
     .replace(CONTROLS, (control) => `\\x${control.charCodeAt(0).toString(16).padStart(2, '0')}`)
     .replace(FORMULA, "$1'")
@@ -63,7 +66,7 @@ export interface Exporter extends QueryReader {
 }
 
 export function createExporter(format: ExportFormat, write: Write): Exporter {
-  if (format === 'json') return createJsonExporter(write)
+  if (format !== 'csv') return createJsonExporter(write, format === 'json')
   return {
     head: ({ columns }) => write(BYTE_ORDER_MARK + toCsvLine(columns)),
     rows: (rows) => write(rows.map(toCsvLine).join('')),
@@ -71,8 +74,8 @@ export function createExporter(format: ExportFormat, write: Write): Exporter {
   }
 }
 
-/** Writes an array with an object for each row. */
-function createJsonExporter(write: Write): Exporter {
+/** Writes an object for each row, on a line of its own. */
+function createJsonExporter(write: Write, isArray: boolean): Exporter {
   let keys: string[] = []
   let separator = '\n'
   const format = (cells: Cell[]): string =>
@@ -80,13 +83,14 @@ function createJsonExporter(write: Write): Exporter {
   return {
     head({ columns }) {
       keys = distinctNames(columns).map((name) => JSON.stringify(name))
-      return write('[')
+      if (isArray) return write('[')
     },
     rows(rows) {
+      if (!isArray) return write(`${rows.map(format).join('\n')}\n`)
       const text = separator + rows.map(format).join(',\n')
       separator = ',\n'
       return write(text)
     },
-    end: () => write('\n]\n')
+    end: () => (isArray ? write('\n]\n') : undefined)
   }
 }

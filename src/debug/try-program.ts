@@ -5,6 +5,7 @@
 import { randomBytes } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { restoreBackup } from '../backup/index.js'
 import { compareResults, describeComparison } from '../compare/compare.js'
 import { contractPaths, type NodeConfig, newScratchPath } from '../config/index.js'
@@ -14,6 +15,7 @@ import type { FoundProgram } from '../governance/deploy/store.js'
 import type { ConsensusConfig, Hash } from '../model/index.js'
 import type { ProgramFault } from '../model/program-fault.js'
 import { WIRE, wireOf } from '../model/wire.js'
+import { countChanges, type DataChange } from './count-changes.js'
 import { AuditError } from './errors.js'
 import { DirectoryCopy } from './replay/copy.js'
 import type { ScratchRun } from './scratch-node.js'
@@ -41,6 +43,8 @@ export interface TrialReport {
   lines: string[]
   /** What is wrong with a program that passes all the same. */
   faults?: ProgramFault[]
+  /** What a program that has passed does to the data. Tables and keys that it leaves alone are not listed. */
+  changes?: DataChange[]
   /** Why the program ran without a sandbox, or null. */
   unconfined: string | null
 }
@@ -75,6 +79,8 @@ export async function tryProgram(
     let printed = ''
     while (runs.length < 2) {
       await scratch.state.rollback()
+      // SQLite's 'now' counts whole seconds, and two runs within one would hide a migration that stores it.
+      if (runs.length > 0) await delay(1001 - (Date.now() % 1000), undefined, { signal })
       const run = await scratch.execute({ ...ledger, secret, continues: false }, signal).catch((error: unknown) => {
         if (error instanceof ContractError) return error
         throw error
@@ -92,7 +98,9 @@ export async function tryProgram(
     if (first.stateRoot === second.stateRoot && first.outputsRoot === second.outputsRoot) {
       const { faults } = second.outcome
       const lines = faults?.some(({ kind }) => kind === 'error') ? printed.split('\n') : []
-      return { ...facts, verdict: 'passed', lines, ...(faults && { faults }) }
+      await scratch.runner.stop()
+      const changes = await countChanges(scratch.state, second.result.parts, workDir, signal)
+      return { ...facts, verdict: 'passed', lines, changes, ...(faults && { faults }) }
     }
     if (first.outcome.nplMessages > 0) return { ...facts, verdict: 'unknown' }
     const comparison = await compareResults(first.result, second.result)

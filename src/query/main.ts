@@ -4,18 +4,22 @@
  * writes the lines of src/admin/query.ts to standard output.
  *
  * It is a process of its own, so that no query can take the node's event loop or memory, and so that it can be killed.
+ * A command starts it likewise on the state of a backup or a stopped node.
  * Nothing here opens a file for writing, or reads one outside `state/`.
  */
 import fs from 'node:fs'
 import { constants, setPriority } from 'node:os'
 import { type Cell, DEFAULT_DATABASE, type QueryEnd, type QueryHead, type QueryRequest } from '../admin/query.js'
 import { messageOf } from '../base/thrown.js'
+import { type FileChange, listChanges } from './changes.js'
 import { listFiles, listKeys, listPaths } from './lists.js'
 import { runSql } from './sql.js'
 import type { Rows } from './state-paths.js'
 
 export interface QueryJob extends QueryRequest {
   seq: number
+  /** In place of a query, compares two states that differ in these files: see changes.ts. */
+  differing?: FileChange[]
 }
 
 const FLUSH_CHARACTERS = 64 * 1024
@@ -54,7 +58,7 @@ async function open({ sql, list, prefix = '', database = DEFAULT_DATABASE }: Que
 }
 
 async function answer(job: QueryJob): Promise<QueryEnd> {
-  const { columns, rows } = await open(job)
+  const { columns, rows } = await (job.differing ? listChanges(job.differing) : open(job))
   send({ seq: job.seq, columns })
   let count = 0
   for (const row of rows) {

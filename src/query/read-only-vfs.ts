@@ -1,6 +1,6 @@
 /**
  * The only way from SQLite to the disk. SQLite runs as WebAssembly here, and so has no files but those that its "VFS"
- * provides (https://sqlite.org/vfs.html). This one provides a database with its write-ahead log and its journal, all
+ * provides (https://sqlite.org/vfs.html). This one provides databases with their write-ahead logs and journals, all
  * opened beforehand and for reading. No statement can therefore write a file or read another, whatever SQLite allows.
  *
  * Locks are granted without effect, because nothing changes a replica while it is lent.
@@ -9,8 +9,6 @@ import fs from 'node:fs'
 import type { Sqlite3Static } from '@sqlite.org/sqlite-wasm'
 import { locate } from './state-paths.js'
 
-/** The name by which SQLite knows the database, whatever its path. */
-export const DATABASE = 'database'
 export const VFS = 'agreed-state'
 const NAME_BYTES_MAX = 512
 
@@ -29,18 +27,32 @@ function openFile(path: string): OpenFile {
   return { fd, size: fs.fstatSync(fd).size }
 }
 
-/** Registers the VFS for the database at this path of the state. */
-export function installVfs({ capi, wasm, vfs }: Sqlite3Static, path: string): void {
+/** A database with its log and its journal, by the suffix of their names. */
+export type DatabaseFiles = Map<string, OpenFile>
+
+/** Opens the database at this path of the state, or returns null if there is none. */
+export function openDatabaseFiles(path: string): DatabaseFiles | null {
   // SQLite keeps the log and the journal beside the file that a link leads to.
   const real = locate(path) ?? path
-  const files = new Map(['', '-wal', '-journal'].map((suffix) => [DATABASE + suffix, openFile(real + suffix)]))
-  if (files.get(DATABASE) === EMPTY)
-    throw new Error(`the state has no database ${path}: list its keys, or its paths to find a database`)
-  const find = (name: number): OpenFile | undefined => files.get(wasm.cstrToJs(name) ?? '')
+  const files = new Map(['', '-wal', '-journal'].map((suffix) => [suffix, openFile(real + suffix)]))
+  return files.get('') === EMPTY ? null : files
+}
+
+export function closeDatabaseFiles(files: DatabaseFiles | null): void {
+  for (const { fd } of files?.values() ?? []) if (fd !== null) fs.closeSync(fd)
+}
+
+/** Registers the VFS. SQLite knows each of `databases` by its key, which has no hyphen, whatever its path. */
+export function installVfs({ capi, wasm, vfs }: Sqlite3Static, databases: ReadonlyMap<string, DatabaseFiles>): void {
+  const find = (address: number): OpenFile | undefined => {
+    const [name = '', suffix = ''] = (wasm.cstrToJs(address) ?? '').split(/(?=-)/)
+    return databases.get(name)?.get(suffix)
+  }
   /** By the address of SQLite's handle. */
   const handles = new Map<number, OpenFile>()
-  const succeed = () => capi.SQLITE_OK
-  const refuse = () => capi.SQLITE_READONLY
+  // Each method needs a function of its own: the library compiles a shared one once, with the first method's signature.
+  const succeed = () => () => capi.SQLITE_OK
+  const refuse = () => () => capi.SQLITE_READONLY
   const answer = (address: number, value: number) => {
     wasm.poke32(address, value)
     return capi.SQLITE_OK
@@ -60,12 +72,12 @@ export function installVfs({ capi, wasm, vfs }: Sqlite3Static, path: string): vo
       wasm.poke64(address, BigInt((handles.get(handle) as OpenFile).size))
       return capi.SQLITE_OK
     },
-    xWrite: refuse,
-    xTruncate: refuse,
-    xSync: succeed,
-    xClose: succeed,
-    xLock: succeed,
-    xUnlock: succeed,
+    xWrite: refuse(),
+    xTruncate: refuse(),
+    xSync: succeed(),
+    xClose: succeed(),
+    xLock: succeed(),
+    xUnlock: succeed(),
     xCheckReservedLock: (_handle: number, address: number) => answer(address, 0),
     xFileControl: () => capi.SQLITE_NOTFOUND,
     xSectorSize: () => 4096,
@@ -87,7 +99,7 @@ export function installVfs({ capi, wasm, vfs }: Sqlite3Static, path: string): vo
       handles.set(handle, file)
       return flagsAddress === 0 ? capi.SQLITE_OK : answer(flagsAddress, capi.SQLITE_OPEN_READONLY)
     },
-    xDelete: refuse,
+    xDelete: refuse(),
     xAccess: (_vfs: number, name: number, _flags: number, address: number) =>
       answer(address, (find(name)?.size ?? 0) > 0 ? 1 : 0),
     xFullPathname: (_vfs: number, name: number, room: number, address: number) =>

@@ -6,7 +6,7 @@ import { isUtf8 } from 'node:buffer'
 import initSqlite, { type Database, type PreparedStatement, type Sqlite3Static } from '@sqlite.org/sqlite-wasm'
 import type { Cell } from '../admin/query.js'
 import { messageOf } from '../base/thrown.js'
-import { DATABASE, installVfs, VFS } from './read-only-vfs.js'
+import { installVfs, openDatabaseFiles, VFS } from './read-only-vfs.js'
 import type { Rows } from './state-paths.js'
 
 /** SQLite looks whether the node still runs after this many steps of a statement. */
@@ -16,9 +16,12 @@ const NO_STATEMENT = /--[^\n]*|\/\*.*?\*\/|[\s;]/gs
 
 /** @param path the database's place in the state */
 export async function runSql(path: string, sql: string): Promise<Rows> {
+  const files = openDatabaseFiles(path)
+  if (files === null)
+    throw new Error(`the state has no database ${path}: list its keys, or its paths to find a database`)
   const sqlite = await initSqlite()
-  installVfs(sqlite, path)
-  const statement = explaining(() => prepare(sqlite, connect(sqlite), sql))
+  installVfs(sqlite, new Map([['database', files]]))
+  const statement = explaining(() => prepare(sqlite, connect(sqlite, 'database', 0), sql))
   const columns = statement.getColumnNames()
   function* rows(): Generator<Cell[]> {
     while (explaining(() => statement.step())) yield columns.map((_, index) => readCell(sqlite, statement, index))
@@ -26,11 +29,11 @@ export async function runSql(path: string, sql: string): Promise<Rows> {
   return { columns, rows: rows() }
 }
 
-function connect({ oo1, capi }: Sqlite3Static): Database {
-  const db = new oo1.DB({ filename: DATABASE, flags: 'r', vfs: VFS })
+export function connect({ oo1, capi }: Sqlite3Static, filename: string, attachedMax: number): Database {
+  const db = new oo1.DB({ filename, flags: 'r', vfs: VFS })
   // In exclusive mode, SQLite reads a write-ahead log without shared memory.
   db.exec('pragma locking_mode = exclusive; pragma temp_store = memory')
-  capi.sqlite3_limit(db, capi.SQLITE_LIMIT_ATTACHED, 0)
+  capi.sqlite3_limit(db, capi.SQLITE_LIMIT_ATTACHED, attachedMax)
   // A node that is killed cannot end this process, and an endless query would outlive it.
   const node = process.ppid
   capi.sqlite3_progress_handler(db, STEPS_PER_CHECK, () => Number(process.ppid !== node), 0)
@@ -39,6 +42,7 @@ function connect({ oo1, capi }: Sqlite3Static): Database {
 
 /** The VFS is what prevents writes. These checks only give a clear refusal. */
 function prepare({ capi, wasm }: Sqlite3Static, db: Database, sql: string): PreparedStatement {
+  if (sql.replace(NO_STATEMENT, '') === '') throw new Error('the SQL holds only comments: add a statement')
   const statement = db.prepare(sql)
   if (capi.sqlite3_stmt_readonly(statement) === 0 || statement.columnCount === 0)
     throw new Error('a query can only read, as SELECT does: the data changes only through requests to the contract')
@@ -49,7 +53,7 @@ function prepare({ capi, wasm }: Sqlite3Static, db: Database, sql: string): Prep
 }
 
 /** Removes the result code, with which the library begins each message. */
-function explaining<T>(work: () => T): T {
+export function explaining<T>(work: () => T): T {
   try {
     return work()
   } catch (error) {

@@ -1,38 +1,56 @@
 /**
- * `hp-p2p query` shows or exports the contract's data, as the running node has it in its agreed state. The node does the
- * reading (src/operator/queries.ts), and this file prints the rows as they arrive.
+ * `hp-p2p query` shows or exports the contract's data in an agreed state. A running node does the reading itself
+ * (src/operator/queries.ts), and ../operator/stored-query.ts does it for a backup or a stopped node. This file prints the
+ * rows as they arrive.
  */
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import { type Command, Option } from 'commander'
 import { AdminError, adminQuery } from '../../admin/index.js'
-import { type Cell, QUERY_SECONDS, QueryError, type QueryHead, type QueryRequest } from '../../admin/query.js'
+import {
+  type Cell,
+  QUERY_SECONDS,
+  QueryError,
+  type QueryHead,
+  type QueryReader,
+  type QueryRequest
+} from '../../admin/query.js'
 import { createExporter, type ExportFormat, textOfCell } from '../../admin/query-export.js'
+import { statOrNull } from '../../base/files.js'
 import { formatCount } from '../../base/format.js'
-import { isContractDir } from '../../config/index.js'
 import { defaultDir } from '../default-dir.js'
 import { CliError, usageError } from '../errors.js'
+import { orOffline } from '../operator/node-api.js'
+import { findRedirectedSql, readSqlFile } from '../operator/sql-input.js'
 import { requireContractDir, wholeNumber } from '../options.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
 import { formatTable } from '../terminal/table.js'
 
 const LISTS = ['keys', 'files', 'paths'] as const
+const FORMATS = ['csv', 'json', 'jsonl'] as const
+/** SQL that begins with a comment. An option has no space before its `=`. */
+const COMMENT_FIRST = /^--([^=]*\s|.*\n)/
 /** A table is held in memory, and read by a person. */
 const TABLE = { rows: 100, cellLength: 1000 }
 
 interface QueryOptions extends Partial<Record<(typeof LISTS)[number] | ExportFormat, boolean>> {
+  file?: string
   db?: string
   prefix?: string
   limit?: number
   timeout: number
 }
 
+/** Returns whether the limit has left rows out. */
+type Ask = (request: QueryRequest, reader: QueryReader) => Promise<boolean>
+
 async function write(text: string): Promise<void> {
   if (!process.stdout.write(text)) await once(process.stdout, 'drain')
 }
 
-async function exportRows(dir: string, request: QueryRequest, format: ExportFormat): Promise<void> {
+async function exportRows(ask: Ask, request: QueryRequest, format: ExportFormat): Promise<void> {
   const exporter = createExporter(format, write)
-  const isCut = await adminQuery(dir, request, exporter)
+  const isCut = await ask(request, exporter)
   await exporter.end()
   if (isCut) printNote(`there are more rows than the ${request.limit} of --limit`)
 }
@@ -42,11 +60,10 @@ function showCell(cell: Cell): string {
   return text.length > TABLE.cellLength ? `${text.slice(0, TABLE.cellLength)}\u2026` : text
 }
 
-async function printTable(dir: string, request: QueryRequest): Promise<void> {
+async function printTable(ask: Ask, request: QueryRequest): Promise<void> {
   let head: QueryHead = { seq: 0, columns: [] }
   const rows: string[][] = []
-  const isCut = await adminQuery(
-    dir,
+  const isCut = await ask(
     { ...request, limit: request.limit ?? TABLE.rows },
     {
       head(given) {
@@ -67,12 +84,29 @@ async function printTable(dir: string, request: QueryRequest): Promise<void> {
   printNote(`${formatCount(rows.length, 'row')}, in the state after ledger ${head.seq}${more}`)
 }
 
-/** A single word is the directory if it names one, or if a list leaves no room for SQL. */
-async function sortWords(words: (string | undefined)[], isList: boolean, command: Command) {
-  const [first, second] = words
-  if (first !== undefined && (second !== undefined || isList || !/\s/.test(first) || (await isContractDir(first))))
-    return { dir: first, sql: second }
-  return { dir: defaultDir(command), sql: first }
+/** A single word is the source if it names one, or if the options leave no room for SQL. */
+async function sortWords([first, second]: (string | undefined)[], takesSql: boolean, command: Command) {
+  if (first === undefined) return { source: defaultDir(command), sql: undefined }
+  const isSource = second !== undefined || !takesSql || (first !== '-' && !/\s/.test(first)) || existsSync(first)
+  return isSource ? { source: first, sql: second } : { source: defaultDir(command), sql: first }
+}
+
+async function openSource(source: string): Promise<Ask> {
+  const loadStored = () => import('../operator/stored-query.js')
+  if (source === '-' || (await statOrNull(source).catch(() => null))?.isFile())
+    return async (...query) => (await loadStored()).queryBackup(source, ...query)
+  await requireContractDir(source)
+  return (...query) =>
+    orOffline(adminQuery(source, ...query), async () => (await loadStored()).queryStopped(source, ...query))
+}
+
+async function findSql(source: string, given: string | undefined, file: string | undefined) {
+  if (given !== undefined && file !== undefined) throw usageError('give the SQL or --file, but not both')
+  const path = given === '-' ? given : file
+  if (source === '-' && path === '-') throw usageError('standard input can bring the backup or the SQL, but not both')
+  if (path !== undefined) return await readSqlFile(path)
+  if (given !== undefined && /^\S+\.sql$/i.test(given)) throw usageError(`a file with SQL is given as --file ${given}`)
+  return given?.replace(/^\ufeff/, '') ?? (source === '-' ? undefined : await findRedirectedSql())
 }
 
 async function runQuery(
@@ -82,13 +116,15 @@ async function runQuery(
   command: Command
 ) {
   const list = LISTS.find((name) => options[name])
-  const { dir, sql } = await sortWords([first, second], list !== undefined, command)
-  if (list !== undefined && sql !== undefined) throw usageError(`--${list} takes no SQL: narrow it with --prefix`)
-  await requireContractDir(dir)
-  const { db: database, prefix, limit, timeout: seconds } = options
+  const { file, db: database, prefix, limit, timeout: seconds } = options
+  const { source, sql: given } = await sortWords([first, second], (list ?? file) === undefined, command)
+  if (list !== undefined && (given ?? file) !== undefined)
+    throw usageError(`--${list} takes no SQL: narrow it with --prefix`)
+  const ask = await openSource(source)
+  const sql = list === undefined ? await findSql(source, given, file) : undefined
   const request = { sql, list, database, prefix, limit, seconds }
-  const format = (['csv', 'json'] as const).find((name) => options[name])
-  await (format === undefined ? printTable(dir, request) : exportRows(dir, request, format)).catch((error: unknown) => {
+  const format = FORMATS.find((name) => options[name])
+  await (format === undefined ? printTable(ask, request) : exportRows(ask, request, format)).catch((error: unknown) => {
     if (error instanceof AdminError && error.code === 'not-found')
       throw new CliError('the running node is of an older release, which answers no queries: restart it with this one')
     throw error instanceof QueryError ? new CliError(printable(error.message)) : error
@@ -96,22 +132,25 @@ async function runQuery(
 }
 
 const ABOUT = `
+[dir] is the directory of a running or stopped node, or a backup file. The SQL may also come on standard input.
 Without SQL, it lists the database's tables. A query sees one agreed state, changes nothing, and delays no ledger.
 
 Example:
   hp-p2p query ./node1 "select * from orders where buyer = 'north'"
   hp-p2p query ./node1 "select * from orders" --csv > orders.csv
-  hp-p2p query ./node1 --keys --prefix order/`
+  hp-p2p query ./node1 --keys --prefix order/
+  hp-p2p query monday.backup --file report.sql`
 
 export function addQueryCommand(program: Command): void {
   const list = (name: (typeof LISTS)[number], description: string) =>
     new Option(`--${name}`, description).conflicts(LISTS.filter((other) => other !== name))
-  program
+  const query = program
     .command('query [dir] [sql]')
-    .description('Read the data of a running node: run SQL, list keys and files, or export them.')
+    .description('Read the data of a node or a backup: run SQL, list keys and files, or export them.')
     .addOption(list('keys', 'list the keys and values of ledger.state'))
     .addOption(list('files', 'list the files that users have uploaded'))
     .addOption(list('paths', 'list all files of the state directory'))
+    .option('--file <path>', 'read the SQL from this file, or with - from standard input')
     .option('--prefix <text>', 'only keys, names of files or paths that begin so')
     .option('--db <path>', 'the SQLite file in the state (default: db.sqlite, which is ledger.db)')
     .option(
@@ -125,8 +164,17 @@ export function addQueryCommand(program: Command): void {
       wholeNumber(1, QUERY_SECONDS.most),
       QUERY_SECONDS.usual
     )
-    .addOption(new Option('--csv', 'print CSV, for a spreadsheet').conflicts('json'))
+    .addOption(new Option('--csv', 'print CSV, for a spreadsheet').conflicts(['json', 'jsonl']))
+    .addOption(
+      new Option('--jsonl', 'print each row as a line of JSON, as `client --lines` takes it').conflicts('json')
+    )
     .option('--json', 'print JSON')
     .addHelpText('after', ABOUT)
     .action(runQuery)
+  // Commander would take such SQL for an option, unless a space comes first.
+  const parseOptions = query.parseOptions.bind(query)
+  query.parseOptions = (words) =>
+    parseOptions(
+      words.map((word, at) => (COMMENT_FIRST.test(word) && words[at - 1] !== '--prefix' ? ` ${word}` : word))
+    )
 }

@@ -14,6 +14,7 @@ import type { Hash } from '../../model/index.js'
 import { CliError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS } from '../operator/long-task.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
+import { printDataChanges } from './data-changes.js'
 import { warnOfProgramFaults } from './faults.js'
 import { describeTextChanges } from './text-diff.js'
 
@@ -59,7 +60,8 @@ export async function tryOnCopy(
   const config = await loadConfig(dir, { checkFiles: false })
   const program = await locate(config, target, workDir)
   if (program === null) throw new CliError(NOT_HERE)
-  const { contractId, seq, lcl } = await adminRequest(dir, '/v1/status')
+  const { contractId, seq, lcl, sync } = await adminRequest(dir, '/v1/status')
+  if (sync !== 'synced') printNote(`warning: this node is ${sync}, so the program is tried on a state that may be old`)
   const node = {
     config,
     contractId,
@@ -87,7 +89,13 @@ export function finishDryRun(report: TrialReport | null, isJson: boolean): void 
   for (const line of selectLastWords(report?.lines ?? [])) printNote(`  ${printable(line)}`)
   warnOfProgramFaults(report?.faults)
   if (isJson) return
-  if (report?.verdict === 'passed')
+  if (report === null) printLine('The program was not run, so nothing but its files and settings is checked.')
+  if (report?.verdict === 'unknown') printLine('Not checked: whether the program works, and what it does to the data.')
+  if (report?.verdict === 'passed') {
     printLine(`The program ran on a copy of this node's state, in ${Math.round(report.durationMs)} ms.`)
+    printLine('That was one ledger without requests, and a second run gave the same result.')
+    printDataChanges(report.changes ?? [])
+    printLine("Not checked: requests, reads, jobs that are not due yet, and the other validators' machines.")
+  }
   printLine('This was a dry run: nothing is approved.')
 }
