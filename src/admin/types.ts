@@ -65,12 +65,17 @@ export interface PaceStatus {
   ledgersPerMinute: number
 }
 
+/** Whether the network had this node's result of a ledger. With `state-only`, it agreed on the state and on no outputs. */
+export type Agreement = 'agreed' | 'state-only' | 'outvoted' | 'void'
+
 export interface ExecutionStatus {
   seq: number
   status: 'ok' | 'failed'
   /** Why it failed, in words. */
   reason: string | null
   durationMs: number
+  /** What the next ledger has said about this result. It is absent until that ledger has closed, and on older nodes. */
+  agreement?: Agreement
   /** Present if it succeeded although a job or `onLedger` failed, or the migrations do not fit the state. */
   faults?: ProgramFault[]
 }

@@ -104,7 +104,7 @@ function statusOf(node: NodeView): NodeStatus {
       lastLedgerMs: node.closes.lastTookMs,
       ledgersPerMinute: node.closes.within(60_000)
     },
-    lastExecution: node.executor.lastExecution,
+    lastExecution: viewExecution(node),
     lastDifference: node.differences.last,
     undoneDeploy: node.trials.undone,
     outputsAwaited: node.fastForward.waiting,
@@ -114,6 +114,11 @@ function statusOf(node: NodeView): NodeStatus {
     addresses: network.addresses(),
     warnings: [...recoveryWarnings(node), ...config.warnings, ...setupWarnings(node), ...warningsOf(node, standstill)]
   }
+}
+
+function viewExecution({ executor: { lastExecution }, differences }: NodeView): NodeStatus['lastExecution'] {
+  const agreement = lastExecution && differences.agreementOn(lastExecution.seq)
+  return lastExecution && { ...lastExecution, ...(agreement && { agreement }) }
 }
 
 function warningsOf(node: NodeView, standstill: Standstill | null): string[] {

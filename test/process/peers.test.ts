@@ -82,7 +82,8 @@ describe('looking after peers', () => {
     await cluster.waitUntilSettled()
     const well = await cluster.waitUntil('a report of a synced node', async () => {
       const report = await callJson<DoctorReport>(['doctor', node.dir])
-      return stateOf(report, 'node') === 'ok' ? report : null
+      // The state is ok only after the node has read its files back.
+      return stateOf(report, 'node') === 'ok' && stateOf(report, 'state') === 'ok' ? report : null
     })
     expect(well.running).toBe(true)
     for (const name of ['quorum', 'validators', 'bans', 'state', 'ledgers', 'journal', 'ports', 'secret key']) {
@@ -97,6 +98,7 @@ describe('looking after peers', () => {
     await node.stop()
     const stopped = await runJson<DoctorReport>(['doctor', node.dir])
     expect(stopped.running).toBe(false)
+    expect([stateOf(stopped, 'state'), stateOf(stopped, 'contract')]).toEqual(['note', 'note'])
     for (const name of ['hp.cfg', 'ports', 'ledgers', 'journal'])
       expect([name, stateOf(stopped, name)]).toEqual([name, 'ok'])
   })

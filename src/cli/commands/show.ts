@@ -1,5 +1,6 @@
 /** `hp-p2p id`, `status` and `health` print a node's identity, its status, and the result of its health probes. */
 import type { Command } from 'commander'
+import { describeExecution } from '../../admin/execution-words.js'
 import { AdminError, adminRequest, answerProbe, type Finding, type NodeStatus } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'
 import { loadConfig } from '../../config/index.js'
@@ -47,10 +48,9 @@ function formatHttp({ connections, open, answeredByStatus }: NonNullable<NodeSta
 function formatExecution(status: NodeStatus): string {
   const last = status.lastExecution
   if (last === null) return '-'
-  const reason = last.reason === null ? '' : ` (${last.reason})`
   const { outputsAwaited } = status
   const awaited = outputsAwaited === 0 ? '' : `; outputs of ${outputsAwaited} other ledgers awaited from peers`
-  return `${last.status}${reason}, ledger ${last.seq}, ${formatMs(last.durationMs)}${awaited}`
+  return `${describeExecution(last)}, ledger ${last.seq}, ${formatMs(last.durationMs)}${awaited}`
 }
 
 function formatReason(reason: string | undefined): string {

@@ -7,8 +7,10 @@ import { adviseOnFiles, check } from './check.js'
 
 /** Only the newest ledgers are checked. `ledger verify` checks the whole chain. */
 const CHECKED = 200
+const LOST_ADVICE = 'check the disk for faults, and connect a node that keeps this ledger: this one keeps asking for it'
 
-export async function examineLedgers(store: LedgerStore): Promise<DoctorCheck> {
+/** @param lost a ledger that a running node has found damaged, and could not repair */
+export async function examineLedgers(store: LedgerStore, lost: number | null = null): Promise<DoctorCheck> {
   const name = 'ledgers'
   const advice =
     '`hp-p2p ledger verify` checks all of them; to fetch them again from peers, stop the node and move hist/ledgers away'
@@ -19,12 +21,15 @@ export async function examineLedgers(store: LedgerStore): Promise<DoctorCheck> {
     if (report.problem !== null) {
       return check(name, 'problem', `ledger ${report.problem.seq}: ${report.problem.what}`, advice)
     }
+    if (lost !== null) return check(name, 'problem', `ledger ${lost} is damaged, and no peer has it now`, LOST_ADVICE)
     const kept = store.first() > seq ? `ledger ${seq}` : `ledgers ${store.first()} to ${seq}`
     const earlier = store.earlier()
     const before = earlier.length === 0 ? '' : `; before a gap, ledgers ${describeRanges(earlier)} are here too`
-    const found = `${kept} are here, the newest ${report.checked} are sound${before}`
+    const isAll = from <= Math.max(1, store.first()) && earlier.length === 0
+    const verdict = report.checked === 0 ? 'none can be checked yet' : `the newest ${report.checked} are sound`
+    const found = `${kept} are here, ${verdict}${before}${isAll ? '' : '; the older ones are not checked'}`
     const repaired = store.repaired()
-    if (repaired === null) return check(name, 'ok', found)
+    if (repaired === null) return check(name, report.checked === 0 ? 'note' : 'ok', found)
     const repair = 'damaged ones were dropped at the start and fetched again'
     return check(name, 'warning', `${found}; ${repair}`, `check the disk for faults; ${advice}`)
   } catch (error) {

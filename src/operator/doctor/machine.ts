@@ -28,9 +28,14 @@ const FILES_LITTLE = 4096
 const SYSTEMS: Partial<Record<NodeJS.Platform, string>> = { linux: 'Linux', darwin: 'macOS' }
 const OLDEST_NODE = { major: 20, minor: 19 }
 
-/** @param dataDir the folder in which the node keeps its data */
-export async function examineMachine(dataDir: string, { quick = false } = {}): Promise<DoctorCheck[]> {
-  return [examineRuntime(), examineFiles(), ...examineSpace(dataDir), ...(quick ? [] : [await examineSync(dataDir)])]
+/**
+ * @param dataDir the folder in which the node keeps its data
+ * @param isOwn false outside of the node's process. A service may have another Node.js and other limits.
+ */
+export async function examineMachine(dataDir: string, { quick = false, isOwn = true } = {}): Promise<DoctorCheck[]> {
+  const whose = isOwn ? '' : " (of this command; the node's is not checked)"
+  const own = [examineRuntime(), examineFiles()].map((each) => ({ ...each, found: each.found + whose }))
+  return [...own, ...examineSpace(dataDir), ...(quick ? [] : [await examineSync(dataDir)])]
 }
 
 function examineRuntime(): DoctorCheck {

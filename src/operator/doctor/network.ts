@@ -51,7 +51,15 @@ function examineReach(reach: ReachabilityInfo, peers: PeerInfo[]): DoctorCheck {
   const { state, source, addresses, relays, portMappingError } = reach
   const how = { config: 'as hp.cfg says', announce: 'as announced', peers: 'as peers found' }[source]
   const at = addresses.length === 0 ? 'no address' : addresses.join(', ')
-  if (state === 'public') return check('reachable', 'ok', `by all, ${how}: ${at}`)
+  if (state === 'public' && source === 'peers') return check('reachable', 'ok', `by all, ${how}: ${at}`)
+  if (state === 'public') {
+    const dialled = peers.filter(
+      ({ connected, direction, relayed }) => connected && direction === 'inbound' && !relayed
+    )
+    if (dialled.length > 0)
+      return check('reachable', 'ok', `${how}, and dialled by ${formatCount(dialled.length, 'peer')}: ${at}`)
+    return check('reachable', 'note', `${how}, but not checked, because no connected peer has dialled this node: ${at}`)
+  }
   if (state === 'unknown') {
     const isAlone = !peers.some(({ connected }) => connected)
     const why = isAlone
@@ -91,7 +99,8 @@ function examineRelays({ state, relays, offersRelay }: ReachabilityInfo): Doctor
       one
     )
   }
-  if (state !== 'private') return check('relays', 'ok', `none needed${offer}`)
+  if (state === 'unknown') return check('relays', 'note', `none, and it is not known yet whether one is needed${offer}`)
+  if (state === 'public') return check('relays', 'ok', `none needed${offer}`)
   return check('relays', 'warning', 'none', 'connect to nodes that can be dialled and offer relaying, or set `relays`')
 }
 

@@ -3,8 +3,11 @@
  * stopped.ts is the counterpart for a node that does not answer.
  */
 
+import { describeExecution } from '../../admin/execution-words.js'
 import type { DoctorCheck, DoctorReport, NodeStatus } from '../../admin/index.js'
-import { abbreviate } from '../../base/format.js'
+import { describeSpan } from '../../base/duration.js'
+import { abbreviate, formatCount } from '../../base/format.js'
+import { shellWord } from '../../base/shell-word.js'
 import { contractPaths } from '../../config/index.js'
 import { DUPLICATE_KEY_ADVICE } from '../../network/index.js'
 import { describeFailures } from '../../replication/execution/failures.js'
@@ -45,9 +48,14 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
       ...examineNetwork(node),
       ...examineRisks(node),
       examineState(node),
-      examineContract(node),
+      examineContract(node, status),
       ...(await examineProgram(node, quick)),
-      ...(quick ? [] : [await examineLedgers(node.ledgers), await examineJournal(dir, node.networkId, node.publicKey)]),
+      ...(quick
+        ? []
+        : [
+            await examineLedgers(node.ledgers, node.scrub.lost),
+            await examineJournal(dir, node.networkId, node.publicKey)
+          ]),
       ...examineSurroundings(node.runner),
       ...examineWarnings(node.config),
       await examineSecret(dir),
@@ -61,7 +69,7 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
 
 const SYNC_ADVICE: Record<NodeStatus['sync'], string | null> = {
   synced: null,
-  starting: null,
+  starting: 'wait: it has seen no ledger close yet',
   stopping: null,
   'catching-up': 'wait: `hp-p2p status` shows how far it is',
   'waiting-for-quorum': 'bring back the validators under "not voting", or make this node reach them (see "reachable")',
@@ -74,12 +82,12 @@ function examineSync({ sync, role, seq, version }: NodeStatus, node: NodeView): 
     sync === 'diverged' && hasLostState(node) ? 'see "state": it is damaged on this disk' : SYNC_ADVICE[sync]
   const found = `hp-p2p ${version} runs as ${role}, ${sync}, ledger ${seq}`
   const isBad = sync === 'waiting-for-quorum' || sync === 'stalled' || sync === 'diverged'
-  if (advice === null) return check('node', 'ok', found)
+  if (advice === null) return check('node', sync === 'synced' ? 'ok' : 'note', found)
   return check('node', isBad ? 'problem' : 'note', found, advice)
 }
 
 function examineTime({ timeAheadMs }: NodeStatus): DoctorCheck {
-  if (timeAheadMs === 0) return check('agreed time', 'ok', 'in step with the clocks')
+  if (timeAheadMs === 0) return check('agreed time', 'ok', 'not ahead of the clocks')
   const advice =
     'keep all clocks set by NTP; if the contract cannot wait that long, start a new network from this state'
   return check('agreed time', 'warning', describeTimeAhead(timeAheadMs), advice)
@@ -113,7 +121,13 @@ function examineState(node: NodeView): DoctorCheck {
       'check the disk for faults; the node repairs the copy from peers'
     )
   }
-  return check('state', 'ok', `root ${abbreviate(state.committedRoot)}`)
+  const root = `root ${abbreviate(state.committedRoot)}`
+  const { lastPass } = node.stateRepair
+  if (lastPass === null) return check('state', 'note', `${root}; its files are not checked yet since the start`)
+  const ago = `${describeSpan(Math.max(0, Date.now() - lastPass.endMs))} ago`
+  if (lastPass.isWhole) return check('state', 'ok', `${root}; its files were checked ${ago}`)
+  const advice = 'the log names the file: check the disk for faults'
+  return check('state', 'warning', `${root}; a file could not be read when they were checked ${ago}`, advice)
 }
 
 function examineKey({ network, publicKey }: NodeView): DoctorCheck {
@@ -121,19 +135,24 @@ function examineKey({ network, publicKey }: NodeView): DoctorCheck {
   if (duplicates.includes(publicKey))
     return check('key', 'problem', 'another node uses the key of this node', DUPLICATE_KEY_ADVICE)
   const [other] = duplicates
-  if (other === undefined) return check('key', 'ok', 'no key is used by two nodes')
-  return check('key', 'warning', `two nodes use the key ${other} at once`, DUPLICATE_KEY_ADVICE)
+  if (other !== undefined)
+    return check('key', 'warning', `two nodes use the key ${other} at once`, DUPLICATE_KEY_ADVICE)
+  const connected = network.peers().filter((peer) => peer.connected).length
+  if (connected === 0) return check('key', 'note', 'not checked: only a connected peer can tell if two nodes use it')
+  return check('key', 'ok', `no key is used twice, as far as ${formatCount(connected, 'peer')} can tell`)
 }
 
-function examineContract(node: NodeView): DoctorCheck {
-  const { executor, config } = node
-  const { lastExecution } = executor
+function examineContract(node: NodeView, { lastExecution }: NodeStatus): DoctorCheck {
+  const { executor, config, programs } = node
+  if (programs.problem !== null) return check('contract', 'problem', programs.problem)
   const failures = executor.failures.streak
   if (failures !== null) {
     const found = describeFailures(failures, contractPaths(config.dir).log)
     return check('contract', 'problem', found, describeUnmetNeeds(node) ?? adviseOnProgram(node))
   }
   if (lastExecution === null) return check('contract', 'note', 'it has not run since the node started')
-  const { seq, status, reason } = lastExecution
-  return check('contract', 'ok', `last run for ledger ${seq}: ${status}${reason === null ? '' : ` (${reason})`}`)
+  const { seq, status, agreement = 'agreed' } = lastExecution
+  const found = `last run for ledger ${seq}: ${describeExecution(lastExecution)}`
+  if (status === 'ok' && agreement === 'agreed') return check('contract', 'ok', found)
+  return check('contract', 'warning', found, `\`hp-p2p replay ${shellWord(config.dir)} --seq ${seq}\` runs it again`)
 }

@@ -38,6 +38,11 @@ import { examineSurroundings } from './sandbox.js'
 
 const log = pino({ level: 'silent' })
 
+const NOT_CHECKED = [
+  check('state', 'note', 'not checked: a node checks its files when it starts'),
+  check('contract', 'note', 'not checked: only a running node executes it')
+]
+
 /** What was read from the ledger store. `program` is the deployed program in force. */
 interface Stored {
   networkId?: string
@@ -49,11 +54,11 @@ export async function examineDirectory(dir: string): Promise<DoctorReport> {
   const checks: DoctorCheck[] = []
   const config = await examineConfig(dir, checks)
   const { running, program } = await examineLocked(dir, config, checks)
-  checks.push(...toFaultChecks(await examineBin(dir, program)))
+  checks.push(...NOT_CHECKED, ...toFaultChecks(await examineBin(dir, program)))
   checks.push(await examineSecret(dir), ...(await examineLinks(dir)), ...(await examineSetAside(dir)))
   const { hist } = contractPaths(dir)
   const dataDir = (await isReachable(hist)) ? hist : dir
-  checks.push(...(await tryFileSystem(dataDir)), ...(await examineMachine(dataDir)))
+  checks.push(...(await tryFileSystem(dataDir)), ...(await examineMachine(dataDir, { isOwn: false })))
   return { running, checks }
 }
 
@@ -177,7 +182,8 @@ async function examineChain(store: LedgerStore): Promise<DoctorCheck> {
 function examineRole(agreed: ConsensusConfig | null, config: NodeConfig | null): DoctorCheck[] {
   if (agreed === null || config === null) return []
   const isMember = agreed.unl.includes(config.keys.publicKey)
-  return [check('role', 'ok', isMember ? `validator, one of ${agreed.unl.length}` : 'observer: it does not vote')]
+  const role = isMember ? `validator, one of ${agreed.unl.length}` : 'observer: it does not vote'
+  return [check('role', 'ok', `${role}, as of its last stored ledger`)]
 }
 
 /** Probes the sandbox without starting the contract. */

@@ -8,7 +8,7 @@
  */
 
 import type { Logger } from 'pino'
-import type { DifferenceStatus } from '../../admin/types.js'
+import type { Agreement, DifferenceStatus } from '../../admin/types.js'
 import { BoundedMap } from '../../base/collections/index.js'
 import { LOG_EVENT } from '../../base/log-events.js'
 import { pause } from '../../base/pause.js'
@@ -65,6 +65,7 @@ export class Differences {
   })
   readonly #reports = new TokenBucket(REPORTS.perSecond, REPORTS.burst)
   #settledSeq = 0
+  #judged: { seq: number; agreement: Agreement } | null = null
   #isReporting = false
   #last: DifferenceStatus | null = null
 
@@ -74,6 +75,11 @@ export class Differences {
 
   get last(): DifferenceStatus | null {
     return this.#last
+  }
+
+  /** Returns undefined unless `seq` is the last ledger that this node has executed and seen settled. */
+  agreementOn(seq: number): Agreement | undefined {
+    return this.#judged?.seq === seq ? this.#judged.agreement : undefined
   }
 
   async serve(): Promise<void> {
@@ -91,9 +97,11 @@ export class Differences {
 
   /** The executor calls this before it commits or rolls back `run`. The report follows in the background. */
   async settling(run: Run, agreed: AgreedResult): Promise<void> {
-    if (run.isSkipped || run.lacksOutputs) return
+    if (run.isSkipped) return
     const { state, log } = this.#options
     const { seq } = run.ledger.header
+    this.#judged = { seq, agreement: agreementOf(run, agreed) }
+    if (run.lacksOutputs) return
     const isAgreed = isSame(run.result, agreed)
     const before = state.committedTree
     const result = this.#createResult({
@@ -195,6 +203,12 @@ export class Differences {
     const outputs = outputsRoot === EMPTY_OUTPUTS_ROOT ? [] : await peers.fetchOutputs(seq, outputsRoot, signal)
     return await describeAgainstAgreed(own, OWN_SIDE, agreed, { outputs, state: null })
   }
+}
+
+function agreementOf({ result }: Run, agreed: AgreedResult): Agreement {
+  if (agreed.status === 'void') return 'void'
+  if (!isConfirmed(result, agreed)) return 'outvoted'
+  return agreed.status === 'state-only' ? 'state-only' : 'agreed'
 }
 
 async function describeOwn(own: LocalResult): Promise<string[]> {

@@ -56,6 +56,8 @@ export class StateRepair {
   copyFailure: Error | null = null
   /** The file whose damage this node could not repair from its other copy, until a copy from peers succeeds. */
   lostFile: string | null = null
+  /** The last pass over the state directory. It is not whole if a file could not be read. */
+  lastPass: { endMs: number; isWhole: boolean } | null = null
   readonly #options: StateRepairOptions
   #isDamaged = false
   #isRewritten = false
@@ -106,6 +108,8 @@ export class StateRepair {
       this.#failedPass = verifier
       return null
     })
+    if (verifier.copy === 'state' && verifier.isDone)
+      this.lastPass = { endMs: Date.now(), isWhole: this.#failedPass !== verifier }
     if (file === null || this.#isDamaged) return
     const { copy } = verifier
     const found = `${JSON.stringify(file)} in the ${copy === 'state' ? 'state directory' : 'snapshot of the state'}`

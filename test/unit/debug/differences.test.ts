@@ -1,4 +1,5 @@
 import { describe, expect, it, vi } from 'vitest'
+import { describeExecution } from '../../../src/admin/execution-words.js'
 import { outputsRootOf } from '../../../src/codec/index.js'
 import { createKeyPair } from '../../../src/crypto/index.js'
 import type { AgreedResult } from '../../../src/model/index.js'
@@ -32,6 +33,7 @@ async function openNode(options: { peer?: Ask; before?: Files; sharesResults?: b
   return {
     keys,
     network,
+    differences,
     askAs: (from: string) => (request: Uint8Array) => handler(request, from, signal) as Promise<Uint8Array>,
     report: async () => (await waitUntil('a report', () => differences.last)).lines.slice(1, -2).join('\n'),
     async run(output: string, files: Files = {}, agreed = VOID, reason: string | null = null) {
@@ -111,6 +113,20 @@ describe('a report of what differs', () => {
     for (let count = 0; count < 30; count++) await node.run('void')
     expect(node.network.request.mock.calls.length).toBeLessThanOrEqual(3 + (performance.now() - startMs) / 5000)
   })
+})
+
+it('calls a run that went well ok only until the network has rejected it', async () => {
+  const node = await openNode()
+  const own = { seq: 1, status: 'ok', reason: null, durationMs: 1 } as const
+  const describeLast = () => {
+    const agreement = node.differences.agreementOn(1)
+    return describeExecution({ ...own, ...(agreement && { agreement }) })
+  }
+  expect(describeLast()).toBe('ok on this node')
+  await node.run('mine')
+  expect(describeLast()).toMatch(/^void: /)
+  await node.run('mine', {}, { ...VOID, status: 'ok' })
+  expect(describeLast()).toMatch(/^outvoted: /)
 })
 
 describe('the result request', () => {
