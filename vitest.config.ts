@@ -9,6 +9,8 @@ import { SlowestFirst } from './test/helpers/slowest-first.js'
 
 // Node.js parses these certificates at every start, which takes longer than the start itself. No test needs them.
 delete process.env.NODE_EXTRA_CA_CERTS
+// A real node logs a stray error and goes on. In a test it must fail.
+process.env.HP_P2P_STRICT = '1'
 // Tests compare paths, and on macOS the temporary directory lies behind a symlink.
 process.env.TMPDIR = realpathSync(tmpdir())
 

@@ -4,6 +4,7 @@
  */
 export const LOG_EVENT = {
   started: 'started',
+  strayError: 'stray-error',
   ledgerVoid: 'ledger-void',
   outputsDropped: 'outputs-dropped',
   outvoted: 'outvoted',

@@ -8,6 +8,7 @@ import type { Logger } from 'pino'
 import type { AdminSource, LedgerRef, LedgerSearch, LedgersFound, StateRootView, SyncState } from '../admin/index.js'
 import { rethrowAsAdminError } from '../admin/index.js'
 import { openLedgerStore } from '../backup/stores.js'
+import type { StrayErrors } from '../base/stray-errors.js'
 import { networkIdOf } from '../codec/index.js'
 import type { NodeConfig } from '../config/index.js'
 import {
@@ -24,7 +25,7 @@ import { ConfigDates } from '../replication/driver/config-dates.js'
 import type { SyncProgress } from '../state/index.js'
 import { acquireNodeLock } from '../system/directory-lock.js'
 import { createDefaultLog } from './default-log.js'
-import { openNode } from './node.js'
+import { type HotPocketNode, openNode } from './node.js'
 
 export { NodeError } from '../base/node-error.js'
 export { type Joined, type JoinOptions, prepareJoin } from '../governance/join/prepare.js'
@@ -65,7 +66,19 @@ export interface RunningNode {
 
 /** Starts the node of a contract directory. Rejects, with everything closed again, when it cannot start. */
 export async function startNode({ config, log }: StartOptions): Promise<RunningNode> {
-  const node = await openNode(config, log ?? createDefaultLog(config.logLevel)).catch(rethrowAsAdminError)
+  return handleOf(await openNode(config, log ?? createDefaultLog(config.logLevel)).catch(rethrowAsAdminError))
+}
+
+/** The same for a node that has its process to itself, and so answers for the process's stray errors. */
+export async function startProcessNode(
+  config: NodeConfig,
+  log: Logger,
+  strayErrors: StrayErrors
+): Promise<RunningNode> {
+  return handleOf(await openNode(config, log, strayErrors).catch(rethrowAsAdminError))
+}
+
+function handleOf(node: HotPocketNode): RunningNode {
   const { admin, lifecycle, ledgers, catchUp, backlog, stateRepair } = node
   const progress = (): NodeProgress => {
     const { seq } = ledgers.tip()

@@ -8,6 +8,7 @@
 
 import type { Logger } from 'pino'
 import type { AdminSource } from '../admin/index.js'
+import { StrayErrors } from '../base/stray-errors.js'
 import { isDiskFull } from '../base/thrown.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
 import { Signer } from '../crypto/index.js'
@@ -71,6 +72,7 @@ import { createSubscribeCalls } from '../users/events/by-web-socket.js'
 import { RequestCalls, TimeCalls } from '../users/index.js'
 import type { Requests } from '../users/requests/types.js'
 import { networkOptions } from './network-options.js'
+import { isVitalError } from './vital-errors.js'
 
 /** The parts of a running node. */
 export interface HotPocketNode extends NodeView {
@@ -82,17 +84,26 @@ export interface HotPocketNode extends NodeView {
 }
 
 /** Starts a node. When a part cannot start, this closes the parts before it and rejects. */
-export async function openNode(config: NodeConfig, log: Logger): Promise<HotPocketNode> {
+export async function openNode(
+  config: NodeConfig,
+  log: Logger,
+  strayErrors = new StrayErrors(log)
+): Promise<HotPocketNode> {
   const lifecycle = new Lifecycle(config.dir, log)
   try {
-    return await assemble(config, log, lifecycle)
+    return await assemble(config, log, lifecycle, strayErrors)
   } catch (error) {
     await lifecycle.stop()
     throw isDiskFull(error) ? diskFullError(config.dir, error) : error
   }
 }
 
-async function assemble(configured: NodeConfig, log: Logger, lifecycle: Lifecycle): Promise<HotPocketNode> {
+async function assemble(
+  configured: NodeConfig,
+  log: Logger,
+  lifecycle: Lifecycle,
+  strayErrors: StrayErrors
+): Promise<HotPocketNode> {
   const startedAtMs = Date.now()
   const signer = new Signer(configured.keys)
 
@@ -240,7 +251,7 @@ async function assemble(configured: NodeConfig, log: Logger, lifecycle: Lifecycl
 
   // Services for peers
   network.onGossip('consensus', driver.onGossip.bind(driver))
-  network.on('peer:ready', ({ publicKey }) => void driver.greet(publicKey))
+  network.on('peer:ready', ({ publicKey }) => lifecycle.watch(driver.greet(publicKey)))
   await forwarding.start()
   await proofs.start()
   await dedupLog.start()
@@ -257,6 +268,7 @@ async function assemble(configured: NodeConfig, log: Logger, lifecycle: Lifecycl
     createSubscribeCalls(subscriptions),
     new TimeCalls(signed.proveTime)
   ]
+  strayErrors.tolerate({ isFatal: isVitalError, onFlood: (ms) => network.shutOutUntrusted(ms) })
   await joinedId.whenProven(async () => {
     if (!signal.aborted && !lifecycle.isDraining) await users.listen(source, reads, hpPort, http, calls)
   })
@@ -264,13 +276,13 @@ async function assemble(configured: NodeConfig, log: Logger, lifecycle: Lifecycl
   lifecycle.onStop('subscriptions', () => events.hub.stop())
   lifecycle.onDrain(() => drainInputs({ ...baseFor('users'), proofs, driver }))
   await network.start()
-  executor.start().catch((error: unknown) => lifecycle.fail(error))
+  lifecycle.watch(executor.start())
   driver.start()
   wire.hasten(approvals.own, driver)
   new VotedUntilPoll({ ...consensus, driver }).start()
   pacemaker.start()
-  scrub.start()
-  stateScrub.start()
+  lifecycle.watch(scrub.start())
+  lifecycle.watch(stateScrub.start())
 
   const view = {
     ...base,
@@ -278,6 +290,7 @@ async function assemble(configured: NodeConfig, log: Logger, lifecycle: Lifecycl
     publicKey,
     genesis,
     startedAtMs,
+    strayErrors,
     recoveries: disk.recoveries,
     fastForward,
     approvals,

@@ -5,6 +5,7 @@
 
 import type { Logger } from 'pino'
 import type { QuorumStatus } from '../admin/index.js'
+import type { StrayErrors } from '../base/stray-errors.js'
 import type { NodeConfig } from '../config/index.js'
 import type { ContractRunner } from '../contract/index.js'
 import type { Approvals } from '../governance/approvals.js'
@@ -52,6 +53,7 @@ export interface NodeView {
   readonly state: StateStore
   readonly log: Logger
   readonly startedAtMs: number
+  readonly strayErrors: Pick<StrayErrors, 'count' | 'last'>
   /** Aborted when the node stops. */
   readonly signal: AbortSignal
   readonly ledgers: LedgerStore

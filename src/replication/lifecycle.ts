@@ -70,6 +70,11 @@ export class Lifecycle {
     this.#resolveStopped(known ?? new NodeError(`the node cannot go on: ${error.message}`, { restart }))
   }
 
+  /** Stops the node if this background work fails. An error that nobody handles would only be logged. */
+  watch(work: Promise<unknown>): void {
+    work.catch((error: unknown) => this.fail(error))
+  }
+
   /** Asks the owner to start the node again. */
   restart(reason: string): void {
     if (this.signal.aborted) return

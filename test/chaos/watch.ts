@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { adminRequest, type NodeStatus } from '../../src/admin/index.js'
+import { LOG_EVENT } from '../../src/base/log-events.js'
 import type { ChaosNetwork } from './network.js'
 import type { Timeline } from './timeline.js'
 import { Violation } from './violation.js'
@@ -78,7 +79,7 @@ export class Watch {
       this.expectDown(index)
       const how = await node.stop()
       if (how !== 'exit code 0') throw new Error(`node ${index} did not stop in order: ${how}: ${node.tail(5)}`)
-      const fault = node.log().find(({ msg }) => msg === 'the node stops after an unexpected error')
+      const fault = node.log().find(({ event }) => event === LOG_EVENT.strayError)
       if (fault !== undefined) throw new Error(`node ${index}: ${JSON.stringify(fault)}`)
     }
   }

@@ -81,7 +81,7 @@ export class NodeProcess {
     const [program, ...args] = [...this.launcher, ...node] as [string, ...string[]]
     const child = spawn(program, args, {
       stdio: ['ignore', log, log, 'ipc'],
-      env: { UV_THREADPOOL_SIZE: '16', ...process.env }
+      env: { UV_THREADPOOL_SIZE: '16', HP_P2P_STRICT: '1', ...process.env }
     })
     closeSync(log)
     this.#child = child

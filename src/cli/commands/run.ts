@@ -6,7 +6,7 @@ import { type Command, Option } from 'commander'
 import type { Logger } from 'pino'
 import { makeDurable } from '../../base/durable-file.js'
 import { exists } from '../../base/files.js'
-import { toError } from '../../base/thrown.js'
+import { StrayErrors } from '../../base/stray-errors.js'
 import {
   checkPorts,
   contractPaths,
@@ -49,16 +49,11 @@ function waitForStop(log: Logger): Promise<string> {
   })
 }
 
-/** Resolves with the first unhandled error, after which the node cannot be trusted to go on. */
-function waitForFault(log: Logger): Promise<Error> {
-  return new Promise((resolve) => {
-    const fail = (error: unknown) => {
-      log.fatal({ err: error }, 'the node stops after an unexpected error')
-      resolve(toError(error))
-    }
-    process.on('uncaughtException', fail)
-    process.on('unhandledRejection', fail)
-  })
+function catchStrayErrors(log: Logger): StrayErrors {
+  const strayErrors = new StrayErrors(log, process.env.HP_P2P_STRICT === '1')
+  process.on('uncaughtException', strayErrors.report)
+  process.on('unhandledRejection', strayErrors.report)
+  return strayErrors
 }
 
 async function prepare(dir: string, admin: NodeConfig['admin']): Promise<NodeConfig> {
@@ -118,11 +113,12 @@ async function runUntilStopped(dir: string, options: RunOptions): Promise<void> 
   const config = await prepare(dir, options.adminport)
   const log = createNodeLogger(config, options)
   const signal = waitForStop(log)
-  const fault = waitForFault(log)
+  const strayErrors = catchStrayErrors(log)
+  const fault = strayErrors.fatal
   for (const warning of config.warnings) log.warn(warning)
-  const { startNode } = await loadNode()
+  const { startProcessNode } = await loadNode()
   for (;;) {
-    const starting = startNode({ dir: config.dir, config, log })
+    const starting = startProcessNode(config, log, strayErrors)
     const node = await Promise.race([starting, fault.then((error) => Promise.reject(new CliError(error.message)))])
     options.onStarted?.(node)
     const failure = await waitForEnd(node, signal, fault)

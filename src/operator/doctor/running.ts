@@ -32,6 +32,7 @@ import { examineProgram } from './program.js'
 import { examineQuorum } from './quorum.js'
 import { examineRisks } from './risks.js'
 import { examineSurroundings } from './sandbox.js'
+import { examineStrayErrors } from './stray-errors.js'
 
 /** Examines a running node and its machine, and suggests remedies. `quick` omits the checks that load the disk. */
 export async function examineNode(node: NodeView, status: NodeStatus, { quick = false } = {}): Promise<DoctorReport> {
@@ -47,6 +48,7 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
       examineKey(node),
       ...examineNetwork(node),
       ...examineRisks(node),
+      ...examineStrayErrors(node.strayErrors),
       examineState(node),
       examineContract(node, status),
       ...(await examineProgram(node, quick)),

@@ -73,6 +73,11 @@ function readProgress(node: NodeView, status: NodeStatus): Reading[] {
       STATES.map((state) => [{ state }, state === sync])
     ],
     ['warnings', 'Number of warnings that `hp-p2p status` shows.', status.warnings.length],
+    [
+      'unexpected_errors_total',
+      'Errors that no part of the node has handled, and that it has survived.',
+      node.strayErrors.count
+    ],
     ['sandboxed', '1 if the contract runs in a sandbox.', node.runner.sandbox.active],
     ['ledger_sequence', 'Number of the last closed ledger.', seq],
     ['ledger_timestamp_seconds', 'Agreed time of the last closed ledger.', toSeconds(status.lclTimeMs)],

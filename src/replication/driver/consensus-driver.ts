@@ -5,7 +5,7 @@
  *
  * Only one loop runs at a time. It feeds all queued events to the core, and performs the resulting effects before it
  * feeds more. The core's tip can therefore be ahead of the ledger store while a ledger is being written. An error in
- * the loop stops the node.
+ * the loop, or in queueing an event, stops the node.
  */
 
 import { type AbstentionReason, CLOCK_MARGIN_MS } from '../../consensus/abstention.js'
@@ -19,6 +19,7 @@ import type {
   DedupRecord,
   ExecutionResult,
   Ledger,
+  Proposal,
   PublicKey
 } from '../../model/index.js'
 import type { GossipValidation } from '../../network/index.js'
@@ -253,17 +254,29 @@ export class ConsensusDriver {
 
   #push(event: ConsensusEvent): void {
     if (this.#stopped) return
-    if (event.type === 'proposal') {
-      const { validator, seq, approvals } = event.proposal
-      this.#options.approvals.hear(validator, seq, approvals)
-      this.observer?.proposed(validator, seq)
-      if (seq === this.seq) this.#effects.noteProposal()
+    try {
+      if (event.type === 'proposal') this.#announce(event.proposal)
+    } catch (error) {
+      // The caller may be a timer or a peer's message handler, where the error would only be logged.
+      this.#fail(error)
+      return
     }
     this.#queue.push(event)
     if (this.#working) return
     // The work is deferred, because the sender of a message must not be charged for the time that its effects take.
     this.#working = true
     void Promise.resolve().then(() => this.#run(() => []))
+  }
+
+  #announce({ validator, seq, approvals }: Proposal): void {
+    this.#options.approvals.hear(validator, seq, approvals)
+    this.observer?.proposed(validator, seq)
+    if (seq === this.seq) this.#effects.noteProposal()
+  }
+
+  #fail(error: unknown): void {
+    this.#stopped = true
+    this.#options.lifecycle.fail(error)
   }
 
   /**
@@ -292,8 +305,7 @@ export class ConsensusDriver {
         }
       }
     } catch (error) {
-      this.#stopped = true
-      this.#options.lifecycle.fail(error)
+      this.#fail(error)
     } finally {
       this.#becomeIdle()
     }

@@ -155,7 +155,15 @@ export class Effects {
         break
       case 'result-certain':
         // This node's votes go out before the answers, because the other validators wait for them.
-        setImmediate(() => this.#driver.partners().executor.resultCertain(effect.seq, effect.result))
+        setImmediate(() => this.#tellCertain(effect))
+    }
+  }
+
+  #tellCertain({ seq, result }: Extract<ConsensusEffect, { type: 'result-certain' }>): void {
+    try {
+      this.#driver.partners().executor.resultCertain(seq, result)
+    } catch (error) {
+      this.#options.lifecycle.fail(error)
     }
   }
 

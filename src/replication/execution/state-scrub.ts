@@ -45,8 +45,10 @@ export class StateScrub {
     this.#options = options
   }
 
-  start(): void {
+  /** Settles when the scrub has stopped or failed. */
+  start(): Promise<void> {
     this.#running ??= this.#run()
+    return this.#running
   }
 
   async stop(): Promise<void> {

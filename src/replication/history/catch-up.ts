@@ -62,6 +62,8 @@ export interface CatchUpOptions extends ChainEnd {
   onGap: (peers: PublicKey[]) => Promise<void>
   /** How long a gap must last before `onGap`. The wait is ten times as long while a peer does not answer. */
   gapPatienceMs: number
+  /** Nothing is fetched after this. */
+  onFailure: (error: unknown) => void
 }
 
 /** One attempt to get a request's worth of ledgers, from as many peers as it takes. */
@@ -131,7 +133,7 @@ export class CatchUp {
     // A node that is far behind hears new claims all the time, and needs no further source for them.
     if (!this.isBehind(peer) && seq <= this.#options.tip() + FEW_LEDGERS) this.#fetch?.invite(peer)
     this.#claims.set(peer, Math.max(seq, this.#claims.get(peer) ?? 0))
-    this.#running ??= this.#run(isMissed)
+    this.#running ??= this.#run(isMissed).catch(this.#options.onFailure)
   }
 
   async stop(): Promise<void> {

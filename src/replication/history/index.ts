@@ -49,6 +49,7 @@ export function createCatchUp(parts: Parts & { config: NodeConfig; chain: Chain;
       const skipped = await skipLostLedgers(ahead, { network, ledgers, chain, history, log, signal: lifecycle.signal })
       if (skipped !== null) lifecycle.restart(skipped)
     },
+    onFailure: (error) => lifecycle.fail(error),
     gapPatienceMs: history === 'full' ? ARCHIVE_PATIENCE_MS : 0
   })
   network.on('peer:connect', ({ publicKey }) => {
@@ -76,6 +77,6 @@ export function createScrub(parts: Parts & { backlog: Backlog; fastForward: Fast
     network,
     log: log.child({ part: 'ledger' }),
     peersAt: (seq) => peers.at(seq),
-    onRepaired: () => void afterRepair().catch((error: unknown) => lifecycle.fail(error))
+    onRepaired: () => lifecycle.watch(afterRepair())
   })
 }

@@ -74,8 +74,10 @@ export class Scrub {
     return this.#left.find(({ tries }) => tries >= TRIES_BEFORE_WARNING)?.problem?.seq ?? null
   }
 
-  start(): void {
+  /** Settles when the scrub has stopped or failed. */
+  start(): Promise<void> {
     this.#running ??= this.#run()
+    return this.#running
   }
 
   async stop(): Promise<void> {

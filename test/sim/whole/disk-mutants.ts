@@ -265,7 +265,7 @@ export const DISK_MUTANTS: WholeMutant[] = [
   },
   {
     name: 'old ledgers are not looked at',
-    replacements: [{ file: 'node/node.ts', from: 'scrub.start()', to: '' }],
+    replacements: [{ file: 'node/node.ts', from: 'lifecycle.watch(scrub.start())', to: '' }],
     firstSeed: 11,
     expected: ['no-progress'],
     override: DAMAGING

@@ -4,7 +4,7 @@ import { closeSync, constants, openSync, writeSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { adminRequest } from '../../../src/admin/index.js'
 import { waitForEnd } from '../../../src/cli/commands/run.js'
 import { createContractDir } from '../../../src/config/index.js'
@@ -76,6 +76,46 @@ describe('a node that nobody looks at any more', () => {
     } finally {
       node.kill('SIGKILL')
     }
+  })
+
+  describe('with a stray error', () => {
+    /** Stands for a library that forgets a `catch`, or throws in a timer. */
+    const LIBRARY = `data:text/javascript,process.on('message', (how) => {
+      if (how === 'reject') Promise.reject(new Error('first')); else setTimeout(() => { throw new Error('second\\x1b') })
+    })`
+
+    async function start(strict: string, ...flags: string[]) {
+      const env = { ...process.env, HP_P2P_STRICT: strict }
+      const node = spawn(process.execPath, ['--import', LIBRARY, BIN, 'run', dir, ...flags], {
+        stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+        env
+      })
+      onTestFinished(() => void node.kill('SIGKILL'))
+      const exited = once(node, 'exit')
+      await waitUntil('the node', () => adminRequest(dir, '/v1/status').catch(() => null))
+      return { node, exited }
+    }
+
+    it('goes on, and tells its operator', async () => {
+      const port = await findFreePort()
+      const { node, exited } = await start('0', '--adminport', `${port}`)
+      for (const how of ['reject', 'throw']) node.send(how)
+      const metrics = async () => await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()
+      await waitUntil('the metric', async () => (await metrics()).includes('hp_p2p_unexpected_errors_total 2'))
+      const { seq } = await adminRequest(dir, '/v1/status')
+      await waitUntil('ledgers', async () => (await adminRequest(dir, '/v1/status')).seq > seq + 1)
+      const { checks } = await adminRequest(dir, '/v1/doctor')
+      const found = expect.stringMatching(/^2 unexpected errors .*Error: second\?$/)
+      expect(checks).toContainEqual(expect.objectContaining({ name: 'errors', state: 'warning', found }))
+      node.kill('SIGTERM')
+      expect(await exited).toEqual([0, null])
+    })
+
+    it('ends in tests', async () => {
+      const { node, exited } = await start(process.env.HP_P2P_STRICT ?? '')
+      node.send('reject')
+      expect(await exited).toEqual([1, null])
+    })
   })
 
   it('outlives the terminal that it was started from without having it', async () => {

@@ -12,6 +12,7 @@ function makeCatchUp(options: Partial<CatchUpOptions>) {
     throw new Error('not expected')
   }
   return new CatchUp({
+    onFailure: (error) => expect.unreachable(String(error)),
     log: pino({ level: 'silent' }),
     tip: () => 5,
     link: unused,

@@ -16,6 +16,7 @@ function setUp(sources: Record<string, Source>, peersAt: string[]) {
   const { network } = new SlowSources(sources, () => RECORDS)
   const node = { tip: 0, gaps: [] as string[] }
   const catchUp = new CatchUp({
+    onFailure: (error) => expect.unreachable(String(error)),
     log: pino({ level: 'silent' }),
     tip: () => node.tip,
     link: async () => ({ link: ZERO, config: GENESIS.config }),

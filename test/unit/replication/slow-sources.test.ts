@@ -98,6 +98,7 @@ async function catchUpFrom(peers: SlowSources, onAdopt?: (seq: number) => unknow
   const adopted: number[] = []
   let end = (): void => {}
   const catchUp = new CatchUp({
+    onFailure: (error) => expect.unreachable(String(error)),
     log,
     tip: () => adopted.length,
     link: async () => ({ link: chain[adopted.length - 1]?.ledger ?? ZERO, config: GENESIS.config }),
