@@ -163,6 +163,7 @@ function createHttpServer(options: AdminServerOptions): Server {
   const server = createServer(
     { maxHeaderSize: MAX_HEADER_BYTES, requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: REQUEST_TIMEOUT_MS },
     (request, response) => {
+      if (dropIfPipelined(request, response)) return
       handle(options, request, response).catch((error) => {
         options.log.debug({ err: error }, 'an admin connection broke')
         response.destroy()
@@ -195,6 +196,15 @@ async function listen(server: Server, path: string): Promise<void> {
   }
   // The socket's own mode protects it even if an operator has widened the mode of hist/.
   await chmod(path, 0o600)
+}
+
+/**
+ * Only a pipelined request has no socket yet. Its connection is dropped, because one read may hold thousands of requests,
+ * whose responses would pile up in memory.
+ */
+export function dropIfPipelined(request: IncomingMessage, response: ServerResponse): boolean {
+  if (response.socket === null) request.socket.destroy()
+  return response.socket === null
 }
 
 export async function closeServer(server: Server): Promise<void> {

@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { type Health, isProbe } from '../admin/health.js'
 import { AdminError, type ConsoleLink } from '../admin/index.js'
-import { closeServer, HTTP_STATUS, isStream, sendLines } from '../admin/server.js'
+import { closeServer, dropIfPipelined, HTTP_STATUS, isStream, sendLines } from '../admin/server.js'
 import { PACKAGE_DIR } from '../base/package.js'
 import { errorCodeOf } from '../base/thrown.js'
 import { ConsoleApi, ConsoleError } from './api.js'
@@ -126,9 +126,7 @@ export async function openConsoleServer(options: ConsoleServerOptions): Promise<
 
   const timeouts = { requestTimeout: REQUEST_TIMEOUT_MS, connectionsCheckingInterval: REQUEST_TIMEOUT_MS }
   const server = createServer(timeouts, async (request, response) => {
-    // Only a pipelined request has no socket yet. It is refused, because responses would pile up in memory if the
-    // client never read them.
-    if (response.socket === null) return void request.socket.destroy()
+    if (dropIfPipelined(request, response)) return
     const leaving = new AbortController()
     response.once('close', () => leaving.abort())
     const reply = await answer(request, leaving.signal).catch((error: unknown) => toFailure(error, log))

@@ -10,7 +10,7 @@ export interface Visitor {
   /** True if the client has given up. */
   isGone(): boolean
   letIn(): void
-  /** Called when the queue is full or closed, or when the wait has timed out. */
+  /** Closes the connection. Every visitor that is not let in gets this call, also one that is gone. */
   refuse(): void
 }
 
@@ -62,16 +62,16 @@ export class AcceptQueue {
     else this.#wait(address, visitor)
   }
 
-  /** Refuses all later connections. The caller closes the waiting ones. */
+  /** Refuses the waiting connections, and all later ones. */
   close(): void {
     this.#isClosed = true
+    for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) next.visitor.refuse()
     this.#reset()
   }
 
   #reset(): void {
     if (this.#timer !== null) clearInterval(this.#timer)
     this.#timer = null
-    this.#waiting.clear()
   }
 
   #wait(address: string, visitor: Visitor): void {
@@ -90,8 +90,7 @@ export class AcceptQueue {
   #next(): Visitor | null {
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
       const { visitor, sinceMs } = next
-      if (visitor.isGone()) continue
-      if (this.#now() - sinceMs <= this.#waitMaxMs) return visitor
+      if (!visitor.isGone() && this.#now() - sinceMs <= this.#waitMaxMs) return visitor
       visitor.refuse()
     }
     return null

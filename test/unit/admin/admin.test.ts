@@ -63,6 +63,14 @@ it('cuts a client that asks and does not read the answer', async () => {
   expect(error).toMatchObject({ syscall: 'write' })
 })
 
+it('drops a client that sends requests without waiting for the answers', async () => {
+  const status = vi.fn(() => STATUS)
+  const client = connect((await start({ source: createFakeSource({ status }), idleMs: 100 })).path).resume()
+  client.write('GET /v1/status HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(1000))
+  await whenClosed(client)
+  expect(status).toHaveBeenCalledOnce()
+})
+
 interface RawOptions {
   method?: string
   headers?: Record<string, string>

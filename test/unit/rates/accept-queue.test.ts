@@ -68,11 +68,17 @@ describe('those who are new', () => {
     expect(seen.filter((name) => !name.startsWith('not'))).toHaveLength(20 + 500)
   })
 
-  it('take no turn when they have left', () => {
+  it('take no turn when they have left, and are closed', () => {
     arrive('a', 20)
     for (let index = 0; index < 500; index++) queue.enter('a', visitor('gone', true))
     queue.enter('a', visitor('there'))
     vi.advanceTimersByTime(20)
-    expect(seen.slice(20)).toEqual(['there'])
+    expect(seen.slice(20)).toEqual([...Array(500).fill('not gone'), 'there'])
+  })
+
+  it('are closed with the queue', () => {
+    arrive('a', 22)
+    queue.close()
+    expect(seen.slice(20)).toEqual(['not a20', 'not a21'])
   })
 })
