@@ -1,7 +1,7 @@
 /**
  * Compiles the sandbox's seccomp filter, a deny list of system calls, to classic BPF for x86-64 and ARM64. It refuses
- * calls that could escape the sandbox or the resource limits, or that expose much of the kernel. All others are
- * allowed.
+ * calls that could escape the sandbox or the resource limits, or that expose much of the kernel. Calls that are
+ * newer than this list fail as on an older kernel, and all others are allowed.
  */
 
 import { constants } from 'node:os'
@@ -18,7 +18,11 @@ const ERRNO = 0x00050000
 const NUMBER_AT = 0
 const ARCHITECTURE_AT = 4
 const ARGUMENTS_AT = 16
-const X32_BIT = 0x40000000
+/**
+ * The last call of Linux 6.6, up to which the lists below were reviewed. A later one may do what a refused one does, as
+ * `open_tree_attr` does for `open_tree`. The calls of the x32 interface have higher numbers too.
+ */
+const NEWEST_REVIEWED = 453
 
 const SETUID_OR_SETGID = 0o6000
 /** O_CREAT and the bit of O_TMPFILE: only then open(2) has a mode. */
@@ -35,7 +39,6 @@ type Numbers = Record<string, number>
 
 interface Machine {
   audit: number
-  hasX32: boolean
   numbers: Numbers
 }
 
@@ -82,8 +85,8 @@ const ARM64: Numbers = {
 }
 
 const MACHINES: Record<string, Machine> = {
-  x64: { audit: 0xc000003e, hasX32: true, numbers: { ...X64, ...COMMON } },
-  arm64: { audit: 0xc00000b7, hasX32: false, numbers: { ...ARM64, ...COMMON } }
+  x64: { audit: 0xc000003e, numbers: { ...X64, ...COMMON } },
+  arm64: { audit: 0xc00000b7, numbers: { ...ARM64, ...COMMON } }
 }
 
 /** These calls are refused too. In a sandbox with a tracer, the tracer's own filter refuses them. */
@@ -163,7 +166,7 @@ export function buildSyscallFilter(
     step(LOAD, NUMBER_AT)
   ]
   const refuse = step(RETURN, ERRNO + EPERM)
-  if (machine.hasX32) program.push(step(JUMP_NOT_BELOW, X32_BIT, 0, 1), step(RETURN, ERRNO + ENOSYS))
+  program.push(step(JUMP_NOT_BELOW, NEWEST_REVIEWED + 1, 0, 1), step(RETURN, ERRNO + ENOSYS))
   const calls: Call[] = []
   const onCall = (name: string, steps: Uint8Array[]): void => {
     const number = machine.numbers[name]

@@ -85,6 +85,8 @@ describe.each(['x64', 'arm64'] as const)('the filter of system calls of %s', (ar
     for (const [answer, numbers] of Object.entries(ANSWERS[architecture])) {
       for (const number of numbers) wanted.set(number, Number(answer))
     }
+    // 453 is the last call of Linux 6.6.
+    for (let number = 454; number < 600; number++) wanted.set(number, ENOSYS)
     for (let number = 0; number < 600; number++) {
       if (BY_ARGUMENTS[architecture].includes(number)) continue
       const ones = Array.from({ length: 6 }, () => 0xffff_ffff)
