@@ -6,7 +6,10 @@ import { HotPocketClientError } from './errors.js'
 
 /** The options that all calls have. */
 export interface CallOptions {
-  /** How long to wait for the answer, including any reconnect. The default is 60,000. */
+  /**
+   * How long to wait for the answer, including any reconnect. The default is 60,000, plus the time for which the client
+   * holds a signed request back to keep the node's `pubmaxcpm`.
+   */
   timeoutMs?: number
   /** Ends the wait when it is aborted. A request that was sent may still run. */
   signal?: AbortSignal
@@ -21,6 +24,8 @@ export const TIMER_MS_MAX = 2 ** 31 - 1
 export interface Ending {
   readonly aborted: boolean
   readonly reason: unknown
+  /** Set by a part that holds the call back on purpose: for how long it has done so. */
+  heldMs?: () => number
   throwIfAborted(): void
   addEventListener(type: 'abort', listener: () => void): void
   removeEventListener(type: 'abort', listener: () => void): void
@@ -30,6 +35,8 @@ export interface Ending {
 class CallEnding implements Ending {
   aborted = false
   reason: unknown
+  heldMs?: () => number
+  timer: ReturnType<typeof setTimeout> | undefined
   #listeners: (() => void)[] = []
 
   abort(reason: unknown): void {
@@ -57,22 +64,35 @@ class CallEnding implements Ending {
   }
 }
 
-function expire(ending: CallEnding, timeoutMs: number): void {
-  ending.abort(new HotPocketClientError('timeout', `no answer came within ${timeoutMs} ms`))
+/**
+ * A timeout that the caller has chosen is kept. The default one is there to notice a network that does not answer, so it
+ * does not count the time for which the client itself has held the call back.
+ *
+ * @param grantedMs the time that was added so far
+ */
+function expire(ending: CallEnding, chosenMs: number | undefined, grantedMs: number): void {
+  const heldMs = Math.floor(ending.heldMs?.() ?? 0)
+  if (chosenMs === undefined && heldMs > grantedMs) {
+    ending.timer = setTimeout(expire, heldMs - grantedMs, ending, chosenMs, heldMs)
+    return
+  }
+  const held = `; the request waited ${heldMs} ms for the node's rate limit (pubmaxcpm): raise that or timeoutMs, or send fewer`
+  const cause = chosenMs !== undefined && heldMs > 0 ? held : ''
+  ending.abort(new HotPocketClientError('timeout', `no answer came within ${chosenMs ?? TIMEOUT_MS} ms${cause}`))
 }
 
 /** Gives `work` a signal that aborts at the timeout, with the caller's signal, and with null when `work` has ended. */
 export async function withDeadline<T>(options: CallOptions, work: (signal: Ending) => Promise<T>): Promise<T> {
-  const { timeoutMs = TIMEOUT_MS, signal } = options
+  const { timeoutMs, signal } = options
   const ending = new CallEnding()
-  const timer = setTimeout(expire, Math.min(timeoutMs, TIMER_MS_MAX), ending, timeoutMs)
+  ending.timer = setTimeout(expire, Math.min(timeoutMs ?? TIMEOUT_MS, TIMER_MS_MAX), ending, timeoutMs, 0)
   signal?.addEventListener('abort', ending)
   if (signal?.aborted) ending.handleEvent()
   try {
     ending.throwIfAborted()
     return await work(ending)
   } finally {
-    clearTimeout(timer)
+    clearTimeout(ending.timer)
     signal?.removeEventListener('abort', ending)
     ending.abort(null)
   }

@@ -128,6 +128,7 @@ export class Outbox {
       const caller: Sender = { request, isWanted: true, resolve, reject }
       this.#follow(caller, ending)
       this.#queue.push(caller)
+      ending.heldMs = () => this.#queue.heldMsOf(caller)
       this.#pumpSoon()
     })
   }
@@ -185,6 +186,7 @@ export class Outbox {
 
   #pump(): void {
     clearTimeout(this.#timer)
+    this.#queue.setPaced(false)
     if (this.#hasUnwanted) this.#flights.dropUnwanted()
     this.#hasUnwanted = false
     const { calls } = this.line
@@ -219,6 +221,7 @@ export class Outbox {
         if (this.#flights.size >= FLIGHTS_MAX || window < 1) break
         const gatherMs = isRaw || this.#isFlushing ? 0 : this.#flights.size * GATHER_MS
         const waitMs = Math.max(this.#queue.waitMs, this.#sealedMs + gatherMs - performance.now())
+        this.#queue.setPaced(this.#queue.waitMs > 0)
         if (waitMs > 0) return waitMs
         if (!this.#awaitsTime(calls, terms, head.request.lifeMs)) void this.#seal(terms, window)
         break

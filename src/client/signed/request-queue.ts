@@ -34,6 +34,8 @@ export interface Caller {
 
 export interface Sender extends Caller {
   readonly request: Outgoing
+  /** The queue's `pacedMs` when the request entered it, and when it left. */
+  paced?: { from: number; to: number | null }
 }
 
 /**
@@ -46,6 +48,8 @@ export class RequestQueue {
   #first = 0
   #rate: TokenBucket | null = null
   #turnMs = 0
+  #pacedMs = 0
+  #pacedSinceMs: number | null = null
 
   /** The oldest request that somebody still waits for. */
   get head(): Sender | undefined {
@@ -58,6 +62,21 @@ export class RequestQueue {
     return this.#rate?.left === 0 ? this.#turnMs : 0
   }
 
+  /** A clock that runs only while nothing but the rate holds the queue back. */
+  get pacedMs(): number {
+    return this.#pacedMs + (this.#pacedSinceMs === null ? 0 : performance.now() - this.#pacedSinceMs)
+  }
+
+  setPaced(isPaced: boolean): void {
+    this.#pacedMs = this.pacedMs
+    this.#pacedSinceMs = isPaced ? performance.now() : null
+  }
+
+  /** For how long the rate has held this request back. */
+  heldMsOf({ paced }: Sender): number {
+    return paced === undefined ? 0 : (paced.to ?? this.pacedMs) - paced.from
+  }
+
   /** Takes a node's `input_rate`. With null, requests leave at any rate. */
   setRate(notice: Notice | null): void {
     const perMinute = Number(notice?.perMinute)
@@ -68,20 +87,26 @@ export class RequestQueue {
   }
 
   push(caller: Sender): void {
+    this.#enter(caller)
     if (caller.request.goesFirst) this.#callers.splice(this.#first, 0, caller)
     else this.#callers.push(caller)
-    this.bytes += caller.request.payload.length
   }
 
   /** Returns callers to the head of the queue. */
   putBack(callers: Sender[]): void {
     this.#callers.splice(this.#first, 0, ...callers)
-    for (const { request } of callers) this.bytes += request.payload.length
+    for (const caller of callers) this.#enter(caller)
+  }
+
+  #enter(caller: Sender): void {
+    caller.paced = { from: this.pacedMs - this.heldMsOf(caller), to: null }
+    this.bytes += caller.request.payload.length
   }
 
   shift(): Sender {
     const caller = this.#callers[this.#first++] as Sender
     this.bytes -= caller.request.payload.length
+    if (caller.paced !== undefined) caller.paced.to = this.pacedMs
     // Shifting a long array would move all of it each time.
     if (2 * this.#first >= this.#callers.length) {
       this.#callers = this.#callers.slice(this.#first)

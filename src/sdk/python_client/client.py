@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 from .batches import _ALL, _BATCH_MESSAGES_MAX, _Batch, _CLOCK_LAG_MOST, _LIFE_MOST, _LIFE_USUAL, _encode, _expiry_of, _parse_ticket, _scan_batch, _ticket_of
 from .errors import ClientError, _MALFORMED, _NETWORK_ERRORS, _Retry, _Unsent
 from .key import Key
-from .node import _Node, _PROXY_REFUSALS, _Result, _is_transient
+from .node import _Node, _PROXY_REFUSALS, _Result, _is_transient, _pause_of
 from .replies import _Info, _KINDS, _decode, _or_raise, _parse_answers
 from .subscription import Subscription
 
@@ -144,7 +144,7 @@ class Client:
                 return node.parse(reply, lambda answer: _decode("bytes" if raw else kind, answer))
             code, _, reason = node.error_of(reply, "read_failed")
             if reply.status in (429, 503):
-                raise _Retry(ClientError("busy", reason))
+                raise _Retry(ClientError("busy", reason), True, _pause_of(reply))
             raise ClientError({"contract_error": code, "read_off": "unsupported"}.get(code, "read_failed"), reason)
 
         return self._try_nodes(attempt, lambda: False)
@@ -283,7 +283,7 @@ class Client:
             if is_resumed and (code in ("forgotten", "answers_missing") or not _is_transient(reply.status)):
                 dead_ends.add(node)
                 raise _Retry(ClientError("unknown_outcome", f"{node.url} cannot tell the outcome: {reason}"), False)
-            raise _Retry(ClientError("input_refused", reason), _is_transient(reply.status))
+            raise _Retry(ClientError("input_refused", reason), _is_transient(reply.status), _pause_of(reply))
 
         try:
             return self._try_nodes(attempt, lambda: may_run and len(dead_ends) < len(self._nodes), timeout)
@@ -303,10 +303,12 @@ class Client:
         """Tries the nodes in turn until one gives a result.
 
         It begins another round only if a failure was transient, or if the request may have run.
+        A node that has asked for a pause is left out until that is over.
         """
         timeout = self.timeout if timeout is None else timeout
         end, turn = time.monotonic() + timeout, 0
         error: ClientError | None = None
+        not_before = dict.fromkeys(self._nodes, 0.0)
         while True:
             is_transient = False
             first = self._first
@@ -317,9 +319,13 @@ class Client:
                     doubt = "; the request may or may not be executed" * may_run()
                     message = f"no answer came within {timeout} s: {error}{doubt}"
                     raise ClientError("timeout", message, status=None if error is None else error.status)
+                if time.monotonic() < not_before[node]:
+                    is_transient = True
+                    continue
                 try:
                     return attempt(node, wait)
                 except _Retry as retry:
+                    not_before[node] = time.monotonic() + retry.pause
                     error, is_transient = retry.error, is_transient or retry.is_transient
                 except _NETWORK_ERRORS as cause:
                     error = ClientError("connect_failed", f"cannot reach {node.url}: {cause}")
@@ -331,5 +337,6 @@ class Client:
             if not is_transient and not may_run():
                 assert error is not None
                 raise error
-            time.sleep(max(0, min(0.1 * 2 ** min(turn, 4), end - time.monotonic())))
+            pause = max(0.1 * 2 ** min(turn, 4), min(not_before.values()) - time.monotonic())
+            time.sleep(max(0, min(pause, end - time.monotonic())))
             turn += 1

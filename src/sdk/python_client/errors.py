@@ -37,8 +37,8 @@ class _Unsent(Exception):
 
 
 class _Retry(Exception):
-    """This node gave no result. `is_transient` says whether it may do better a moment later."""
+    """This node gave no result. `is_transient` says whether it may do better later, and `pause` after how many seconds."""
 
-    def __init__(self, error: ClientError, is_transient: bool = True) -> None:
+    def __init__(self, error: ClientError, is_transient: bool = True, pause: float = 0) -> None:
         super().__init__(error)
-        self.error, self.is_transient = error, is_transient
+        self.error, self.is_transient, self.pause = error, is_transient, pause

@@ -4,6 +4,7 @@ cached `/v1/info`, and the distinction between a node's errors and a proxy's.
 
 from __future__ import annotations
 
+import email.utils
 import functools
 import http.client
 import os
@@ -122,7 +123,7 @@ class _Node:
         if location is not None:
             words += f" to {location!a:.200}"
         message = f"{self.url} answered with HTTP status {words}: {advice}"
-        return _Retry(ClientError(code, message, status=status), _is_transient(status))
+        return _Retry(ClientError(code, message, status=status), _is_transient(status), _pause_of(reply))
 
     def info(self, network: str | None, wait: float) -> _Info:
         info = self._info
@@ -133,7 +134,8 @@ class _Node:
                 raise self._foreign(reply, "unsupported", advice)
             if reply.status != 200:
                 reason, is_busy = self.error_of(reply, "connect_failed")[2], _is_transient(reply.status)
-                raise _Retry(ClientError("busy" if is_busy else "refused", f"{self.url} says: {reason}"), is_busy)
+                error = ClientError("busy" if is_busy else "refused", f"{self.url} says: {reason}")
+                raise _Retry(error, is_busy, _pause_of(reply))
             info = self._info = self.parse(reply, _parse_info)
         # What a full id says of validators concerns only receipts.
         if network is not None and network.partition("-")[0] != info.network.hex():
@@ -144,6 +146,15 @@ class _Node:
 
 def _is_transient(status: int) -> bool:
     return status in (408, 429) or status >= 500
+
+
+def _pause_of(reply: _Reply) -> float:
+    """The seconds that `Retry-After` asks for. A node gives a number, and a proxy may give a date."""
+    text = reply.headers.get("Retry-After", "").strip()
+    try:
+        return float(text) if text.isdigit() else email.utils.parsedate_to_datetime(text).timestamp() - time.time()
+    except _MALFORMED:
+        return 0
 
 
 def _read_body(response: http.client.HTTPResponse, end: float) -> bytes:

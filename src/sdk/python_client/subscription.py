@@ -15,7 +15,7 @@ from typing import Any, Protocol
 
 from .batches import _LIFE_USUAL, _encode, _expiry_of
 from .errors import ClientError, _MALFORMED, _NETWORK_ERRORS, _Retry
-from .node import _BODY_BYTES_MAX, _Node, _PROXY_REFUSALS, _Result
+from .node import _BODY_BYTES_MAX, _Node, _PROXY_REFUSALS, _Result, _pause_of
 from .replies import Event, _Reply, _parse_message
 
 # A node sends something at least every 15 s in a stream of events.
@@ -173,7 +173,7 @@ class Subscription:
                 return node.parse(_Reply(200, stream.headers, b""), lambda _: self._read_message(stream))
             reply = _Reply(stream.status, stream.headers, stream.read(65536))
             error = ClientError("refused", node.error_of(reply, "refused")[2])
-            raise _Retry(error) if stream.status in (429, 503) else error
+            raise _Retry(error, True, _pause_of(reply)) if stream.status in (429, 503) else error
 
         return self._client._try_nodes(attempt, lambda: False)
 

@@ -1,10 +1,11 @@
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { QuorumClient } from '../../../src/client/node.js'
 import { encodeFrame, isFrame, splitFrames } from '../../../src/codec/frames.js'
 import { STOP_REASONS } from '../../../src/model/stop.js'
 import { usersOf } from '../../../src/replication/execution/ledger-requests.js'
 import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.js'
-import { connect, PaperNodes, textsOf } from './paper-nodes.js'
+import { type Carry, connect, PaperNodes, silence, textsOf } from './paper-nodes.js'
 
 const OVERLOADED: Outcome = { status: 'refused', code: 'busy', reason: 'it is overloaded', retryAfterMs: 1 }
 const NOT_RUN = { kind: 'error', payload: Buffer.from(STOP_REASONS.full) } as const
@@ -42,6 +43,37 @@ describe('many simultaneous calls', () => {
     expect(node.got.flatMap(textsOf)).toEqual(numbers(100))
     expect(new Set(node.got.slice(1).map((batch) => textsOf(batch).length))).toEqual(new Set([2]))
     expect(mostOpen).toBeLessThanOrEqual(4)
+  })
+})
+
+describe("calls that the client holds back for the node's rate", () => {
+  /** Time passes a second at a time, and only between turns of the event loop, in which the sockets work. */
+  async function callAll(carry: Carry, count: number, options = {}): Promise<unknown[]> {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance', 'Date'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const client = await connect([await new PaperNodes().start(carry, { messagesPerMinute: 30 })])
+    let isOver = false
+    const results = Promise.all(numbers(count).map((text) => client.request(text, options).catch((error) => error)))
+    void results.then(() => client.close()).then(() => (isOver = true))
+    while (!isOver) {
+      for (let turn = 0; turn < 20; turn++) await nextTurn()
+      vi.advanceTimersByTime(1000)
+    }
+    vi.useRealTimers()
+    return results
+  }
+
+  it('are answered, however long that takes', async () => {
+    expect(await callAll(echo, 120)).toEqual(numbers(120))
+  })
+
+  it('keep a timeout that the caller has chosen, and name the rate', async () => {
+    const results = await callAll(echo, 120, { timeoutMs: 60_000 })
+    expect(results.at(-1)).toMatchObject({ code: 'timeout', message: expect.stringContaining('pubmaxcpm') })
+  })
+
+  it('still time out at a node that does not answer', async () => {
+    for (const result of await callAll(silence, 120)) expect(result).toMatchObject({ code: 'timeout' })
   })
 })
 
