@@ -26,8 +26,8 @@ const { metafile } = await build({
   format: 'cjs',
   platform: 'node',
   target: 'node20',
-  // Some of what stays outside are ES modules, which `require` of older Nodes does not take.
-  supported: { 'dynamic-import': true },
+  // Node.js 20 refuses `import()` in code that comes from V8's cache.
+  supported: { 'dynamic-import': false },
   external: OUTSIDE,
   plugins: PLUGINS,
   define: { 'import.meta.url': 'MODULE_URL' },

@@ -2,8 +2,10 @@
  * mDNS discovery on the local network, and the WebRTC transport. Both run only if the operator enables them in hp.cfg.
  */
 
+import { compileFunction, constants } from 'node:vm'
 import type { PeerDiscovery } from '@libp2p/interface'
 import { type MulticastDNSComponents, mdns } from '@libp2p/mdns'
+import { errorCodeOf, messageOf } from '../base/thrown.js'
 import { isLoopback } from './addresses/addresses.js'
 import { toPublicKey } from './addresses/peer-id.js'
 import type { Context } from './context.js'
@@ -38,7 +40,16 @@ interface WebRtcModule {
   webRTC(init: { rtcConfiguration: { iceServers: { urls: string[] }[] } }): TransportFactory
 }
 
-const WEBRTC_PACKAGE: string = '@libp2p/webrtc'
+const WEBRTC_PACKAGE = '@libp2p/webrtc'
+
+/**
+ * Node.js 20 refuses `import()` in code that comes from V8's cache, as the program's does from its second start on. So the
+ * call is compiled anew.
+ */
+function importPackage(name: string): Promise<unknown> {
+  const options = { filename: import.meta.url, importModuleDynamically: constants.USE_MAIN_CONTEXT_DEFAULT_LOADER }
+  return compileFunction('return import(name)', ['name'], options)(name)
+}
 
 /**
  * Loads the WebRTC transport. Its package is optional, because it pulls in 300 MB of React Native. Throws NetworkError
@@ -49,11 +60,12 @@ export async function createWebRtc(stun: readonly string[]): Promise<TransportFa
   provideWithResolvers()
   let loaded: WebRtcModule
   try {
-    loaded = (await import(WEBRTC_PACKAGE)) as WebRtcModule
+    loaded = (await importPackage(WEBRTC_PACKAGE)) as WebRtcModule
   } catch (error) {
+    const cause = `${errorCodeOf(error) ?? 'error'}: ${messageOf(error).split('\n')[0]}`
     throw new NetworkError(
       'not-installed',
-      'webrtc is true, and the package @libp2p/webrtc cannot be loaded. Set webrtc to false, or install it beside ' +
+      `webrtc is true, and the package @libp2p/webrtc cannot be loaded (${cause}). Set webrtc to false, or install it beside ` +
         'hp-p2p: put "overrides": { "react-native-webrtc": "npm:empty-npm-package@1.0.0" } into package.json, so that ' +
         'React Native (300 MB) stays away, then run npm install @libp2p/webrtc@6.0.33 (docs/operation.md#behind-a-nat has the commands)',
       { cause: error }

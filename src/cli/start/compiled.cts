@@ -113,7 +113,8 @@ function findOwnFolder(): string | null {
 }
 
 /**
- * @param file a script that is one function, of what CommonJS gives a module
+ * @param file a script that is one function, of what CommonJS gives a module. It cannot use `import()`, which Node.js 20
+ * refuses in cached code.
  * @param kind names the cache. A short command would lose time by loading all that a node has compiled.
  * @param ownFolder of the user, for a program that is installed where its user may not write
  */
@@ -132,8 +133,7 @@ function load(file: string, kind: string, ownFolder = findOwnFolder()): Compiled
     .sort((a, b) => generationOf(b) - generationOf(a))
   const script = new vm.Script(source.toString('latin1'), {
     filename: file,
-    ...(kept === undefined ? {} : { cachedData: kept.subarray(0, -1) }),
-    importModuleDynamically: vm.constants.USE_MAIN_CONTEXT_DEFAULT_LOADER
+    ...(kept === undefined ? {} : { cachedData: kept.subarray(0, -1) })
   })
   const generation = script.cachedDataRejected === false ? generationOf(kept) : 0
   return {
