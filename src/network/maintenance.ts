@@ -21,6 +21,7 @@ export function startMaintenance(parts: Parts): void {
     dialer.wakeAll()
   })
   for (const { publicKey, leftMs, reason } of scores.bans()) dialer.postpone(publicKey, leftMs, reason)
+  parts.book.listensAt(parts.endpoint.listening().map((address) => address.replace(/\/p2p\/[^/]+$/, '')))
   dialer.start([...relays.configured, ...parseConfigured(options.peers, log, limits.maxAddressLength)])
 }
 
@@ -31,6 +32,7 @@ function check(parts: Parts, localAddresses: LocalAddresses): void {
   parts.peers.abortFrom(localAddresses.isGone)
   parts.gossipMonitor.check()
   if (parts.liveness.check()) parts.statusExchange.announceStatus()
+  parts.statusExchange.checkClocks()
   parts.reachability.check()
   parts.relays.check()
   parts.upgrades.check()

@@ -130,6 +130,7 @@ export interface Status {
   unreached: Uint8Array[]
   handicaps: number
   fullHistory?: boolean
+  timeMs?: number
 }
 
 export const Status = new MessageType<Status>(() => ({ seq: 0, lcl: NO_BYTES, role: 0, agent: '', addresses: [], relay: false, unreached: [], handicaps: 0 }), [
@@ -141,7 +142,8 @@ export const Status = new MessageType<Status>(() => ({ seq: 0, lcl: NO_BYTES, ro
   [6, 'relay', 'bool'],
   [7, 'unreached', 'bytes', 'repeated'],
   [8, 'handicaps', 'uint32'],
-  [9, 'fullHistory', 'bool', 'optional']
+  [9, 'fullHistory', 'bool', 'optional'],
+  [10, 'timeMs', 'uint64', 'optional']
 ])
 
 export interface DialBack {

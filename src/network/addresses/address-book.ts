@@ -19,6 +19,8 @@ export interface KnownAddress {
 }
 
 const PREFIX = '/hp/addresses/'
+const OWN_PREFIX = '/hp/own-addresses/'
+const Own = v.array(v.pipe(v.string(), v.maxLength(256)))
 const Stored = v.array(v.object({ transport: v.pipe(v.string(), v.maxLength(256)), workedMs: v.number() }))
 
 /**
@@ -27,12 +29,16 @@ const Stored = v.array(v.object({ transport: v.pipe(v.string(), v.maxLength(256)
  */
 export class AddressBook {
   readonly #records: PeerRecords
+  readonly #ownRecords: PeerRecords
+  /** Where this node listened before this start, and no longer does. Newest first. */
+  #former: string[] = []
   readonly #limits: NetworkLimits
   readonly #peers = new Map<PublicKey, KnownAddress[]>()
   readonly #kept = new Set<PublicKey>()
 
   constructor(store: Datastore, limits: NetworkLimits, log: Logger) {
     this.#records = new PeerRecords(store, PREFIX, log)
+    this.#ownRecords = new PeerRecords(store, OWN_PREFIX, log)
     this.#limits = limits
   }
 
@@ -40,8 +46,23 @@ export class AddressBook {
     for await (const [peer, stored] of this.#records.read(Stored)) {
       const known = stored.map((address) => ({ ...address, failures: 0 }))
       this.#peers.set(peer, known.slice(0, this.#limits.maxAddressesPerPeer))
+      if (known.some(({ workedMs }) => workedMs === 0)) this.#kept.add(peer)
       if (this.#peers.size >= this.#limits.maxKnownPeers) break
     }
+    for await (const [, transports] of this.#ownRecords.read(Own)) this.#former.push(...transports)
+  }
+
+  /** Records where this node listens now. The record outlives a change of the node's key. */
+  listensAt(transports: readonly string[]): void {
+    const most = this.#limits.maxAddressesPerPeer
+    this.#former = this.#former.filter((transport) => !transports.includes(transport)).slice(0, most)
+    this.#ownRecords.put('0'.repeat(64), [...transports.slice(0, most), ...this.#former])
+  }
+
+  /** This node has taken an address of the peer, so the peer may have taken one of this node. */
+  tradedWith(peer: PublicKey): void {
+    this.add(peer, this.#former)
+    this.keep(peer, true)
   }
 
   peers(): PublicKey[] {
@@ -123,7 +144,7 @@ export class AddressBook {
 
   /** Waits for what is being written. */
   async close(): Promise<void> {
-    await this.#records.flush()
+    await Promise.all([this.#records.flush(), this.#ownRecords.flush()])
   }
 
   #save(peer: PublicKey): void {

@@ -21,6 +21,8 @@ export interface Target {
   dialling: boolean
   /** The addresses tried in the running attempt. A fixed `current` address is not aborted for a better one. */
   tried: Set<string>
+  /** Its addresses at which another node has been met since the peer was lost. */
+  taken: Set<string>
   current: { transport: string; turn: AbortController; isFixed: boolean } | null
   /** When the peer went out of reach. */
   lostMs: number
@@ -41,6 +43,7 @@ export function createTarget(id: string, key: PublicKey | null): Target {
     timer: null,
     dialling: false,
     tried: new Set(),
+    taken: new Set(),
     current: null,
     lostMs: performance.now(),
     eagerMs: performance.now(),

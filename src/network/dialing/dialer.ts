@@ -200,6 +200,7 @@ export class Dialer {
     if (this.#isTrusted(target)) this.#hurryLike(target)
     target.failures = 0
     target.lastError = null
+    target.taken.clear()
     // The reason for any postponement has passed.
     target.notBeforeMs = 0
     this.#unschedule(target)
@@ -359,12 +360,29 @@ export class Dialer {
         continue
       }
       if (result.key === null && result.connected) return false
-      if (result.wrongNode) {
-        this.#parts.book.remove(key, transport)
-        this.#unbindKeyless(key, transport)
-      } else this.#parts.book.failed(key, transport)
+      const isTaken =
+        result.wrongNode && (this.#unbindKeyless(key, transport) || (await this.#meetAt(target, transport)))
+      if (isTaken) this.#parts.book.remove(key, transport)
+      else this.#parts.book.failed(key, transport)
     }
     return false
+  }
+
+  /**
+   * Another node answers at a trusted peer's address. Containers and machines with DHCP trade addresses, so that node may
+   * be the only way back into the network. It is dialled without a key, and gains no trust by its address. Returns false if
+   * that has to be tried again.
+   */
+  async #meetAt(target: Target, transport: string): Promise<boolean> {
+    const { peers, book } = this.#parts
+    const isKnown = target.taken.has(transport) || peers.findByAddress(transport) !== null
+    if (isKnown || target.key === null || !this.#isTrusted(target) || relayOf(transport) !== null) return true
+    const stranger = createTarget(transport, null)
+    const met = await dialOnce(this.#parts, this.#targets, stranger, multiaddr(transport))
+    if (met.self) book.tradedWith(target.key)
+    const isRefused = stranger.notBeforeMs > performance.now()
+    if (met.self || met.key !== null || isRefused) target.taken.add(transport)
+    return target.taken.has(transport)
   }
 
   /** Dials a configured address without a peer id, and binds it to the key that answers. Returns true on success. */
@@ -395,9 +413,10 @@ export class Dialer {
   }
 
   /** Another node answers at the address now. Without a configured peer id, that node becomes the configured peer. */
-  #unbindKeyless(key: PublicKey, transport: string): void {
-    if (this.#keyless.has(transport) && this.#parts.members.unbindConfigured(key, transport))
-      this.#dialKeyless(transport)
+  #unbindKeyless(key: PublicKey, transport: string): boolean {
+    const isUnbound = this.#keyless.has(transport) && this.#parts.members.unbindConfigured(key, transport)
+    if (isUnbound) this.#dialKeyless(transport)
+    return isUnbound
   }
 
   #dialKeyless(transport: string): void {

@@ -18,7 +18,7 @@ export interface Peer {
   links: Link[]
   connectedSinceMs: number
   latencyMs: number | null
-  /** The peer's clock minus ours when its hello came; half a round trip is still to be added. */
+  /** The peer's clock minus ours, from its hello or its last status; half a round trip is still to be added. */
   clockOffsetMs: number
   /** A time of `activeNow`. */
   lastHeardMs: number

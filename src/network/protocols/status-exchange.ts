@@ -1,6 +1,7 @@
 /**
  * The `status` protocol, which keeps peers informed of this node's last ledger, its addresses, the validators that it
- * cannot reach, and its reasons for not voting. Peers use that to catch up, to forward gossip, and for diagnosis.
+ * cannot reach, and its reasons for not voting. Peers use that to catch up, to forward gossip, and for diagnosis. An answer
+ * also carries the sender's time, which keeps the comparison of the clocks up to date.
  *
  * A full status is a request, which the peer acknowledges with its own status. Usually only the last ledger has
  * changed, and then a "tip" with just its number and hash goes over the gossip stream instead, which is far cheaper.
@@ -20,7 +21,7 @@ import type { Gossip } from '../gossip/gossip.js'
 import { decodeNonVotingReasons, encodeNonVotingReasons } from '../non-voting-reasons.js'
 import { remoteOf } from '../patches/socket.js'
 import type { Contacts } from '../peers/contacts.js'
-import type { Link } from '../peers/link.js'
+import type { Link, Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
 import type { RequestClient } from '../requests/client.js'
 import type { RequestServer } from '../requests/server.js'
@@ -50,9 +51,13 @@ const MAX_TIP_BYTES = 64
 const TIP_RATE = { perSecond: 10, burst: 10 }
 const TIMEOUTS = { dialMs: 5000, firstByteMs: 5000, totalMs: 10_000 }
 
-function encodeStatus(status: PeerStatus): Uint8Array {
+/** A peer is asked for its status at least this often, unless there are more peers than seconds in this time. */
+const CLOCK_AGE_MAX_MS = 30_000
+
+function encodeStatus(status: PeerStatus, timeMs?: number): Uint8Array {
   const { seq, lcl, role, agent, addresses, relay, unreached, nonVotingReasons, fullHistory } = status
   return Status.encode({
+    timeMs,
     seq,
     lcl: fromHex(lcl),
     role: role === 'validator' ? 1 : 0,
@@ -92,10 +97,23 @@ function withoutTip({ seq, lcl, ...rest }: PeerStatus): string {
   return JSON.stringify(rest)
 }
 
+/**
+ * The peer has read its clock at some moment of the request. A slow answer therefore says little, and the known offset
+ * changes only as far as the answer disproves it. Releases before 0.6 tell no time.
+ */
+function compareClock(peer: Peer, timeMs: number | undefined, tookMs: number): void {
+  if (timeMs === undefined || !Number.isSafeInteger(timeMs)) return
+  const leastMs = timeMs - Date.now()
+  const mostMs = leastMs + Math.max(0, tookMs - (peer.latencyMs ?? 0))
+  peer.clockOffsetMs = Math.min(Math.max(peer.clockOffsetMs, leastMs), mostMs)
+}
+
 export class StatusExchange {
   readonly #parts: StatusExchangeParts
   /** The status that was last acknowledged on each link, with the tips sent since. A restarted peer has a new link. */
   readonly #acknowledged = new WeakMap<Link, PeerStatus>()
+  /** When each peer was last asked, by `performance.now`. */
+  readonly #askedMs = new WeakMap<Peer, number>()
   readonly #tipRates: PeerRates
   #confirmTimer: NodeJS.Timeout | undefined
   #lastAnnouncedMs = Number.NEGATIVE_INFINITY
@@ -117,7 +135,7 @@ export class StatusExchange {
     const { server } = this.#parts
     await server.handle(STATUS, 1, { maxRequestBytes: MAX_STATUS_BYTES }, async (body, from) => {
       this.#takeStatus(from, body, 'bad-request')
-      return encodeStatus(this.#statusFor(from))
+      return encodeStatus(this.#statusFor(from), Date.now())
     })
   }
 
@@ -129,8 +147,11 @@ export class StatusExchange {
 
   /** Throws RequestError. */
   async askStatus(peer: PublicKey): Promise<PeerStatus> {
-    const link = this.#parts.peers.get(peer)?.primary
+    const asked = this.#parts.peers.get(peer)
+    const link = asked?.primary
     const status = this.#statusFor(peer)
+    const askedMs = performance.now()
+    if (asked !== undefined) this.#askedMs.set(asked, askedMs)
     const answer = await this.#parts.client.request(peer, STATUS, encodeStatus(status), {
       timeouts: TIMEOUTS,
       maxResponseBytes: MAX_STATUS_BYTES,
@@ -140,7 +161,24 @@ export class StatusExchange {
       this.#acknowledged.set(link, status)
       link.greeting = null
     }
-    return this.#takeStatus(peer, answer, 'wrong-answer')
+    const theirs = this.#takeStatus(peer, answer, 'wrong-answer')
+    if (asked !== undefined) compareClock(asked, Status.decode(answer).timeMs, performance.now() - askedMs)
+    return theirs
+  }
+
+  /** Called each second. Asks the peer whose clock is known least well, since busy and idle nodes send few requests. */
+  checkClocks(): void {
+    const { peers, log } = this.#parts
+    const nowMs = performance.now()
+    let due: { peer: Peer; askedMs: number } | undefined
+    for (const peer of peers.all()) {
+      const askedMs = this.#askedMs.get(peer) ?? nowMs
+      this.#askedMs.set(peer, askedMs)
+      if (askedMs < (due?.askedMs ?? nowMs - CLOCK_AGE_MAX_MS)) due = { peer, askedMs }
+    }
+    const peer = due?.peer.publicKey
+    if (peer !== undefined)
+      this.askStatus(peer).catch((err) => log.debug({ err, peer }, 'a peer did not tell its time'))
   }
 
   /** Returns the status to send. If it differs beyond its tip, the peer's earlier acknowledgement no longer holds. */

@@ -2,8 +2,9 @@ import { mkdtemp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { createKeyPair } from '../../../src/crypto/index.js'
+import { findFreeRow } from '../../helpers/ports.js'
 import { quickDir } from '../../helpers/quick-dir.js'
-import { startNode, until } from './helpers.js'
+import { startNode, until, waitReady } from './helpers.js'
 
 it('a node with a new key finds the validators that had dialled it, and remembers no stranger', async () => {
   const dataDir = await mkdtemp(join(quickDir(), 'hp-network-'))
@@ -17,4 +18,29 @@ it('a node with a new key finds the validators that had dialled it, and remember
   expect(network.peer(validator.network.publicKey).addresses).not.toEqual([])
   expect(network.peer(stranger.network.publicKey).addresses).toEqual([])
   await until('it has found the validator', () => network.connected().includes(validator.network.publicKey))
+})
+
+it.each([2, 3])("%i validators that come back at each other's addresses find each other", async (count) => {
+  const first = await findFreeRow(count)
+  const machines = await Promise.all(
+    Array.from({ length: count }, async () => ({
+      keys: createKeyPair(),
+      dataDir: await mkdtemp(join(quickDir(), 'hp-network-'))
+    }))
+  )
+  const unl = machines.map(({ keys }) => keys.publicKey)
+  const startAll = (shift: number) =>
+    Promise.all(
+      machines.map(({ keys, dataDir }, index) =>
+        startNode(keys, { dataDir, validators: () => unl, listen: { wsPort: first + ((index + shift) % count) } })
+      )
+    )
+  const before = await startAll(0)
+  for (const [index, { network }] of before.entries())
+    for (const { address } of before.slice(index + 1)) await network.connect(address)
+  await Promise.all(before.map(({ network }) => waitReady(network, unl)))
+  await Promise.all(before.map(({ network }) => network.stop()))
+  const after = await startAll(1)
+  await Promise.all(after.map(({ network }) => waitReady(network, unl)))
+  for (const { network } of after) expect(network.connected()).toHaveLength(count - 1)
 })

@@ -136,3 +136,41 @@ it('takes a tip only for a later ledger, and penalises a malformed tip', () => {
   expect(peer.status).toEqual({ ...STATUS, seq: 9, lcl: '09'.repeat(32) })
   expect(report.mock.calls).toEqual([[publicKey, 'garbage', expect.any(String)]])
 })
+
+it("measures a peer's clock again and again, and takes no slow answer for a wrong clock", async () => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const primary = { greeting: null, connection: { remoteAddr: '/ip4/10.0.0.1/tcp/1' } }
+  const peer = { publicKey: createKeyPair().publicKey, primary, clockOffsetMs: 0, latencyMs: 0 } as unknown as Peer
+  let theirs: { aheadMs: number | null; slowMs: number } = { aheadMs: 0, slowMs: 0 }
+  const request = vi.fn(async (_peer: string, _name: string, body: Uint8Array): Promise<Uint8Array> => {
+    const timeMs = theirs.aheadMs === null ? undefined : Date.now() + theirs.aheadMs
+    await new Promise((resolve) => setTimeout(resolve, theirs.slowMs))
+    return Status.encode({ ...Status.decode(body), timeMs })
+  })
+  const exchange = new StatusExchange(
+    fakeParts(
+      {},
+      {
+        client: { request },
+        peers: { all: () => [peer], get: () => peer, setStatus: () => {} },
+        contacts: { remember: () => false },
+        selfInfo: { status: () => STATUS }
+      }
+    )
+  )
+  const offsetAfterAMinute = async (aheadMs: number | null, slowMs = 0): Promise<number> => {
+    theirs = { aheadMs, slowMs }
+    for (let second = 0; second < 60; second++) {
+      exchange.checkClocks()
+      await vi.advanceTimersByTimeAsync(1000)
+    }
+    return peer.clockOffsetMs
+  }
+  expect(await offsetAfterAMinute(0, 8000)).toBe(0)
+  expect(await offsetAfterAMinute(600_000)).toBe(600_000)
+  expect(await offsetAfterAMinute(-5000)).toBe(-5000)
+  // A peer of release 0.5.
+  expect(await offsetAfterAMinute(null)).toBe(-5000)
+  expect(request.mock.calls.length).toBeLessThanOrEqual(8)
+})
