@@ -61,6 +61,7 @@ function newConfig(options: CreateOptions, keys: KeyPair): Record<string, unknow
     peers: [],
     unl: options.unl ?? [keys.publicKey],
     ...shown,
+    ip: '::',
     pubmaxsize: Math.min(NEW_MESSAGE_BYTES, Number(options.extra?.ledgerbytes) || NEW_MESSAGE_BYTES),
     tcpport: options.tcpport ?? 0,
     ...(options.peerport === undefined ? {} : { peerport: options.peerport }),

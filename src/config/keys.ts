@@ -78,7 +78,7 @@ const prototypeKeys = {
   }),
   ip: addressKey({
     fallback: '0.0.0.0',
-    doc: 'The address on which the node listens for peers and users. `::` listens on IPv6 and IPv4.'
+    doc: 'The address on which the node listens for peers and users. `0.0.0.0` listens on IPv4. `::`, which `new` and `join` write, listens on IPv6 too if the machine has it.'
   }),
   peerport: portKey({ fallback: 22860, doc: 'The WebSocket port for peers. 0 or null closes it.' }),
   roundtime: integerKey({

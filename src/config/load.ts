@@ -4,6 +4,7 @@
  * that uses them.
  */
 
+import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { constants } from 'node:fs'
 import { access, readFile, stat } from 'node:fs/promises'
 import { homedir } from 'node:os'
@@ -24,6 +25,7 @@ import { withFirstPatch } from './first-patch.js'
 import { CONFIG_KEY_NAMES, CONFIG_KEYS, INT32_MAX, type RawConfig } from './keys.js'
 import { readMemoryBytes } from './machine-memory.js'
 import { contractPaths } from './paths.js'
+import { hasIpv6 } from './ports.js'
 import { checkConfigShape, parseConfigText, readConfigText } from './read.js'
 import type { NodeConfig, UsersConfig } from './types.js'
 
@@ -105,7 +107,9 @@ async function checkCertificate(tls: { certPath: string; keyPath: string }, repo
   const problemOf = (options: SecureContextOptions): string | null => {
     try {
       createSecureContext(options)
-      return null
+      // OpenSSL compares the two only if they are of one type.
+      if (options.key === undefined || new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))) return null
+      return 'the key is of another type'
     } catch (error) {
       return messageOf(error).split('\n')[0] as string
     }
@@ -127,13 +131,18 @@ function unlessZero(limit: number): number {
   return limit === 0 ? INT32_MAX : limit
 }
 
+/** A directory may move to a machine or a container without IPv6, where `::` cannot be bound. */
+function hostOf(ip: string): string {
+  return ip === '::' && !hasIpv6() ? '0.0.0.0' : ip
+}
+
 function usersOf(raw: RawConfig, dir: string): UsersConfig {
   const tls =
     raw.pubcert === null || raw.pubkeyfile === null
       ? null
       : { certPath: resolve(dir, raw.pubcert), keyPath: resolve(dir, raw.pubkeyfile) }
   return {
-    host: raw.ip,
+    host: hostOf(raw.ip),
     port: raw.pubport,
     hpPort: raw.hpport,
     ...(raw.pubproxies.length > 0 && { proxies: raw.pubproxies }),
@@ -214,7 +223,7 @@ function normalise(raw: RawConfig, dir: string, warnings: string[]): NodeConfig 
     contractId: raw.contractid as string,
     consensus: consensusOf(raw),
     network: {
-      host: raw.ip,
+      host: hostOf(raw.ip),
       wsPort: raw.peerport,
       tcpPort: raw.tcpport,
       peers: raw.peers,

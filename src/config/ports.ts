@@ -4,10 +4,20 @@
  */
 
 import { createServer } from 'node:net'
+import { networkInterfaces } from 'node:os'
 import { errorCodeOf } from '../base/thrown.js'
 import type { Report } from './errors.js'
 import { ConfigProblems } from './errors.js'
 import type { NodeConfig } from './types.js'
+
+/** With IPv6, at least the loopback has such an address. Some sandboxes refuse to list them. */
+export function hasIpv6(): boolean {
+  try {
+    return Object.values(networkInterfaces()).some((each) => each?.some(({ family }) => family === 'IPv6'))
+  } catch {
+    return false
+  }
+}
 
 /** Tries to bind a port. Returns null on success, and otherwise an error code such as 'EADDRINUSE'. */
 export function tryPort(host: string, port: number): Promise<string | null> {

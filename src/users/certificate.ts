@@ -1,4 +1,5 @@
 /** Loads the TLS certificate of the users' ports, and picks up a renewed one without a restart. */
+import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import type { Logger } from 'pino'
 import type { TlsFiles } from './port.js'
@@ -16,7 +17,7 @@ export async function readCertificate({ certPath, keyPath }: TlsPaths): Promise<
 
 export interface FollowOptions {
   paths: TlsPaths
-  /** Throws if certificate and key do not match, which happens while they are being replaced. */
+  /** Throws if the files are unusable, which happens while they are being replaced. */
   use: (files: TlsFiles) => void
   log: Logger
   pollMs?: number
@@ -30,6 +31,9 @@ export function followCertificate({ paths, use, log, pollMs = POLL_MS }: FollowO
     const files = await readCertificate(paths)
     const found = `${files.cert}${files.key}`
     if (found === known) return
+    // OpenSSL compares the two only if they are of one type.
+    if (!new X509Certificate(files.cert).checkPrivateKey(createPrivateKey(files.key)))
+      throw new Error('the key does not belong to the certificate')
     use(files)
     if (known !== null) log.info('The certificate for users is renewed.')
     known = found

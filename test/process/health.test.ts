@@ -1,4 +1,4 @@
-import { X509Certificate } from 'node:crypto'
+import { generateKeyPairSync, X509Certificate } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
@@ -58,4 +58,20 @@ it('the log, status and doctor name the expired certificate', async () => {
 it('both nodes warn that only one of them keeps the full history', async () => {
   await node.waitFor('the warning', ({ warnings }) => warnings.join().includes('only this node keeps the full history'))
   await other.waitFor('the warning', ({ warnings }) => warnings.join().includes(`only ${node.publicKey.slice(0, 6)}`))
+})
+
+it('doctor names a half-renewed certificate, which would fail the next start', async () => {
+  const rsa = generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey.export({ type: 'pkcs8', format: 'pem' })
+  for (const renewed of [createSelfSigned().key, rsa]) {
+    await writeFile(join(node.dir, 'cfg/key.pem'), renewed)
+    expect((await callCli(['doctor', node.dir])).stdout).toMatch(/problem +next start .*pubkeyfile/)
+  }
+})
+
+it('a start from the cache of compiled code looks for the package of WebRTC, and says what it found', async () => {
+  await other.stop()
+  await configure(other.dir, { webrtc: true })
+  await other.start()
+  await other.exited
+  expect(other.tail()).toContain('ERR_MODULE_NOT_FOUND')
 })

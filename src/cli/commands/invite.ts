@@ -83,7 +83,7 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
   // Operators of an older release must be able to read the line, as long as they can be in the network.
   const { agreed } = await adminRequest(dirs[0] as string, '/v1/config')
   const validators = (wireOf(agreed) >= WIRE.fullInvitations && parseNetworkId(fullNetworkId)?.named) || undefined
-  const { history } = await loadConfig(dirs[0] as string, { checkFiles: false })
+  const { history, network } = await loadConfig(dirs[0] as string, { checkFiles: false })
   const seed = randomBytes(SEED_BYTES)
   const invitation = { networkId, inviter, addresses, seed, expiresMs, validators, isForObserver }
   await approveOn(dirs, invitation, isForObserver ? 'observer' : status.isClosed ? 'validator' : undefined)
@@ -97,6 +97,10 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
   if (status.isClosed)
     printNote("Whoever holds it can read all of the closed network's ledgers, with its users' requests.")
   printNote(`It leads to ${addresses.join(', ')}; use --address for another address.`)
+  if (!network.host.includes(':') && addresses.some((address) => /^\/(ip6|dns6)\//.test(address)))
+    printNote(
+      'This node listens only on IPv4. Unless a proxy passes IPv6 on, set "ip" in its hp.cfg to "::", and restart it.'
+    )
   const scope = SCOPES.find((each) => addresses.some((address) => scopeOf(address) === each))
   if (scope !== 'everywhere' && options.address === undefined)
     printNote(

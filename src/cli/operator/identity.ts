@@ -7,18 +7,19 @@ import type { PublicKey } from '../../model/index.js'
 import { publicFirst } from '../../network/addresses/addresses.js'
 import { ownAddresses } from '../../network/addresses/local-address.js'
 
-/** Nobody can dial a wildcard, so it stands for the machine's addresses of its family. Link-local ones need a zone. */
+/** Nobody can dial a wildcard, so it stands for the machine's addresses. Link-local ones need a zone. */
 function expandHost(host: string): string[] {
   if (host !== '0.0.0.0' && host !== '::') return [host]
-  return ownAddresses().filter((ip) => ip.includes(':') === host.includes(':') && !ip.startsWith('fe80:'))
+  return ownAddresses().filter((ip) => (host === '::' || !ip.includes(':')) && !ip.startsWith('fe80:'))
 }
 
 function addressesOf(config: NodeConfig): string[] {
   const { host, wsPort, tcpPort, announce } = config.network
   if (announce.length > 0) return announce
   const ports = [...(tcpPort === null ? [] : [`tcp/${tcpPort}`]), ...(wsPort === null ? [] : [`tcp/${wsPort}/ws`])]
-  const family = host.includes(':') ? 'ip6' : 'ip4'
-  return publicFirst(expandHost(host).flatMap((ip) => ports.map((port) => `/${family}/${ip}/${port}`)))
+  return publicFirst(
+    expandHost(host).flatMap((ip) => ports.map((port) => `/ip${ip.includes(':') ? 6 : 4}/${ip}/${port}`))
+  )
 }
 
 export function peerIdOf(publicKey: PublicKey): string {

@@ -11,7 +11,7 @@ import { formatBytes, formatCount } from '../../base/format.js'
 import { SET_ASIDE_FOLDER } from '../../base/set-aside.js'
 import { shellWord } from '../../base/shell-word.js'
 import { errorCodeOf, messageOf } from '../../base/thrown.js'
-import { contractPaths, type NodeConfig } from '../../config/index.js'
+import { ConfigError, contractPaths, loadConfig, type NodeConfig } from '../../config/index.js'
 import type { Hash, PublicKey } from '../../model/index.js'
 import { inspectJournalFile, JournalError } from '../../replication/driver/journal.js'
 import { FILE_SYSTEM_ADVICE, LINKED_STATE } from '../../state/index.js'
@@ -39,6 +39,17 @@ export function examineWarnings({ warnings }: Pick<NodeConfig, 'warnings'>): Doc
   // The mode of the file has a check of its own.
   const others = warnings.filter((warning) => !warning.startsWith('others can read'))
   return others.map((warning) => check('hp.cfg', 'note', warning))
+}
+
+/** A running node does not read hp.cfg again, and keeps its old certificate. A mistake in either shows at the next start. */
+export async function examineNextStart(dir: string): Promise<DoctorCheck[]> {
+  try {
+    await loadConfig(dir)
+    return []
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error
+    return error.problems.map(({ message }) => check('next start', 'problem', `it would fail: ${message}`))
+  }
 }
 
 /** @param shortcomings describes the features of a state that this file system lacks, or is null */

@@ -21,6 +21,7 @@ import {
   examineFileSystem,
   examineJournal,
   examineLinks,
+  examineNextStart,
   examineSecret,
   examineSetAside,
   examineWarnings
@@ -60,6 +61,7 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
           ]),
       ...examineSurroundings(node.runner),
       ...examineWarnings(node.config),
+      ...(await examineNextStart(dir)),
       await examineSecret(dir),
       ...(await examineLinks(dir)),
       ...(await examineSetAside(dir)),
