@@ -18,7 +18,7 @@ import { varint } from './varint.js'
 type Who = 'observer' | 'member' | 'stranger'
 
 /** One valid request of each protocol that is served to peers. */
-const REQUESTS: Record<string, () => Uint8Array> = {
+export const REQUESTS: Record<string, () => Uint8Array> = {
   ledgers: () => sync.LedgersRequest.encode({ from: 0, count: 256 }),
   proposals: () =>
     sync.ProposalsRequest.encode({ hashes: Array.from({ length: 100 }, () => new Uint8Array(randomBytes(32))) }),
