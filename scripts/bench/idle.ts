@@ -1,5 +1,5 @@
 /** `npm run bench idle [-- --minutes 60]`: what a new project's network costs each node while nobody uses it. */
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -10,13 +10,14 @@ import { parseOptions, readCount } from '../options.js'
 import { startNetwork } from './network.js'
 import { bytesIn, measureLoad } from './processes.js'
 
-const USAGE = `usage: npm run bench idle -- [--minutes 60] [--roundtime ${QUIET_ROUNDTIME_MS}] [--nodes 4]`
+const USAGE = `usage: npm run bench idle -- [--minutes 60] [--roundtime ${QUIET_ROUNDTIME_MS}] [--nodes 4] [--job]`
 const { values } = parseOptions(USAGE, {
   args: process.argv.slice(3),
   options: {
     minutes: { type: 'string', default: '60' },
     roundtime: { type: 'string', default: `${QUIET_ROUNDTIME_MS}` },
-    nodes: { type: 'string', default: '4' }
+    nodes: { type: 'string', default: '4' },
+    job: { type: 'boolean', default: false }
   }
 })
 const minutes = readCount(values.minutes, 'minutes', 1)
@@ -24,12 +25,17 @@ const roundtime = readCount(values.roundtime, 'roundtime', 1)
 const count = readCount(values.nodes, 'nodes', 1)
 /** A start brings a few ledgers of its own, and a scrub. */
 const SETTLING_MS = 20_000
+/** A job that is scheduled, and not due within the run, should cost nothing. */
+const WITH_JOB = `import { serve } from './hp-contract.mjs'
+serve(() => {}, { migrations: [(ledger) => ledger.schedule('later', { at: ledger.time + 86400 })], jobs: { later() {} } })
+`
 
 const dir = await mkdtemp(join(tmpdir(), 'hp-p2p-idle-'))
 try {
   const project = join(dir, 'project')
-  const { code, stderr } = await runCli(['init', project])
+  const { code, stderr } = await runCli(['init', project, '--template', 'node'])
   if (code !== 0) throw new Error(stderr)
+  if (values.job) await writeFile(join(project, 'bin/contract.mjs'), WITH_JOB)
   const network = await startNetwork(count, { roundtime }, project)
   try {
     await delay(SETTLING_MS)

@@ -10,6 +10,7 @@ const BENCHES: Record<string, () => Promise<unknown>> = {
   chart: () => import('./bank/draw.js'),
   events: () => import('./events.js'),
   idle: () => import('./idle.js'),
+  jobs: () => import('./jobs.js'),
   load: () => import('./load/index.js'),
   rival: () => import('./rival/index.js'),
   scale: () => import('./scale.js'),

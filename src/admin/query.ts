@@ -7,7 +7,7 @@
  * An answer without its end is incomplete. An error can take the place of any line, and can follow half of a row.
  */
 
-export const QUERY_LISTS = ['tables', 'keys', 'files', 'paths'] as const
+export const QUERY_LISTS = ['tables', 'keys', 'files', 'paths', 'jobs'] as const
 export const QUERY_SECONDS = { usual: 30, most: 600 }
 /** The file of `ledger.db`. */
 export const DEFAULT_DATABASE = 'db.sqlite'
@@ -15,11 +15,11 @@ export const DEFAULT_DATABASE = 'db.sqlite'
 export interface QueryRequest {
   /** One statement that only reads. Without it, the answer is `list`. */
   sql?: string | undefined
-  /** The database's tables (the default), `ledger.state`, `ledger.files`, or all that lies in the state directory. */
+  /** The database's tables (the default), `ledger.state`, `ledger.files`, all that lies in the state directory, or the jobs. */
   list?: (typeof QUERY_LISTS)[number] | undefined
   /** The SQLite file, as a path in the state. */
   database?: string | undefined
-  /** Lists only the keys, files' names or paths that begin so. */
+  /** Lists only the keys, paths, or names of files or jobs that begin so. */
   prefix?: string | undefined
   /** The most rows. There is no limit by default. */
   limit?: number | undefined

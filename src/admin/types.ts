@@ -78,6 +78,8 @@ export interface ExecutionStatus {
   agreement?: Agreement
   /** Present if it succeeded although a job or `onLedger` failed, or the migrations do not fit the state. */
   faults?: ProgramFault[]
+  /** When the next scheduled job is due after it, in ms since the epoch. Absent if the program has named none. */
+  nextJobMs?: number
 }
 
 /** The last report on a ledger for which this node's result was not agreed. */

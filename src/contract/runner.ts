@@ -242,6 +242,7 @@ export class ContractRunner {
     return {
       ...result,
       ...(report && { report, costs: clock?.costs }),
+      ...(clock?.jobs && { jobs: clock.jobs }),
       ...(clock?.mayBeInherited(failure) && { mayBeInherited: true }),
       ...(supervisor.faults.length > 0 && { faults: supervisor.faults }),
       status: result.reason === null ? 'ok' : 'failed',

@@ -7,6 +7,7 @@
 
 import type { Logger } from 'pino'
 import type { ConsensusConfig, Hash, PublicKey, UserOutput } from '../model/index.js'
+import type { JobReport } from '../model/jobs.js'
 import type { ProgramFault } from '../model/program-fault.js'
 import type { RequestReport } from '../model/retry.js'
 import type { WrittenFile } from '../system/file-writes.js'
@@ -136,6 +137,8 @@ export interface ExecutionOutcome {
   faults?: ProgramFault[]
   /** Present if the program has marked a request. */
   report?: RequestReport | undefined
+  /** Present if the program has marked a scheduled job, or has said when the next is due. */
+  jobs?: JobReport
   /** The program has ended the run to have its request undone. `limitMs` is the time that all runs may take. */
   undo?: { note: string; limitMs: number }
   /** The failure may come from what an earlier execution has left in a resident program. A new process would show it. */

@@ -3,8 +3,8 @@
 import type { ConsensusConfig } from './index.js'
 
 /**
- * The `roundtime` of a new project's network. Its idle ledgers take under 3 MB a day, and work that a contract has
- * scheduled still runs within a minute of its time.
+ * The `roundtime` of a new project's network. Its idle ledgers take under 3 MB a day, and a contract that gets no
+ * ticks for its jobs still runs once a minute.
  */
 export const QUIET_ROUNDTIME_MS = 45_000
 

@@ -1,4 +1,5 @@
 import type { PublicKey } from './ids.js'
+import { BEHIND_JOBS } from './jobs.js'
 import type { RequestAnswer } from './receipt.js'
 
 /**
@@ -22,14 +23,6 @@ export interface Stop {
   cause: StopCause
 }
 
-/**
- * The contract libraries mark their scheduled jobs as a message of the ledger's first sender, with an index from this
- * one on. Consensus treats it like any other message, but its user is not to blame for it.
- */
-const JOBS_INDEX = 2 ** 30
-
-export const standsForJobs = ({ index }: Pick<Stop, 'index'>): boolean => index >= JOBS_INDEX
-
 /** The errors with which a program answers stopped requests. They are agreed, so all releases must have the same. */
 export const STOP_REASONS: Record<StopCause, string> = {
   time: 'the request took longer than its budget, and had no effect',
@@ -38,8 +31,15 @@ export const STOP_REASONS: Record<StopCause, string> = {
   full: 'not run, because your earlier requests used up the time of this ledger: send it again'
 }
 
-/** True if the answer says that its request was stopped for lack of time. A program could give it to any request. */
+function isError(answer: RequestAnswer | null, text: string): boolean {
+  const isAlike = answer?.kind === 'error' && answer.payload.length === text.length
+  return isAlike && answer.payload.every((byte, at) => byte === text.charCodeAt(at))
+}
+
+/** True if the answer says that its request came while scheduled jobs were still due. */
+export const saysBehindJobs = (answer: RequestAnswer | null): boolean => isError(answer, BEHIND_JOBS)
+
+/** True if the answer says that its ledger had no time for the request. A program could give it to any request. */
 export function saysNotRun(answer: RequestAnswer | null): boolean {
-  const isAlike = answer?.kind === 'error' && answer.payload.length === STOP_REASONS.full.length
-  return isAlike && answer.payload.every((byte, at) => byte === STOP_REASONS.full.charCodeAt(at))
+  return isError(answer, STOP_REASONS.full) || saysBehindJobs(answer)
 }

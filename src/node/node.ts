@@ -6,6 +6,8 @@
  * docs/development/architecture.md follows requests through the files.
  */
 
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Logger } from 'pino'
 import type { AdminSource } from '../admin/index.js'
 import { StrayErrors } from '../base/stray-errors.js'
@@ -21,6 +23,7 @@ import { GuestLists } from '../governance/join/guest-lists.js'
 import { serveJoining } from '../governance/join/join-services.js'
 import { JoinedId } from '../governance/join/named-validators.js'
 import { WireUpgrade } from '../governance/wire-upgrade.js'
+import { SCHEDULE_FOLDER } from '../model/jobs.js'
 import { wireOf } from '../model/wire.js'
 import { DEFAULT_LIMITS as NETWORK_LIMITS, openNetwork } from '../network/index.js'
 import { serveOperator } from '../operator/index.js'
@@ -57,6 +60,7 @@ import { Eraser } from '../replication/history/eraser.js'
 import { withHistoryInForce } from '../replication/history/full-history.js'
 import { createCatchUp, createScrub } from '../replication/history/index.js'
 import { drainInputs } from '../replication/inputs/drain.js'
+import { JobClock } from '../replication/inputs/job-clock.js'
 import { LeftOutListeners } from '../replication/inputs/left-out-listeners.js'
 import { ProposalSource } from '../replication/inputs/proposal-source.js'
 import { UserInputs } from '../replication/inputs/user-inputs.js'
@@ -181,7 +185,9 @@ async function assemble(
   users.batches.connect({ driver, proofs: pool.proofs })
   users.pending.time.limitRequests(() => requestsPerLedger(programs.installedOr(config.contract)))
   const forwarding = new Forwarding({ ...baseFor('forwarding'), forwards: pool.forwardBook, driver, closes, knownFrom })
-  const source = new ProposalSource({ ...base, forwarding, driver })
+  const hasSchedule = existsSync(join(contractPaths(config.dir).state, SCHEDULE_FOLDER))
+  const jobClock = new JobClock({ driver, hasSchedule, signal })
+  const source = new ProposalSource({ ...base, forwarding, driver, jobClock })
 
   // Execution
   const proofs = new OutputProofs(baseFor('proofs'))
@@ -195,7 +201,7 @@ async function assemble(
   const differences = new Differences(baseFor('differences'))
   const checkpoints = new Checkpoints(baseFor('state'))
   lifecycle.onStop('checkpoints', () => checkpoints.idle())
-  const execution = { backlog, stateRepair, fastForward, differences, checkpoints, programs, trials }
+  const execution = { backlog, stateRepair, fastForward, differences, checkpoints, programs, trials, jobClock }
   const executor = new Executor({ ...baseFor('execution'), ...execution, answers, driver, pending: users.pending })
   const { agreedState } = executor
   const reads = new ContractReads({ ...baseFor('reads'), genesis, delivered, agreedState, source, backlog, programs })
@@ -281,6 +287,7 @@ async function assemble(
   wire.hasten(approvals.own, driver)
   new VotedUntilPoll({ ...consensus, driver }).start()
   pacemaker.start()
+  jobClock.start()
   lifecycle.watch(scrub.start())
   lifecycle.watch(stateScrub.start())
 

@@ -1,10 +1,12 @@
-/** Lists the keys, the uploaded files and the paths of a state. protocols/key-value.md has the layout. */
+/** Lists the keys, the uploaded files, the jobs and the paths of a state. protocols/key-value.md has the layout. */
 import fs from 'node:fs'
 import { join } from 'node:path'
 import type { Cell } from '../admin/query.js'
+import { SCHEDULE_FOLDER } from '../model/jobs.js'
 import { toJsonLine } from '../sdk/node/exact-json.js'
 import { FileDisk } from '../sdk/node/file-disk.js'
 import { FileStore } from '../sdk/node/files.js'
+import { Jobs } from '../sdk/node/jobs.js'
 import { Store } from '../sdk/node/state.js'
 import { Tree } from '../sdk/node/tree.js'
 import { checkLinks, listFolder, type Rows, STATE } from './state-paths.js'
@@ -43,6 +45,17 @@ export function listFiles(prefix: string): Rows {
     }
   }
   return { columns: ['id', 'name', 'type', 'bytes'], rows: rows() }
+}
+
+/** Lists the jobs in the order in which they run. After a failure, the next try comes later than the run's own time. */
+export function listJobs(prefix: string): Rows {
+  checkLinks(SCHEDULE_FOLDER)
+  const show = (seconds: number): string => new Date(seconds * 1000).toISOString().replace('.000', '')
+  function* rows(): Generator<Cell[]> {
+    for (const { name, due, time, every, failure } of new Jobs(0, true).list())
+      if (name.startsWith(prefix)) yield [name, show(due), show(time), every || null, failure]
+  }
+  return { columns: ['name', 'next', 'time', 'every', 'failure'], rows: rows() }
 }
 
 /** Lists the files and links of the state directory, and follows no link. */

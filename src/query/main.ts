@@ -12,7 +12,7 @@ import { constants, setPriority } from 'node:os'
 import { type Cell, DEFAULT_DATABASE, type QueryEnd, type QueryHead, type QueryRequest } from '../admin/query.js'
 import { messageOf } from '../base/thrown.js'
 import { type FileChange, listChanges } from './changes.js'
-import { listFiles, listKeys, listPaths } from './lists.js'
+import { listFiles, listJobs, listKeys, listPaths } from './lists.js'
 import { runSql } from './sql.js'
 import type { Rows } from './state-paths.js'
 
@@ -53,6 +53,7 @@ function yieldToLedgers(): void {
 async function open({ sql, list, prefix = '', database = DEFAULT_DATABASE }: QueryRequest): Promise<Rows> {
   if (list === 'keys') return listKeys(prefix)
   if (list === 'files') return listFiles(prefix)
+  if (list === 'jobs') return listJobs(prefix)
   if (list === 'paths') return listPaths(prefix)
   return await runSql(database, sql ?? TABLES)
 }

@@ -105,7 +105,7 @@ export class Pacemaker implements LedgerListener {
   #isAwaited(peers: Peer[]): boolean {
     const { executor, forwarding } = this.#options
     if (performance.now() < this.#briskUntilMs || forwarding.inbox.hasSeenExpiry) return true
-    // Users get the events and the state of a scheduled job only once the next ledger has agreed on them.
+    // Only the next ledger agrees on what `onLedger` has done, or a job that gets no ticks (job-clock.ts).
     if (executor.hasUnagreedIdleEffect && this.#idleEffects < FOLLOW_UPS_MAX) return true
     return peers.some(({ inUnl, nonVotingReasons }) => inUnl && nonVotingReasons?.some(isAbstentionCause))
   }

@@ -96,6 +96,23 @@ describe('the test harness for Node.js', () => {
     await expect(network.advanceToJob('nightly')).rejects.toThrow(/the job nightly has failed.*no function/)
   })
 
+  it('finds a job that is not deterministic, runs all missed jobs before a request, and refuses unknown keys', async () => {
+    const source = `import { serve } from './hp-contract.mjs'
+serve((request, ledger) => request.text === 'count' ? ledger.state.get('runs') : ledger.schedule(...request.json()), { jobs: {
+  count: (_, { state }) => state.set('runs', state.get('runs', 0) + 1),
+  stamp: (_, { state }) => state.set('day', new Date().toDateString())
+} })`
+    const network = await startNetwork(write('bin/stamps.mjs', source))
+    const ada = network.user('ada')
+    await expect(ada.request(['count', { at: network.time, interval: 60 }])).rejects.toThrow('no key "interval"')
+    await expect(ada.request(['count', network.time])).rejects.toThrow('as { at }')
+    await ada.request(['count', { every: 60 }])
+    network.time += 1500 * 60
+    expect(await ada.request('count')).toBe(1500)
+    await ada.request(['stamp', { at: network.time + 1 }])
+    await expect(network.advance(1)).rejects.toThrow('the job stamp is not deterministic')
+  })
+
   it('shows the users of a private event', async () => {
     const source =
       "import { serve } from './hp-contract.mjs'\nserve(({ user }, ledger) => ledger.emitTo(user, 'a', 'b c'))"
@@ -186,6 +203,6 @@ describe('the test harness for Node.js', () => {
 
 it('the test harness for Python passes its tests', needsLanguage('python'), () => {
   const { status, stderr } = spawnSync('python3', ['-B', '-m', 'unittest', 'bin/test_harness.py'], { cwd: project })
-  expect(String(stderr)).toMatch(/Ran 10 tests.*OK/s)
+  expect(String(stderr)).toMatch(/Ran 11 tests.*OK/s)
   expect(status).toBe(0)
 })

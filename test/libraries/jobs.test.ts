@@ -1,8 +1,10 @@
 // Slow: starts programs in three languages.
-import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { findProgramFaults } from '../../src/contract/run/program-faults.js'
+import { BEHIND_JOBS, CLOCK_KEY, JOB_INDEXES } from '../../src/model/jobs.js'
+import { STOP_REASONS } from '../../src/model/stop.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { ContractDriver, installLibrarySuite, LIBRARIES } from '../helpers/library-suite.js'
 import { MISSING_LANGUAGES, needsLanguage } from '../helpers/projects.js'
@@ -15,6 +17,28 @@ const schedule = (name: string, at: number | null, every: number | null = null, 
   name,
   [at, every, thenRefuses]
 ]
+
+/** The number of the run `ring/a 1100`, as protocols/jobs.md defines it. */
+const RUN = Number([...Buffer.from('ring/a 1100')].reduce((sum, byte) => 257n * sum + BigInt(byte), 0n) % 134_217_689n)
+const stopOf = (user: string, index: number, reason = STOP_REASONS.time) => ({
+  user,
+  first: index,
+  last: index,
+  reason
+})
+
+/** What the library of release 0.5 has stored at the time 1000. */
+const OLD_SCHEDULE = `kv1 1
+0
+due/000000001060/ring/failed\t0
+due/000000001100/ring/each\t0
+due/000000001200/ring/once\t0
+failed/ring/failed\t60
+job/ring/each\t[1100,100,1100]
+job/ring/failed\t[900,0,1060]
+job/ring/once\t[1200,0,1200]
+pace\t[1000,1]
+`
 
 async function makeProject(): Promise<string> {
   const dir = await makeTempDir()
@@ -58,12 +82,15 @@ for (const library of LIBRARIES) {
     })
 
     it('repeat, make up for a halt, and may replace or remove themselves', async () => {
-      const { runAt } = start(library, await makeProject())
+      const { contract, runAt } = start(library, await makeProject())
       await runAt(1000, schedule('ring/a', null, 100), schedule('ring/b', 30, 200), schedule('ring/last', 1010, 60))
       expect(await runAt(1350)).toEqual(['last 1010', 'b 1030', 'a 1100', 'a 1200', 'b 1230', 'a 1300'])
       expect(await runAt(1350, schedule('ring/again', 0))).toEqual([])
       expect([await runAt(1351), await runAt(1352)]).toEqual([['again 0'], ['again 1']])
-      const backlog = [...(await runAt(101_300, ['unschedule', 'ring/again']))]
+      await runAt(1352, ['unschedule', 'ring/again'])
+      contract.time = 101_300
+      expect(await contract.run([['set', 'late', 1]])).toEqual([`! ${BEHIND_JOBS}`])
+      const backlog = [...(contract.events.match(/(?<=^rung ").*(?=")/gm) ?? [])]
       expect(backlog).toHaveLength(1000)
       backlog.push(...(await runAt(101_300)))
       const times = Array.from({ length: 1000 }, (_, index) => `a ${1400 + 100 * index}`)
@@ -88,56 +115,67 @@ for (const library of LIBRARIES) {
       expect(await start(library, dir).runAt(1360)).toEqual(['a 1300', 'c 1300'])
     })
 
-    it('are marked together as a message of the sender, with a quarter of the budget', async () => {
-      const { contract, runAt } = start(library, await makeProject())
-      await runAt(1000, schedule('ring/a', 1100), schedule('ring/b', 1200), schedule('ring/c', 1200))
-      // The marks go to the log, which has the descriptor 2.
-      contract.facts = { marks: 2, budget: 4 * 0x7000 }
-      await runAt(1100)
-      await runAt(1200, ['keys', ''])
-      const marks = ['000100004000000100007000', '000100000000000000000000', '000300000000000000000000'].join('')
-      await waitUntil('the marks', () => contract.log.length >= marks.length / 2)
-      expect(Buffer.from(contract.log).toString('hex').slice(0, marks.length)).toBe(marks)
+    it('keep their order if jobs schedule them, but cannot fill a ledger', async () => {
+      const { runAt } = start(library, await makeProject())
+      await runAt(1000, schedule('ring/self', 1100), schedule('ring/fan', 1150), schedule('ring/z', 1250))
+      expect(await runAt(1300)).toEqual(['self 1100', 'fan 1150', 'fann 1150', 'self 1200', 'z 1250', 'self 1300'])
+      expect(await runAt(1301)).toEqual(['fannn 1150', 'fannnn 1150'])
     })
 
-    it('that were stopped give way to the requests, and are spread until one is stopped alone', async () => {
-      const { contract, runAt } = start(library, await makeProject())
-      const stopAt = async (time: number, number: number): Promise<void> => {
-        const index = 2 ** 30 + number
-        contract.facts = { stopped: [{ user: contract.user, first: index, last: index, reason: 'stopped' }] }
-        contract.time = time
-        expect([await contract.run([['keys', '']]), contract.events]).toEqual([[[]], ''])
-        contract.facts = {}
-      }
-      await runAt(1000, ...[...'abcdefg'].map((id) => schedule(`ring/${id}`, 1100)), schedule('ring/h', 1200, 60))
-      await stopAt(1100, 0)
-      await stopAt(1100, 0)
-      expect([await runAt(1100), await runAt(1100)]).toEqual([['a 1100'], ['b 1100', 'c 1100']])
-      await stopAt(1100, 3)
-      await stopAt(1100, 4)
-      expect([await runAt(1100), await runAt(1100)]).toEqual([['e 1100'], ['f 1100', 'g 1100']])
-      await waitUntil('the warning', () => faultsIn(contract.log)[0]?.found.match(/ring\/d .* ten minutes/) != null)
-      // Several missed runs are not one job, but a single due run is.
-      await stopAt(1260, 7)
-      expect([await runAt(1260), await runAt(1260)]).toEqual([['h 1200'], ['h 1260']])
-      await stopAt(1320, 10)
-      expect([await runAt(1699), await runAt(1700)]).toEqual([[], ['d 1100']])
+    it('are marked one by one, tell the node when the next is due, and hide the clock', async () => {
+      const dir = await makeProject()
+      const { contract, runAt } = start(library, dir)
+      await runAt(1000, schedule('ring/a', 1100), schedule('ring/b', 1150))
+      const ticked = new ContractDriver(dir, [...library.interpreter, join(programs, library.program)], false)
+      // The marks go to a file, which has the descriptor 4.
+      Object.assign(ticked, { user: CLOCK_KEY, time: 1100, facts: { marks: 4, budget: 2000 } })
+      contract.signal('SIGKILL')
+      expect([await ticked.run([['keys', '']]), ticked.events]).toEqual([[], 'rung "a 1100"\n'])
+      const marks = readFileSync(join(dir, 'said'))
+      const all = [0, 12, 24].map((at) => [marks.readUInt16BE(at), marks.readUInt32BE(at + 4)])
+      expect(all).toEqual([
+        [1, JOB_INDEXES.run + RUN],
+        [3, JOB_INDEXES.run + RUN],
+        [5, 50]
+      ])
     })
 
-    it('that fail ledgers without requests are run alone, and only then blamed', async () => {
+    it.each([
+      ['run', STOP_REASONS.time, 'it took longer than its budget'],
+      ['run', STOP_REASONS.crash, 'it crashed the program or broke a limit'],
+      ['differed', STOP_REASONS.time, 'it is not deterministic']
+    ] as const)('that are stopped (%s, %s) fail alone, for ten minutes', async (range, reason, cause) => {
       const { contract, runAt } = start(library, await makeProject())
-      const afterFailure = async (): Promise<void> => {
-        contract.facts = { idleFailed: 1 }
-        expect(await runAt(1100)).toEqual([])
-        contract.facts = {}
-      }
-      await runAt(1000, schedule('ring/alone', 1100))
-      await afterFailure()
-      expect(await runAt(1100, ...[...'abc'].map((id) => schedule(`ring/${id}`, 1100)))).toEqual(['alone 1100'])
-      await afterFailure()
-      await afterFailure()
-      expect([await runAt(1100), await runAt(1100)]).toEqual([['b 1100'], ['c 1100']])
+      await runAt(1000, schedule('ring/a', 1100), schedule('ring/b', 1100))
+      contract.facts = { stopped: [stopOf(contract.user, JOB_INDEXES[range] + RUN, reason)] }
+      contract.time = 1100
+      expect([await contract.run([['keys', '']]), contract.events]).toEqual([[[]], 'rung "b 1100"\n'])
+      contract.facts = {}
+      await waitUntil('the warning', () => faultsIn(contract.log)[0]?.found.includes(`ten minutes (${cause})`))
       expect([await runAt(1699), await runAt(1700)]).toEqual([[], ['a 1100']])
+    })
+
+    it('run without requests, and only up to the limit that the nodes have set', async () => {
+      const { contract, runAt } = start(library, await makeProject())
+      await runAt(1000, schedule('ring/a', 1100), schedule('ring/b', 1100))
+      contract.facts = { stopped: [4, 1].map((limit) => stopOf(contract.user, JOB_INDEXES.limit + limit)) }
+      contract.time = 1100
+      for (const id of 'ab')
+        expect([await contract.run([['keys', '']]), contract.events]).toEqual([
+          [`! ${BEHIND_JOBS}`],
+          `rung "${id} 1100"\n`
+        ])
+      expect(await contract.run([['keys', '']])).toEqual([[]])
+    })
+
+    it('that release 0.5 has stored go on', async () => {
+      const dir = await makeProject()
+      mkdirSync(join(dir, 'state/hp-jobs'))
+      writeFileSync(join(dir, 'state/hp-jobs/root'), OLD_SCHEDULE)
+      const { contract, runAt } = start(library, dir)
+      expect(await runAt(1059)).toEqual([])
+      await waitUntil('the warning', () => faultsIn(contract.log)[0]?.found.includes('ring/failed has failed'))
+      expect(await runAt(1200)).toEqual(['failed 900', 'each 1100', 'each 1200', 'once 1200'])
     })
 
     it('are refused with a bad name, time or interval, and in a read', async () => {
@@ -155,7 +193,14 @@ for (const library of LIBRARIES) {
       expect(await contract.run(cases.map(([request]) => request))).toEqual(
         cases.map(([, words]) => expect.stringContaining(words))
       )
-      expect(await contract.run([schedule('ring', 1)], true)).toEqual(['! a read cannot change the state'])
+      contract.time = 2_000_000_000
+      const answers = await contract.run([
+        schedule('ring', 3600),
+        schedule('ring/now', 0),
+        schedule('ring/a', 3600, 86_400)
+      ])
+      expect(answers.map((answer) => /no delay/.test(`${answer}`))).toEqual([true, false, false])
+      expect(await contract.run([schedule('ring', 0)], true)).toEqual(['! a read cannot change the state'])
     })
   })
 }

@@ -83,6 +83,11 @@ serve((_, ledger) => {
   const hasNoted = async () => (await callCli(['query', dir, '--keys', '--prefix', 'idle'])).stdout.includes('noted')
   await waitUntil('the other job', hasNoted)
   await waitUntil('the warning', async () => /job crash\/idle has failed/.test((await callCli(['status', dir])).stdout))
+  expect((await callCli(['status', dir])).stdout).toMatch(/next job +20\d\d-/)
+  const jobs = JSON.parse((await callCli(['query', dir, '--jobs', '--json'])).stdout)
+  expect(jobs).toMatchObject([
+    { name: 'crash/idle', time: '1970-01-01T00:00:00Z', failure: expect.stringContaining('crashed') }
+  ])
   await cluster.node(0).stop()
 })
 

@@ -4,11 +4,20 @@ import { expect, it } from 'vitest'
 import { ProjectNetwork, succeed } from '../helpers/project-network.js'
 import { waitUntil } from '../helpers/wait.js'
 
-/** The job runs in the second execution after the request, and only an idle ledger can bring that. */
+/** `onLedger` is done in the second execution after the order, and only an idle ledger can bring that. */
 const CONTRACT = `import { serve } from './hp-contract.mjs'
 serve(
-  (request, { state }) => request.readOnly ? state.get('job', 'none') : (state.set('job', 'ordered'), 'ordered'),
-  { onLedger: ({ state }) => {
+  ({ text, readOnly }, { state, schedule, time }) => {
+    if (readOnly) return state.get(text, 'none')
+    if (text === 'order') state.set('job', 'ordered')
+    if (text === 'plan') for (const name of ['differs', 'hangs', 'rings']) schedule(name, { at: time + 2 })
+    return 'ordered'
+  },
+  { jobs: {
+    differs: (_, { state, node }) => state.set('node', node),
+    hangs() { for (;;); },
+    rings: (_, { state }) => state.set('bell', 'rung')
+  }, onLedger: ({ state }) => {
     const next = { ordered: 'due', due: 'done' }[state.get('job')]
     if (next) state.set('job', next)
   } }
@@ -35,6 +44,15 @@ it("a new project's network is quiet, and nothing waits for its idle ledgers", {
   await waitUntil('the job', async () => (await network.read(second, 'job')) === 'done')
   await rest('a pause with a pending approval')
   await succeed('config', 'set', second.dir, 'listeners', '100', '--wait', '120')
+
+  // Scheduled jobs get their own ledgers, and bad ones fail alone.
+  await rest('a pause after the change')
+  await network.request(first, 'plan')
+  await waitUntil('the bell', async () => (await network.read(second, 'bell')) === 'rung')
+  await first.waitFor('the warning', ({ warnings }) =>
+    /job differs has failed.*not deterministic/.test(warnings.join())
+  )
+  await rest('a pause after the jobs')
 
   await second.kill()
   await first.waitFor('the standstill', ({ warnings }) => warnings.join().includes('no ledger has closed'))

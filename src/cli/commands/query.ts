@@ -26,7 +26,7 @@ import { requireContractDir, wholeNumber } from '../options.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
 import { formatTable } from '../terminal/table.js'
 
-const LISTS = ['keys', 'files', 'paths'] as const
+const LISTS = ['keys', 'files', 'paths', 'jobs'] as const
 const FORMATS = ['csv', 'json', 'jsonl'] as const
 /** SQL that begins with a comment. An option has no space before its `=`. */
 const COMMENT_FIRST = /^--([^=]*\s|.*\n)/
@@ -150,8 +150,9 @@ export function addQueryCommand(program: Command): void {
     .addOption(list('keys', 'list the keys and values of ledger.state'))
     .addOption(list('files', 'list the files that users have uploaded'))
     .addOption(list('paths', 'list all files of the state directory'))
+    .addOption(list('jobs', 'list the scheduled jobs, with their next times and failures'))
     .option('--file <path>', 'read the SQL from this file, or with - from standard input')
-    .option('--prefix <text>', 'only keys, names of files or paths that begin so')
+    .option('--prefix <text>', 'only keys, paths, or names of files or jobs that begin so')
     .option('--db <path>', 'the SQLite file in the state (default: db.sqlite, which is ledger.db)')
     .option(
       '--limit <n>',

@@ -53,6 +53,11 @@ function formatExecution(status: NodeStatus): string {
   return `${describeExecution(last)}, ledger ${last.seq}, ${formatMs(last.durationMs)}${awaited}`
 }
 
+function formatNextJob({ lastExecution }: NodeStatus): string[] {
+  const timeMs = lastExecution?.nextJobMs
+  return timeMs === undefined ? [] : [new Date(timeMs).toISOString().replace('.000', '')]
+}
+
 function formatReason(reason: string | undefined): string {
   return reason === undefined ? '' : ` (${reason})`
 }
@@ -81,6 +86,7 @@ function formatStatus(status: NodeStatus, names: NodeNames): string {
     ['pace', `${pace.ledgersPerMinute.toFixed(1)} ledgers a minute, the last in ${formatMs(pace.lastLedgerMs)}`],
     ['round time', `${pace.minRoundtimeMs} to ${pace.roundtimeMs} ms`],
     ['execution', formatExecution(status)],
+    ['next job', formatNextJob(status)],
     ...(status.undoneDeploy ? [['last deploy', describeUndone(status.undoneDeploy)] as [string, string[]]] : []),
     ['difference', status.lastDifference?.lines ?? []],
     [

@@ -11,8 +11,9 @@ import { messageOf } from '../../base/thrown.js'
 import { buildReceipts } from '../../codec/receipts/receipt.js'
 import { encodeRequestBatch, REQUEST_BATCH } from '../../codec/request-batch.js'
 import type { Receipt, RequestAnswer } from '../../model/index.js'
+import { BEHIND_JOBS } from '../../model/jobs.js'
 import { bareIdOf } from '../../model/network-id.js'
-import { STOP_REASONS, saysNotRun } from '../../model/stop.js'
+import { STOP_REASONS, saysBehindJobs, saysNotRun } from '../../model/stop.js'
 import type { Calls } from '../calls/calls.js'
 import { HotPocketClientError, withTicket } from '../errors.js'
 import type { KeyPair } from '../keys.js'
@@ -300,6 +301,8 @@ export class SignedBatch {
 
 /** The answer, which a request must have unless it is raw. */
 export function answerOf({ answer, seq, receipt, isNotRun }: Executed): RequestAnswer {
+  if (isNotRun && saysBehindJobs(answer))
+    throw new HotPocketClientError('no_effect', BEHIND_JOBS, { seq, receipt, retryAfterMs: 0 })
   if (isNotRun) throw new HotPocketClientError('no_effect', STOP_REASONS.full, { seq, receipt, retryAfterMs: 0 })
   if (answer !== null) return answer
   const remedy = 'use `requestRaw` or `send` for a contract that has no contract library, or give it an adapter'

@@ -1,4 +1,4 @@
-/** The console's Data view: SQL, keys and files of the agreed state, as a table or as a download. */
+/** The console's Data view: SQL, keys, files and jobs of the agreed state, as a table or as a download. */
 import { useState } from 'preact/hooks'
 import { type Cell, DEFAULT_DATABASE, type QueryHead, type QueryRequest } from '../../admin/query.js'
 import { createExporter, distinctNames, type ExportFormat, textOfCell } from '../../admin/query-export.js'
@@ -7,7 +7,7 @@ import type { Snapshot } from '../types.js'
 import { Card, type Column, SignInHint, Table, Toggle, useAction, visible } from './parts.js'
 import { query } from './requests.js'
 
-const SOURCES = { SQL: null, Keys: 'keys', Files: 'files', Paths: 'paths' } as const
+const SOURCES = { SQL: null, Keys: 'keys', Files: 'files', Paths: 'paths', Jobs: 'jobs' } as const
 const SHOWN = { rows: 200, cellLength: 1000 }
 
 interface Result {

@@ -19,9 +19,11 @@
 import { fstatSync, readSync } from 'node:fs'
 import { RETRY_LIMITS } from '../../codec/limits.js'
 import type { ConsensusConfig, PublicKey } from '../../model/index.js'
-import { type RequestReport, type StopCause, standsForJobs } from '../../model/retry.js'
+import { isInJobRange, type JobReport, standsForJobs } from '../../model/jobs.js'
+import type { RequestReport, StopCause } from '../../model/retry.js'
 import { WIRE, wireOf } from '../../model/wire.js'
 import type { Execution } from '../types.js'
+import { suspectAmongJobs } from './job-suspect.js'
 
 /** Release 0.4 stops a request after this time. While it may be a validator, all nodes must, or they would disagree. */
 const FORMER_DEFAULT_MS = 2000
@@ -34,7 +36,7 @@ const UNDO_BUDGETS = 2
 const GAP_MS_MAX = 250
 const MARK_BYTES = 12
 const FILE_BYTES_MAX = 16 * 1024 * 1024
-const KINDS = { request: 1, wait: 2, end: 3, leftover: 4 }
+const KINDS = { request: 1, wait: 2, end: 3, leftover: 4, nextJob: 5 }
 
 interface Mark {
   kind: number
@@ -75,6 +77,11 @@ export class RequestClock {
   /** The marks that were read, and the requests that they have begun. */
   #count = 0
   #begun = 0
+  /** The scheduled jobs that have begun, the mark of the last, and their time. */
+  #jobsBegun = 0
+  #lastJob: Mark | null = null
+  #jobsMs = 0
+  #nextJobMs: number | undefined
   /** The time since `follow`, and the part of it before the request of the last sample began. */
   #elapsedMs = 0
   #beforeRequestMs = 0
@@ -132,6 +139,7 @@ export class RequestClock {
       this.#totalMs += passedMs
       this.costs.set(mark.user, (this.costs.get(mark.user) ?? 0) + passedMs)
     }
+    if (isCost && standsForJobs(mark)) this.#jobsMs += passedMs
     if (!isRunning || this.#execution.isUntimed || this.#requestMs < this.#budgetMs) return null
     this.#overdue = mark
     const running = standsForJobs(mark) ? 'the work of scheduled jobs' : 'a request'
@@ -161,8 +169,20 @@ export class RequestClock {
     // The program may have gone on to the next request before it was killed.
     const { kind, user, index } = this.#overdue ?? this.#last
     const isInRequest = (kind === KINDS.request || kind === KINDS.wait) && index <= RETRY_LIMITS.index
-    if (failure === null || !isInRequest || user === undefined) return { fits }
-    return { fits, suspect: { user, index, cause: this.#causeOf(failure) } }
+    const cause = failure && this.#causeOf(failure)
+    const own = cause !== null && isInRequest && user !== undefined ? { user, index, cause } : undefined
+    // Jobs are suspect where no single request is, unless the requests have run out of time without their help.
+    const areJobsSlow = standsForJobs({ index }) || this.#jobsMs > quarterMs
+    const mayBeJobs = own === undefined || (own.cause === 'full' && areJobsSlow)
+    const ofJobs = mayBeJobs && suspectAmongJobs(this.#lastJob, this.#jobsBegun, cause, this.#execution.stopped)
+    const suspect = ofJobs || own
+    return suspect === undefined ? { fits } : { fits, suspect }
+  }
+
+  get jobs(): JobReport | undefined {
+    const nextMs = this.#nextJobMs
+    if (nextMs !== undefined) return { ran: this.#jobsBegun, nextMs }
+    return this.#jobsBegun > 0 ? { ran: this.#jobsBegun } : undefined
   }
 
   /**
@@ -194,7 +214,8 @@ export class RequestClock {
   #causeOf(failure: 'crash' | 'limit'): StopCause {
     if (this.#overdue !== null) return 'time'
     // A request is not to blame for a limit if those before it have used up most of the execution's time.
-    const isLate = this.#begun > 1 && 2 * this.#beforeRequestMs > (this.#execution.config?.execTimeoutMs ?? Infinity)
+    const hasOthers = this.#begun + this.#jobsBegun > 1
+    const isLate = hasOthers && 2 * this.#beforeRequestMs > (this.#execution.config?.execTimeoutMs ?? Infinity)
     return failure === 'limit' && isLate ? 'full' : failure
   }
 
@@ -218,10 +239,19 @@ export class RequestClock {
       const kind = bytes.readUInt16BE(at)
       const user = this.#keys[bytes.readUInt16BE(at + 2)]
       const index = bytes.readUInt32BE(at + 4)
+      if (kind === KINDS.nextJob) {
+        this.#nextJobMs = (Math.floor(this.#execution.timeMs / 1000) + index) * 1000
+        continue
+      }
       // A request is marked again when it goes on after a wait.
       const isNew = user !== this.#last?.user || index !== this.#last?.index
-      if (isNew && !standsForJobs({ index }) && (kind === KINDS.request || kind === KINDS.wait)) this.#begun++
       this.#last = { kind, user, index, budgetMs: bytes.readUInt32BE(at + 8) }
+      if (!isNew || (kind !== KINDS.request && kind !== KINDS.wait)) continue
+      if (!standsForJobs({ index })) this.#begun++
+      else if (isInJobRange('run', index)) {
+        this.#jobsBegun++
+        this.#lastJob = this.#last
+      }
     }
     return this.#last
   }

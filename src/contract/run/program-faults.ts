@@ -16,6 +16,7 @@ const ON_LEDGER = /^(onLedger|on_ledger|OnLedger) is undone: (.{0,300})/m
 /** The libraries up to release 0.4 name no ledger. So only this fixed text counts, and only as the very last line. */
 const OLD_ON_LEDGER = new RegExp(`(?:^|\\n)(onLedger|on_ledger|OnLedger): ${UNEXPECTED}\\n$`)
 const JOB = /^job [\w./:-]{1,200} has failed(?:, as have others)?, and is tried again every (?:minute|ten minutes)$/m
+const CAUSE = /^the cause: (it [a-z ]{1,60})$/m
 const EDITED = /^migration (\d{1,9}) has changed since it ran\b/m
 const UNLISTED = /^migration (\d{1,9}) has run, but this program does not list it\b/m
 const HASH_DIGITS = 16
@@ -40,11 +41,13 @@ export function findProgramFaults(printed: string, ledger: Hash): ProgramFault[]
       remedy: 'if that is not intended, correct the program'
     })
   const [job] = JOB.exec(reported) ?? []
+  const [, cause] = CAUSE.exec(reported) ?? []
   if (job !== undefined)
     faults.push({
       kind: 'error',
-      found: `the ${job}`,
-      remedy: 'correct the program, or let it unschedule the job; a node keeps the error in log/contract.stderr.log'
+      found: `the ${job}${cause === undefined ? '' : ` (${cause})`}`,
+      remedy:
+        'correct the program, or let it unschedule the job; `hp-p2p query --jobs` lists all jobs, and a node keeps errors in log/contract.stderr.log'
     })
   const [, edited] = EDITED.exec(reported) ?? []
   if (edited !== undefined)

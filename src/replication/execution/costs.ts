@@ -6,7 +6,8 @@
 import { COST_LIMITS, type Spent } from '../../mempool/cost-book.js'
 import type { Ledger, LedgerHeader, PublicKey } from '../../model/index.js'
 import { requestsIn } from '../../model/inputs/index.js'
-import { runningGroupOf, standsForJobs, workOf } from '../../model/retry.js'
+import { standsForJobs } from '../../model/jobs.js'
+import { runningGroupOf, workOf } from '../../model/retry.js'
 import type { Run } from './run.js'
 
 type Timed = Pick<Run, 'ledger' | 'result' | 'costs'>

@@ -28,6 +28,7 @@ export interface LastExecution {
   reason: string | null
   durationMs: number
   faults?: ProgramFault[]
+  nextJobMs?: number
 }
 
 /** The hooks through which monitoring is notified of each run of the contract. */
@@ -57,6 +58,8 @@ export interface ExecutorOptions extends Pick<CoordinatedRestartOptions, 'networ
   differences?: { settling(run: Run, agreed: LedgerHeader['result']): Promise<void> }
   /** Notified of each ledger while the state that it builds on is the committed one. */
   checkpoints?: { executing(header: LedgerHeader): void }
+  /** Hears from each new run when the next scheduled job is due. */
+  jobClock?: { executed(run: Run): void }
   lifecycle: Lifecycle
   log: Logger
 }

@@ -184,7 +184,10 @@ export class Executor implements LedgerListener {
     // There is no run if the previous ledger is damaged or the program has not been fetched yet. Both are remedied in
     // the background.
     if (run === null) await pause(REPAIR_RETRY_MS, this.#signal)
-    else this.#report(run)
+    else {
+      this.#options.jobClock?.executed(run)
+      this.#report(run)
+    }
   }
 
   /** @returns null for a damaged ledger */

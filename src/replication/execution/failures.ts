@@ -5,7 +5,7 @@
 
 import type { ExecutionOutcome } from '../../contract/index.js'
 import type { Ledger } from '../../model/index.js'
-import { standsForJobs } from '../../model/retry.js'
+import { standsForJobs } from '../../model/jobs.js'
 
 /** The failed and void executions since the contract last worked. */
 export interface FailureStreak {

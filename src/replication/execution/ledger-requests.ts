@@ -24,7 +24,7 @@ import { taggedHash } from '../../crypto/index.js'
 import type { ConsensusConfig, Hash, Ledger, PublicKey, RequestAnswer, UserOutput } from '../../model/index.js'
 import { isBatch } from '../../model/inputs/index.js'
 import { ANSWERS_KEY, EVENTS_KEY } from '../../model/reserved-keys.js'
-import { runningGroupOf, STOP_REASONS, saysNotRun, workOf } from '../../model/retry.js'
+import { runningGroupOf, STOP_REASONS, saysBehindJobs, saysNotRun, workOf } from '../../model/retry.js'
 import { WIRE, wireOf } from '../../model/wire.js'
 import { type AnswerFrame, RequestFrames, readAnswer } from './request-frames.js'
 
@@ -238,8 +238,9 @@ export class RecordedAnswers {
   }
 
   /** The index from which the batch's requests were not run for lack of time, if there is one. */
-  notRunFrom(place: BatchPlace): number | undefined {
-    const index = place.user === this.#cutShort ? this.answersOf(place).findIndex(saysNotRun) : -1
+  notRunFrom(place: BatchPlace, answers = this.answersOf(place)): number | undefined {
+    if (answers.every(saysBehindJobs)) return 0
+    const index = place.user === this.#cutShort ? answers.findIndex(saysNotRun) : -1
     return index < 0 ? undefined : index
   }
 

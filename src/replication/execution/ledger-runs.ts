@@ -148,6 +148,7 @@ export class LedgerRuns {
     const lackOfRoom = isAgreed ? null : await state.checkRoomForCommit()
     if (lackOfRoom !== null) return await this.#undo(ledger, lackOfRoom, durationMs)
     this.lastExecution = { seq: ledger.header.seq, status, reason, durationMs, ...(faults && { faults }) }
+    if (outcome.jobs?.nextMs !== undefined) this.lastExecution.nextJobMs = outcome.jobs.nextMs
     this.#watchers.observer?.executed(this.lastExecution)
     return completedRun(ledger, agreed, outcome, stateRoot)
   }

@@ -33,6 +33,7 @@ export interface Run {
   lacksOutputs?: true
   sqliteVersion?: string | undefined
   costs?: ExecutionOutcome['costs']
+  jobs?: ExecutionOutcome['jobs']
 }
 
 export function skippedRun(ledger: Ledger): Run {
@@ -53,8 +54,8 @@ function unchanged({ header }: Ledger, status: ExecutionResult['status']): Execu
  * it to isolate a bad request (protocols/retries.md).
  */
 export function withReport(run: Run, outcome: ExecutionOutcome): Run {
-  if (outcome.report === undefined) return run
-  return { ...run, result: { ...run.result, report: outcome.report }, costs: outcome.costs }
+  const { report, costs, jobs } = outcome
+  return { ...run, ...(report && { result: { ...run.result, report }, costs }), ...(jobs && { jobs }) }
 }
 
 /** The run of a successful execution that has left the state with this root. */
@@ -140,8 +141,8 @@ export function executionOf(ledger: Ledger, config: ConsensusConfig): Execution 
 }
 
 /**
- * A discarded execution leaves no trace in the state, so without this hint a scheduled job that crashes would fail every
- * idle ledger. The previous ledger had no inputs either, or this one would be skipped. A ledger with a new config does
+ * Only the library of release 0.5 needs this hint: its jobs get no ticks, so one that crashes would fail every idle ledger.
+ * The previous ledger had no inputs either, or this one would be skipped. A ledger with a new config does
  * not count, because the failure may have been that of another program.
  */
 function followsIdleFailure({ header, config: newConfig }: Ledger, config: ConsensusConfig): boolean {

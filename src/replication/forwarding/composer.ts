@@ -20,6 +20,8 @@ export interface Supply {
   /** False while the pending inputs are forwarded instead. Defaults to true. */
   takesOwn?: boolean
   inbox: ForwardInbox
+  /** The most inputs, if that is less than a proposal may have. */
+  inputs?: number
   /** True if no ledger drew on the last proposal's inputs. The round-robin order then stays as it was. */
   isSameTurn?: boolean
   /** The connected users of this node. */
@@ -40,7 +42,7 @@ export class Composer {
 
   compose(seq: number, supply: Supply): ProposalContent {
     const { inbox, inputBytes, isSameTurn = false } = supply
-    const room = { bytes: inputBytes, inputs: PROPOSAL_LIMITS.inputs }
+    const room = { bytes: inputBytes, inputs: supply.inputs ?? PROPOSAL_LIMITS.inputs }
     if (!isSameTurn) this.#ownFirst = !this.#ownFirst
     if (this.#ownFirst) {
       const own = this.#selectOwn(supply, room.bytes, room.inputs)

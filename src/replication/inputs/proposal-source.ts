@@ -12,6 +12,7 @@
  * `compose`, and `ledgerClosed` removes the input from the queue. If the ledger omitted it, it is offered again.
  */
 
+import { PROPOSAL_LIMITS } from '../../codec/index.js'
 import { listenersPerValidator } from '../../consensus/close-ledger.js'
 import type { Signer } from '../../crypto/index.js'
 import type { Ledger } from '../../model/index.js'
@@ -21,6 +22,7 @@ import type { ConsensusDriver } from '../driver/consensus-driver.js'
 import type { ProposalContent } from '../driver/proposal-content.js'
 import { Composer } from '../forwarding/composer.js'
 import type { Forwarding } from '../forwarding/forwarding.js'
+import type { JobClock } from './job-clock.js'
 import type { UserInputs } from './user-inputs.js'
 
 export interface ProposalSourceOptions {
@@ -29,6 +31,7 @@ export interface ProposalSourceOptions {
   forwarding: Forwarding
   chain: Pick<Chain, 'agreed'>
   driver: ConsensusDriver
+  jobClock?: Pick<JobClock, 'takeTurn'>
   signal: AbortSignal
 }
 
@@ -99,15 +102,18 @@ export class ProposalSource implements LedgerListener {
     if (this.hasProposed) forwarding.forwarder.proposing(seq)
     const isSameTurn = this.#isSameTurn
     this.#isSameTurn = true
-    return this.#composer.compose(seq, {
+    const { ticks = [], holdsInputs = false } = this.#options.jobClock?.takeTurn() ?? {}
+    const content = this.#composer.compose(seq, {
       isSameTurn,
+      inputs: holdsInputs ? 0 : PROPOSAL_LIMITS.inputs - ticks.length,
       takesOwn: this.hasProposed,
       pending: users.pending,
       inbox: forwarding.inbox,
       users: users.connected(),
-      inputBytes: ledgerInputBytes,
+      inputBytes: ledgerInputBytes - (ticks[0]?.content.length ?? 0),
       listeners: listenersPerValidator(listeners, unl.length)
     })
+    return ticks.length === 0 ? content : { ...content, inputs: [...content.inputs, ...ticks] }
   }
 
   /** Removes the ledger's inputs from all queues, and announces the inputs that are left. */

@@ -52,7 +52,13 @@ func (r loggedRequest) String() string {
 	return fmt.Sprintf("%s '%s' of user %s", kind, quote, r.user)
 }
 
-func (l *Ledger) serveUser(user string, place int, input string, handle Handler) {
+// The nodes send an input as this user when a job is due. Anybody can sign for it, so contracts never see it.
+const clock = "580b76c9a9f5a21d3216cdef18e2015a6b4751994f0c18d5e9ffbefb04d5be71"
+
+// Nodes and clients know this text, and report that the request had no effect.
+const behindJobs = Refusal("not run, because scheduled jobs must run first: send it again")
+
+func (l *Ledger) serveUser(user string, place int, input string, handle Handler, mayServe bool) {
 	messages := []message{{id: "-", payload: input}}
 	if !l.raw && l.State.readOnly {
 		messages[0].payload = strings.TrimSuffix(input, "\n")
@@ -61,6 +67,9 @@ func (l *Ledger) serveUser(user string, place int, input string, handle Handler)
 	}
 	for index, m := range messages {
 		failure := l.transact(loggedRequest{user, m, l.State.readOnly}, func() {
+			if !mayServe {
+				panic(behindJobs)
+			}
 			if reason := l.Party.marks.request(user, place, index); reason != "" {
 				panic(Refusal(reason))
 			}
@@ -122,12 +131,10 @@ type marks struct {
 		User, Reason string
 		First, Last  int64
 	}
-	// 1 if this ledger and the last one have no inputs, and the last one's execution was discarded.
-	IdleFailed int
-	last       []byte // Nil outside of the requests.
+	last []byte // Nil outside of the requests.
 }
 
-const markRequest, markWait, markEnd = 1, 2, 3
+const markRequest, markWait, markEnd, markNextJob = 1, 2, 3, 5
 
 // request marks a message, and returns the reason if the nodes have agreed that it must not run.
 func (m *marks) request(user string, place, index int) string {
@@ -143,26 +150,69 @@ func (m *marks) request(user string, place, index int) string {
 	return ""
 }
 
-// Scheduled jobs are marked with the indexes from this one on, which no real message has.
-const jobsIndex = 1 << 30
+// Where the indexes for scheduled jobs begin, which no real message has. protocols/jobs.md of hp-p2p has their meaning.
+const jobRange = 1 << 27
+const jobRun, jobDiffered, jobLimit = 9 * jobRange, 10 * jobRange, 11 * jobRange
 
-// stoppedJobs returns the number with which the jobs were marked, if the nodes have agreed that they failed an execution.
-func (m *marks) stoppedJobs() (number int64, isStopped bool) {
-	for _, each := range m.Stopped {
-		if each.First >= jobsIndex && each.First == each.Last {
-			return each.First - jobsIndex, true
-		}
+// The largest prime below jobRange.
+const jobNumbers = 134_217_689
+
+// numberOf is the same in each ledger that tries the run, so a stop that comes late hits no other job.
+func numberOf(job scheduled) (number int64) {
+	for _, each := range []byte(fmt.Sprint(job.name, " ", job.time)) {
+		number = (257*number + int64(each)) % jobNumbers
 	}
-	return 0, false
+	return number
 }
 
-// jobs marks the scheduled jobs as a message of a user who has input, because only then do the nodes retry the inputs.
-func (m *marks) jobs(place int, number int64) {
+// job marks a job's run as a message of the user at that place. The nodes retry a ledger only for a user with input.
+func (m *marks) job(place int, job scheduled) {
+	m.request("", place, int(jobRun+numberOf(job)))
+}
+
+// stopOfJob returns the job's new status if the nodes have agreed that this run must not happen, and otherwise 0.
+func (m *marks) stopOfJob(job scheduled) (status int) {
+	for _, each := range m.Stopped {
+		switch number := numberOf(job); {
+		case each.Last == jobDiffered+number:
+			return statusDiffered
+		case each.Last == jobRun+number && strings.Contains(each.Reason, "budget"):
+			status = statusTime
+		case each.Last == jobRun+number:
+			status = statusCrash
+		}
+	}
+	return status
+}
+
+// jobLimit returns the most jobs that this execution may run, while the nodes look for one that has spoilt an earlier
+// execution. Otherwise it returns 0.
+func (m *marks) jobLimit() (least int64) {
+	for _, each := range m.Stopped {
+		if limit := each.Last - jobLimit; limit > 0 && limit < jobRange && (least == 0 || limit < least) {
+			least = limit
+		}
+	}
+	return least
+}
+
+// nextJob tells the node how long after this ledger's time the next job is due.
+func (m *marks) nextJob(seconds int64) {
+	if seconds >= 1<<32 {
+		seconds = 1<<32 - 1
+	}
 	m.last = make([]byte, 12)
-	binary.BigEndian.PutUint16(m.last[2:], uint16(place))
-	binary.BigEndian.PutUint32(m.last[4:], uint32(jobsIndex+number))
-	binary.BigEndian.PutUint32(m.last[8:], uint32(m.Budget/4))
-	m.write(markRequest)
+	binary.BigEndian.PutUint32(m.last[4:], uint32(seconds))
+	m.write(markNextJob)
+	m.last = nil
+}
+
+// endRequests writes a mark even if no request has run, because the node waits for one if there are inputs.
+func (m *marks) endRequests(hasInputs bool) {
+	if hasInputs && m.last == nil {
+		m.last = make([]byte, 12)
+	}
+	m.write(markEnd)
 }
 
 func (m *marks) write(kind byte) {
@@ -177,7 +227,7 @@ func (m *marks) write(kind byte) {
 }
 
 func newLedger(given facts, users []string, store *tree, party *line, raw bool) *Ledger {
-	l := &Ledger{Time: time.Unix(given.Time, 0).UTC(), Hash: given.Lcl, UNL: given.UNL, Node: given.Pubkey, Users: users}
+	l := &Ledger{Time: time.Unix(given.Time, 0).UTC(), Hash: given.Lcl, UNL: given.UNL, Node: given.Pubkey, Users: []string{}, allUsers: users}
 	l.State = newState(given.ReadOnly, store, listKeyFiles())
 	l.jobs = jobs{now: given.Time, readOnly: given.ReadOnly}
 	l.Party = &PartyLine{isRead: given.ReadOnly, line: party, marks: &given.marks, own: given.Pubkey, unl: map[string]bool{}, inbox: map[string][]*PartyMessage{}}
@@ -188,7 +238,9 @@ func newLedger(given facts, users []string, store *tree, party *line, raw bool) 
 	}
 	l.order = given.Order
 	for place, user := range users {
-		l.outputs[user] = nil
+		if user != clock {
+			l.Users, l.outputs[user] = append(l.Users, user), nil
+		}
 		if given.Order == nil {
 			l.order = append(l.order, place)
 		}
@@ -261,7 +313,7 @@ func (l *Ledger) execute(inputOf func(user string) string, handle Handler, optio
 			return nil, Refusal("the state is not migrated yet: read again after the next ledger")
 		}
 	}
-	users := append([]string{}, l.Users...)
+	users := l.allUsers
 	var senders []int
 	var inputs []string
 	for _, place := range l.order {
@@ -269,13 +321,13 @@ func (l *Ledger) execute(inputOf func(user string) string, handle Handler, optio
 			senders, inputs = append(senders, place), append(inputs, input)
 		}
 	}
-	if !l.State.readOnly {
-		l.jobs.runDue(l, senders)
-	}
+	mayServe := l.State.readOnly || l.jobs.runDue(l, append(senders, 0)[0])
 	for index, place := range senders {
-		l.serveUser(users[place], place, inputs[index], handle)
+		if users[place] != clock {
+			l.serveUser(users[place], place, inputs[index], handle, mayServe)
+		}
 	}
-	l.Party.marks.write(markEnd)
+	l.Party.marks.endRequests(!l.State.readOnly && len(senders) > 0)
 	if l.State.readOnly {
 		return
 	}
@@ -286,5 +338,5 @@ func (l *Ledger) execute(inputOf func(user string) string, handle Handler, optio
 		}
 	}
 	l.State.save(l.jobs.now)
-	l.jobs.finish(l.Hash)
+	l.jobs.finish(l)
 }

@@ -19,15 +19,45 @@ type Job struct {
 // A time in milliseconds, given by mistake, lies beyond maxSeconds.
 const jobsDir, minute, maxSeconds = "state/hp-jobs/", 60, 100_000_000_000
 
-// The pause of a job that has hung or crashed, and how many numbers the jobs' marks have.
-const stoppedPause, jobNumbers = 10 * minute, 1_000_000
+// The pause of a job that the nodes have stopped, and the most such jobs in one execution.
+const stoppedPause, maxStops = 10 * minute, 2
 
-// jobs is the schedule as one execution sees it. An entry is a job's time, its interval or 0, and when it runs next.
+// A time within the first ten years of the epoch was meant as a delay, unless a test has set the clock that far back.
+const maxDelay = 3650 * 86400
+
+// The values of a key "due/". A follow-up is a job that another job has scheduled for its own time.
+const (
+	statusWaiting = iota
+	statusFollowUp
+	statusError
+	statusTime
+	statusCrash
+	statusDiffered
+)
+
+var jobFailures = map[int]string{
+	statusError:    "it ended with an error",
+	statusTime:     "it took longer than its budget",
+	statusCrash:    "it crashed the program or broke a limit",
+	statusDiffered: "it is not deterministic",
+}
+
+// scheduled is a job in the schedule. The job is told its time, and runs next when it is due. Every is 0 for none.
+type scheduled struct {
+	name             string
+	time, every, due int64
+	status           int
+}
+
+// jobs is the schedule as one execution sees it.
 type jobs struct {
-	now                 int64
-	readOnly, isRunning bool
-	functions           map[string]func(Job, *Ledger) error
-	opened              *State
+	now            int64
+	readOnly       bool
+	hasRun, isDone bool // This execution has run a job, and has left none due.
+	running        *scheduled
+	functions      map[string]func(Job, *Ledger) error
+	opened         *State
+	from           string // No key "due/" lies before this one, so a scan need not pass the deleted ones again.
 }
 
 // Schedule makes a job run once at a time, or repeatedly if every is not 0. The name, up to its first slash, chooses the
@@ -52,15 +82,27 @@ func (l *Ledger) Schedule(name string, at time.Time, every time.Duration) {
 	if every != 0 && (interval < minute || every%time.Second != 0) {
 		panic(Refusal("a job's interval must be whole seconds, and at least 60"))
 	}
+	if every == 0 && first > 0 && first < maxDelay && j.now >= 2*maxDelay {
+		panic(Refusal("a job's time counts from 1970, and is no delay: add the ledger's time to it"))
+	}
 	if every != 0 && first <= j.now {
 		first += ((j.now-first)/interval + 1) * interval
 	}
-	earliest := j.now
-	// What a job schedules waits for a later ledger, or a job that schedules itself would fill this one.
-	if j.isRunning {
-		earliest++
+	due, status := j.placeOf(name, first)
+	j.put(scheduled{name, first, interval, due, status})
+}
+
+// placeOf returns when the job is due, and its status. Jobs must not keep each other due for ever.
+func (j *jobs) placeOf(name string, at int64) (due int64, status int) {
+	switch running := j.running; {
+	case running == nil:
+		return later(at, j.now), statusWaiting
+	case at > running.due || (name == running.name && at >= running.time+minute):
+		return later(at, running.due), statusWaiting
+	case name != running.name && running.status != statusFollowUp:
+		return running.due, statusFollowUp
 	}
-	j.put(name, first, interval, later(first, earliest))
+	return j.now + 1, statusWaiting
 }
 
 // Unschedule removes a job, if it is scheduled.
@@ -105,103 +147,99 @@ func (j *jobs) remove(name string) {
 	}
 }
 
-func (j *jobs) put(name string, at, every, due int64) {
-	j.remove(name)
-	j.store().Set("job/"+name, [3]int64{at, every, due})
-	j.store().Set(dueKeyOf(due, name), 0)
+func (j *jobs) put(job scheduled) {
+	key := dueKeyOf(job.due, job.name)
+	j.remove(job.name)
+	j.store().Set("job/"+job.name, [3]int64{job.time, job.every, job.due})
+	j.store().Set(key, job.status)
+	if key < j.from {
+		j.from = key
+	}
 }
 
-// runDue runs the jobs that are due, in the order of their times and then of their names.
-// The senders are the places of the users with input.
-func (j *jobs) runDue(l *Ledger, senders []int) {
-	if j.opened == nil && !isThere(strings.TrimSuffix(jobsDir, "/")) {
-		return
-	}
-	keys := j.dueKeys("", 1)
-	if len(keys) == 0 {
-		return
-	}
-	pace := [2]int64{int64(MaxJobs), 0}
-	j.store().Get("pace", &pace)
-	most, number := pace[0], pace[1]
-	if stopped, isStopped := l.Party.marks.stoppedJobs(); isStopped {
-		// Another number stems from before an execution that has dealt with the jobs since.
-		if stopped == number {
-			j.slowDown(most, number)
-		}
-		return
-	}
-	if l.Party.marks.IdleFailed == 1 {
-		// No mark says that the jobs were the cause, so none is blamed before it has been tried alone.
-		if most == 1 {
-			j.slowDown(most, number)
-		} else {
-			j.setPace(1, number)
-		}
-		return
-	}
-	if len(senders) > 0 {
-		l.Party.marks.jobs(senders[0], number)
-	}
-	j.isRunning = true
-	for count := int64(0); count < most && len(keys) > 0; count++ {
-		name, at, every, due := j.entryOf(keys[0])
-		failure := l.transact("a job", func() {
-			// The schedule moves on first, so that the job can replace or remove itself.
-			if every == 0 {
-				j.remove(name)
-			} else {
-				j.put(name, at+every, every, later(at+every, due))
-			}
-			_, id, _ := strings.Cut(name, "/")
-			check(j.functionOf(name)(Job{id, time.Unix(at, 0).UTC()}, l))
-		})
-		if failure != nil {
-			j.postpone(keys[0], minute, failure)
-		}
-		// No job is ever put before the last key, so the next scan need not pass the deleted ones again.
-		keys = j.dueKeys(keys[0].Key, 1)
-	}
-	j.isRunning = false
-	if most *= 2; len(keys) == 0 || most > int64(MaxJobs) {
-		most = int64(MaxJobs)
-	}
-	j.setPace(most, number)
-}
-
-// slowDown follows an execution that the jobs have failed. If it has run only one, that job is the cause.
-func (j *jobs) slowDown(most, number int64) {
-	keys := j.dueKeys("", 2)
-	_, at, every, _ := j.entryOf(keys[0])
-	isBehind := every != 0 && at+every <= j.now
-	if most == 1 || (len(keys) == 1 && !isBehind) {
-		j.postpone(keys[0], stoppedPause, Refusal("it took longer than its budget, or crashed the program"))
-	}
-	j.setPace(1, number)
-}
-
-func (j *jobs) dueKeys(from string, limit int) []Entry {
-	entries, _ := j.store().Range(Range{Prefix: "due/", From: from, To: dueKeyOf(j.now+1, ""), Limit: limit})
-	return entries
-}
-
-func (j *jobs) entryOf(dueKey Entry) (name string, at, every, due int64) {
-	name = dueKey.Key[len(dueKeyOf(0, "")):]
+func (j *jobs) find(name string) scheduled {
 	var entry [3]int64
 	j.store().Get("job/"+name, &entry)
-	return name, entry[0], entry[1], entry[2]
+	job := scheduled{name, entry[0], entry[1], entry[2], statusWaiting}
+	j.store().Get(dueKeyOf(job.due, name), &job.status)
+	return job
 }
 
-func (j *jobs) postpone(dueKey Entry, pause int64, failure error) {
-	name, at, every, _ := j.entryOf(dueKey)
-	j.put(name, at, every, j.now+pause)
-	j.store().Set("failed/"+name, pause)
-	j.endRequest(true)
-	fmt.Fprintf(os.Stderr, "job %s is undone: %v\n", name, failure)
+// first returns the job that runs next, if there is one.
+func (j *jobs) first() (scheduled, bool) {
+	if j.opened == nil && !isThere(strings.TrimSuffix(jobsDir, "/")) {
+		return scheduled{}, false
+	}
+	entries, _ := j.store().Range(Range{Prefix: "due/", From: j.from, Limit: 1})
+	if len(entries) == 0 {
+		return scheduled{}, false
+	}
+	return j.find(entries[0].Key[len(dueKeyOf(0, "")):]), true
 }
 
-func (j *jobs) setPace(most, lastNumber int64) {
-	j.store().Set("pace", [2]int64{most, (lastNumber + 1) % jobNumbers})
+// runDue runs the jobs that are due, and returns whether the ledger's requests may run after them. The sender is the
+// place of the user under whom the jobs are marked.
+func (j *jobs) runDue(l *Ledger, sender int) bool {
+	limit, most, stops := l.Party.marks.jobLimit(), int64(MaxJobs), 0
+	if limit > 0 {
+		most = limit
+	}
+	for count := int64(0); ; count++ {
+		job, isFound := j.first()
+		if !isFound || job.due > j.now {
+			j.isDone = j.hasRun
+			// The nodes set a limit to learn whether jobs have spoilt an execution, which a request beside them would obscure.
+			return limit == 0 || !j.hasRun
+		}
+		// In outputs that are this full, a healthy job might fail for lack of room.
+		isHalfFull := 2*l.eventCount > MaxEvents || 2*len(l.events) > MaxAllEventBytes || 2*l.outputBytes > MaxOutputBytes
+		if count >= most || stops >= maxStops || isHalfFull {
+			return false
+		}
+		j.from = dueKeyOf(job.due, job.name)
+		var lastStop int64
+		if status := l.Party.marks.stopOfJob(job); status != 0 {
+			stops++
+			j.store().Set("stopped", j.now)
+			j.fail(job, status, stoppedPause)
+			fmt.Fprintf(os.Stderr, "job %s is undone: %s\n", job.name, jobFailures[status])
+		} else if job.status > statusError && j.store().Get("stopped", &lastStop) && j.now < lastStop+minute {
+			// Many such jobs would otherwise leave no time for anything else.
+			j.fail(job, job.status, minute)
+		} else {
+			l.Party.marks.job(sender, job)
+			j.run(l, job)
+			j.hasRun = true
+		}
+	}
+}
+
+func (j *jobs) run(l *Ledger, job scheduled) {
+	j.running = &job
+	failure := l.transact("job "+job.name, func() {
+		// The schedule moves on first, so that the job can replace or remove itself.
+		if next := job.time + job.every; job.every == 0 {
+			j.remove(job.name)
+		} else {
+			j.put(scheduled{job.name, next, job.every, later(next, job.due), statusWaiting})
+		}
+		_, id, _ := strings.Cut(job.name, "/")
+		check(j.functionOf(job.name)(Job{id, time.Unix(job.time, 0).UTC()}, l))
+	})
+	j.running = nil
+	if failure != nil {
+		j.fail(job, statusError, minute)
+		fmt.Fprintf(os.Stderr, "job %s is undone: %v\n", job.name, failure)
+	}
+}
+
+func (j *jobs) fail(job scheduled, status int, pause int64) {
+	j.put(scheduled{job.name, job.time, job.every, j.now + pause, status})
+	interval := stoppedPause
+	if status == statusError {
+		interval = minute
+	}
+	j.store().Set("failed/"+job.name, interval)
 	j.endRequest(true)
 }
 
@@ -211,9 +249,15 @@ func (j *jobs) endRequest(isKept bool) {
 	}
 }
 
-// finish saves the schedule, and warns of a failed job. `status` shows only what the last execution has printed, so each
-// one repeats the warning until the job has succeeded.
-func (j *jobs) finish(ledgerHash string) {
+// finish saves the schedule, tells the node when it needs the next ledger, and warns of a failed job. `status` shows only
+// what the last execution has printed, so each one repeats the warning until the job has succeeded.
+func (j *jobs) finish(l *Ledger) {
+	if job, isFound := j.first(); isFound && j.isDone {
+		// An OnLedger that always schedules a job for now must not ask for ledgers without a pause.
+		l.Party.marks.nextJob(later(1, job.due-j.now))
+	} else if isFound {
+		l.Party.marks.nextJob(later(0, job.due-j.now))
+	}
 	if j.opened == nil {
 		return
 	}
@@ -226,7 +270,10 @@ func (j *jobs) finish(ledgerHash string) {
 		if j.store().Get(entries[0].Key, &pause); pause == stoppedPause {
 			interval = "ten minutes"
 		}
-		fmt.Fprintf(os.Stderr, "ledger %.16s: job %s has failed%s, and is tried again every %s\n", ledgerHash, name, others, interval)
+		fmt.Fprintf(os.Stderr, "ledger %.16s: job %s has failed%s, and is tried again every %s\n", l.Hash, name, others, interval)
+		if cause := jobFailures[j.find(name).status]; cause != "" {
+			fmt.Fprintf(os.Stderr, "ledger %.16s: the cause: %s\n", l.Hash, cause)
+		}
 	}
 	j.opened.save(j.now)
 }

@@ -30,6 +30,7 @@ type Ledger struct {
 	draws, outputBytes, eventCount int
 	events                         []byte
 	order                          []int
+	allUsers                       []string // The ledger's users with the clock, to which the places in order refer.
 	jobs                           jobs
 	// Outputs are held back, so that a failed request can put back what they were before it.
 	outputs, before map[string][]byte

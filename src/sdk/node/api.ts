@@ -19,7 +19,7 @@ export const limits = {
   eventBytes: 65_536,
   /** The most bytes of all events in a ledger: 4 MiB. */
   allEventBytes: 4 * 1024 * 1024,
-  /** The most scheduled jobs that one ledger runs: 1,000. The rest wait for the next ledgers. */
+  /** The most scheduled jobs that one ledger runs: 1,000. The rest wait for the next ledgers, and so do requests. */
   jobs: 1000,
   /** The most messages that one node sends on the party line in a ledger: 4,096. */
   partyMessages: 4096,
@@ -136,7 +136,7 @@ export interface Ledger {
 
 /** When a job runs. Give either field, or both. */
 export interface Schedule {
-  /** A time in whole seconds since 1970, like `ledger.time`. */
+  /** A time in whole seconds since 1970, like `ledger.time`. It is no delay. */
   at?: number
   /**
    * An interval of at least 60 seconds. The job runs at each of `at`, `at + every` and so on that lies after `ledger.time`.

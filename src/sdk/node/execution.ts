@@ -67,6 +67,8 @@ export interface Job {
   onLedgerError?: (error: unknown) => void
   /** Tells the test harness that a scheduled job has failed. */
   onJobError?: (name: string, error: unknown) => void
+  /** Tells the test harness which jobs have run, and whether due ones were left for a later ledger. */
+  onJobs?: (ran: string[], isBehind: boolean) => void
 }
 
 export interface Contract extends ServeOptions {
@@ -81,6 +83,11 @@ const isPromise = (value: unknown): value is PromiseLike<unknown> => typeof Obje
 
 /** What users learn of an error. Its own text is only for the operator. */
 const UNEXPECTED = 'the contract failed on this request'
+
+/** The nodes send an input as this user when a job is due. Anybody can sign for it, so contracts never see it. */
+const CLOCK = '580b76c9a9f5a21d3216cdef18e2015a6b4751994f0c18d5e9ffbefb04d5be71'
+/** Nodes and clients know this text, and report that the request had no effect. */
+const BEHIND_JOBS = 'not run, because scheduled jobs must run first: send it again'
 
 const TRANSACTION = Symbol('transaction')
 /**
@@ -116,6 +123,7 @@ export class Execution {
   constructor(job: Job, contract: Contract) {
     const { facts } = job
     const users = new Set(job.users)
+    users.delete(CLOCK)
     const checkInTime = (call: string): void => {
       if (this.#request !== null && (origin.getStore() ?? this.#request) === this.#request) return
       throw new Error(`${call} came after its request had ended: await everything that a handler starts`)
@@ -194,9 +202,13 @@ export class Execution {
     const senders = [...(facts.order ?? users.keys())]
       .map((place) => ({ place, input: this.#job.inputOf(users[place] as string) }))
       .filter(({ input }) => input !== '' || this.#readOnly)
-    if (!this.#readOnly) await this.#runJobs(senders[0]?.place)
-    for (const { place, input } of senders) await this.#serveUser(users[place] as string, place, input, isMigrated)
-    marks.endRequests()
+    const mayServe = this.#readOnly || (await this.#runJobs(senders[0]?.place ?? 0))
+    const unmigrated = isMigrated ? undefined : 'the state is not migrated yet: read again after the next ledger'
+    for (const { place, input } of senders) {
+      const user = users[place] as string
+      if (user !== CLOCK) await this.#serveUser(user, place, input, mayServe ? unmigrated : BEHIND_JOBS)
+    }
+    marks.endRequests(!this.#readOnly && senders.length > 0)
     const { onLedger } = this.#contract
     if (!this.#readOnly) {
       const refusal = await this.#transact('onLedger', () => onLedger?.(this.#ledger))
@@ -209,6 +221,7 @@ export class Execution {
       this.#fileDisk.save()
       this.#state.save(Number(facts.time))
       this.#jobs.save()
+      this.#job.onJobs?.(this.#jobs.ran, this.#jobs.isBehind)
     }
     this.#transaction.commit(this.#job.leaveToNode)
     return this.#outputs.byUser()
@@ -237,18 +250,20 @@ export class Execution {
     return true
   }
 
-  #runJobs(sender: number | undefined): Promise<void> {
-    return this.#jobs.runDue(
+  #runJobs(sender: number): Promise<boolean> {
+    return this.#jobs.runDue({
       sender,
-      (work) => this.#transact('a job', () => work(this.#ledger)),
-      (name, refusal) => {
+      transact: (name, work) => this.#transact(`job ${name}`, () => work(this.#ledger)),
+      hasRoom: () => !this.#outputs.isHalfFull,
+      onFailure: (name, refusal) => {
         console.error(`job ${name} is undone: ${refusal.message}`)
         this.#job.onJobError?.(name, refusal.cause ?? refusal)
       }
-    )
+    })
   }
 
-  async #serveUser(user: string, place: number, given: string, isMigrated: boolean): Promise<void> {
+  /** @param obstacle why none of the messages may run */
+  async #serveUser(user: string, place: number, given: string, obstacle: string | undefined): Promise<void> {
     const readOnly = this.#readOnly
     const isRaw = this.#isRaw
     const [question, input] = readOnly && !isRaw ? openPartQuestion(given) : [null, given]
@@ -257,8 +272,7 @@ export class Execution {
     for (const { id, payload, quote = '' } of isRaw || readOnly ? whole() : splitMessages(input)) {
       let checkUse = (): void => {}
       const ask = (): unknown => {
-        if (!isMigrated) throw new Refusal('the state is not migrated yet: read again after the next ledger')
-        const stopped = marks.request(user, place, count)
+        const stopped = obstacle ?? marks.request(user, place, count)
         if (++count > limits.userMessages) throw new Refusal('too many messages in one ledger')
         if (stopped !== undefined) throw new Refusal(stopped)
         if (!readOnly && !isRaw && payload?.startsWith(UPLOAD_MARK)) return this.#serveUpload(user, payload)

@@ -5,13 +5,15 @@
  * The schedule is a key-value store in a folder of its own, so that `ledger.state` neither shows it nor lets a key that
  * a user has chosen alter it. protocols/key-value.md has the format.
  *
- * Jobs that hang or crash the program fail the whole execution, which leaves no trace in the state. So the due jobs are
- * marked together, like one request (marks.ts). When the nodes have stopped that mark, the retry runs the users'
- * requests without any job. Later ledgers run 1, 2, 4 and so on, which spreads jobs that were only too many. A job that
- * is stopped alone has failed. A ledger without requests has no retry, so the node tells the next one that it has failed.
+ * A job that hangs, crashes or is not deterministic gets the whole execution discarded, which leaves no trace in the
+ * state. So each run is marked like a request (marks.ts), and the nodes repeat the ledger with a stop for it. Only that
+ * repetition records the failure. protocols/jobs.md has the rules.
  *
- * Invariants: each `job/` key has exactly one `due/` key, and a `failed/` key only while its last try has failed. The
- * libraries for Python and Go write the same bytes.
+ * Invariants:
+ * - Each `job/` key has exactly one `due/` key, and a `failed/` key only while its last try has failed.
+ * - Jobs run in the order of their `due/` keys, and no request runs while one of them is due.
+ * - Jobs cannot keep each other due for ever, so requests get their turn.
+ * - The libraries for Python and Go write the same bytes.
  */
 import { type Job, type Ledger, limits, Refusal, type Schedule, type ServeOptions } from './api.js'
 import { KeyFiles } from './key-files.js'
@@ -20,62 +22,114 @@ import { Store } from './state.js'
 import { isThere } from './state-files.js'
 import { Tree } from './tree.js'
 
-const DIR = 'state/hp-jobs'
 const NAME = /^[\w./:-]{1,200}$/
-/** The shortest interval, and the pause after a failure. An idle network's ledgers may be nearly as far apart. */
+/** The shortest interval, and the pause after an error. */
 const MINUTE = 60
-/** The pause of a job that has hung or crashed. It is longer, because each try holds up users' requests. */
+/** The pause of a job that the nodes have stopped. It is longer, because each try holds up users' requests. */
 const STOPPED_PAUSE = 10 * MINUTE
-/** The numbers of the jobs' marks repeat after this many. */
-const NUMBERS = 1_000_000
+/** Each stop has cost a discarded execution, and the nodes repeat a ledger only for a limited time. */
+const STOPS_MAX = 2
 /** A time in milliseconds, given by mistake, lies beyond this. */
 const SECONDS_MAX = 1e11
+/** A time within the first ten years of the epoch was meant as a delay, unless a test has set the clock that far back. */
+const DELAY_MAX = 3650 * 86_400
 const DUE_DIGITS = 12
+
+/** The value of a `due/` key. A follow-up is a job that another job has scheduled for its own time. */
+const STATUS = { waiting: 0, followUp: 1, error: 2, time: 3, crash: 4, differed: 5 }
+const FAILURES: Record<number, string> = {
+  [STATUS.error]: 'it ended with an error',
+  [STATUS.time]: 'it took longer than its budget',
+  [STATUS.crash]: 'it crashed the program or broke a limit',
+  [STATUS.differed]: 'it is not deterministic'
+}
 
 /** `time` is what the job is told, and `due` when it runs next, which is later after a failure. `every` is 0 for none. */
 type Entry = [time: number, every: number, due: number]
 
-/** How many jobs the next execution may run, and the number of its mark. */
-type Pace = [most: number, number: number]
+export interface ScheduledJob {
+  name: string
+  time: number
+  every: number
+  due: number
+  status: number
+}
 
 type Functions = NonNullable<ServeOptions['jobs']>
 
-/** Runs `work` as a request of its own, and undoes its changes if it fails. */
-type Transact = (work: (ledger: Ledger) => unknown) => Promise<Refusal | null>
+/** What the jobs need of their execution. */
+export interface JobHost {
+  /** The place of the user under whom the jobs are marked. */
+  sender: number
+  /** Runs `work` as a request of its own, and undoes its changes if it fails. */
+  transact(name: string, work: (ledger: Ledger) => unknown): Promise<Refusal | null>
+  /** False once the outputs are so full that a healthy job might fail for lack of room. */
+  hasRoom(): boolean
+  onFailure(name: string, refusal: Refusal): void
+}
 
 const dueKeyOf = (due: number, name: string): string => `due/${String(due).padStart(DUE_DIGITS, '0')}/${name}`
-const nameOf = (dueKey: string): string => dueKey.slice(dueKeyOf(0, '').length)
 const kindOf = (name: string): string => name.split('/', 1)[0] as string
 const isSeconds = (value: number, least: number): boolean =>
   Number.isInteger(value) && value >= least && value < SECONDS_MAX
 
+function checkKeys(when: unknown): Schedule {
+  if (typeof when !== 'object' || when === null) throw new Refusal("give a job's time as { at }, { every } or both")
+  const unknown = Object.keys(when).find((key) => key !== 'at' && key !== 'every')
+  if (unknown !== undefined) throw new Refusal(`a job's schedule has no key "${unknown}": it takes "at" and "every"`)
+  return when
+}
+
 /** The schedule as one execution sees it. A contract without jobs never opens it. */
 export class Jobs {
+  /** The names of the jobs that this execution has run. */
+  readonly ran: string[] = []
+  /** True if this execution has left due jobs for a later one. */
+  isBehind = false
+  readonly #dir: string
   readonly #now: number
   readonly #readOnly: boolean
   readonly #functions: Functions
   #opened: Store | undefined
-  #isRunning = false
+  #running: ScheduledJob | undefined
+  /** No `due/` key lies before this one, so a scan need not pass the deleted ones again. */
+  #from = ''
 
-  constructor(now: number, readOnly: boolean, functions: Functions = {}) {
+  constructor(now: number, readOnly: boolean, functions: Functions = {}, stateDir = 'state') {
+    this.#dir = `${stateDir}/hp-jobs`
     this.#now = now
     this.#readOnly = readOnly
     this.#functions = functions
   }
 
-  schedule(name: string, { at, every }: Schedule = {}): void {
+  schedule(name: string, when: Schedule = {}): void {
     if (typeof name !== 'string' || !NAME.test(name))
       throw new Refusal("a job's name must be 1 to 200 of the characters A-Z a-z 0-9 _ . / : -")
     this.#functionOf(name)
+    const { at, every } = checkKeys(when)
     if (at === undefined ? every === undefined : !isSeconds(at, 0))
       throw new Refusal('a job needs an interval, or a time in whole seconds since 1970')
     if (every !== undefined && !isSeconds(every, MINUTE))
       throw new Refusal("a job's interval must be whole seconds, and at least 60")
     let time = at ?? 0
+    if (every === undefined && time > 0 && time < DELAY_MAX && this.#now >= 2 * DELAY_MAX)
+      throw new Refusal("a job's time counts from 1970, and is no delay: add the ledger's time to it")
     if (every !== undefined && time <= this.#now) time += (Math.floor((this.#now - time) / every) + 1) * every
-    // What a job schedules waits for a later ledger, or a job that schedules itself would fill this one.
-    const earliest = this.#isRunning ? this.#now + 1 : this.#now
-    this.#put(name, [time, every ?? 0, Math.max(time, earliest)])
+    this.#put({ name, time, every: every ?? 0, ...this.#placeOf(name, time) })
+  }
+
+  /**
+   * What a job schedules keeps its place in the order, also among missed runs. But where time does not advance, jobs
+   * could schedule each other for ever. So only one follow-up comes at once, and the next waits for a later ledger.
+   */
+  #placeOf(name: string, time: number): Pick<ScheduledJob, 'due' | 'status'> {
+    const running = this.#running
+    if (running === undefined) return { due: Math.max(time, this.#now), status: STATUS.waiting }
+    const isOwn = name === running.name
+    if (time > running.due || (isOwn && time >= running.time + MINUTE))
+      return { due: Math.max(time, running.due), status: STATUS.waiting }
+    if (!isOwn && running.status !== STATUS.followUp) return { due: running.due, status: STATUS.followUp }
+    return { due: this.#now + 1, status: STATUS.waiting }
   }
 
   unschedule(name: string): void {
@@ -89,82 +143,81 @@ export class Jobs {
     return NAME.test(name) ? this.#store.get<Entry>(`job/${name}`)?.[2] : undefined
   }
 
-  /**
-   * Runs the jobs that are due, in the order of their times and then of their names.
-   *
-   * @param sender the place of the first user with input, if there is one
-   */
-  async runDue(
-    sender: number | undefined,
-    transact: Transact,
-    onFailure: (name: string, refusal: Refusal) => void
-  ): Promise<void> {
-    if (this.#opened === undefined && !isThere(DIR)) return
-    let [key] = this.#dueKeys('', 1)
-    if (key === undefined) return
-    const [most, number] = this.#store.get<Pace>('pace') ?? [limits.jobs, 0]
-    const { stoppedJobs } = marks
-    if (stoppedJobs !== undefined) {
-      // Another number stems from before an execution that has dealt with the jobs since.
-      if (stoppedJobs === number) this.#slowDown(most, number, onFailure)
-      return
-    }
-    if (marks.facts.idleFailed === 1) {
-      // No mark says that the jobs were the cause, so none is blamed before it has been tried alone.
-      if (most === 1) this.#slowDown(most, number, onFailure)
-      else this.#setPace(1, number)
-      return
-    }
-    if (sender !== undefined) marks.jobs(sender, number)
-    this.#isRunning = true
-    // No job is ever put before the last key, so the next scan need not pass the deleted ones again.
-    for (let count = 0; key !== undefined && count < most; count++, [key] = this.#dueKeys(key, 1)) {
-      const name = nameOf(key)
-      const [time, every, due] = this.#store.get<Entry>(`job/${name}`) as Entry
-      const refusal = await transact(async (ledger) => {
-        // The schedule moves on first, so that the job can replace or remove itself.
-        if (every === 0) this.unschedule(name)
-        else this.#put(name, [time + every, every, Math.max(time + every, due)])
-        const result = await this.#functionOf(name)({ id: name.slice(kindOf(name).length + 1), time }, ledger)
-        // A returned error fails, as it does from a handler.
-        if (result instanceof Error) throw result
-      })
-      if (refusal === null) continue
-      this.#postpone(name, MINUTE)
-      onFailure(name, refusal)
-    }
-    this.#isRunning = false
-    this.#setPace(key === undefined ? limits.jobs : Math.min(2 * most, limits.jobs), number)
+  /** The job that runs next. */
+  get first(): ScheduledJob | undefined {
+    if (this.#opened === undefined && !isThere(this.#dir)) return undefined
+    const [found] = this.#store.range<number>({ prefix: 'due/', from: this.#from, limit: 1 }).entries
+    return found && this.#jobOf(found)
   }
 
-  /** Follows an execution that the jobs have failed. If it has run only one, that job is the cause. */
-  #slowDown(most: number, number: number, onFailure: (name: string, refusal: Refusal) => void): void {
-    const [name = '', second] = this.#dueKeys('', 2).map(nameOf)
-    const [time, every] = this.#store.get<Entry>(`job/${name}`) as Entry
-    const isBehind = every !== 0 && time + every <= this.#now
-    if (most === 1 || (second === undefined && !isBehind)) {
-      this.#postpone(name, STOPPED_PAUSE)
-      onFailure(name, new Refusal('it took longer than its budget, or crashed the program'))
+  /** Yields all jobs in the order in which they run, each with the cause if its last try has failed. */
+  *list(): Generator<ScheduledJob & { failure: string | null }> {
+    for (let from: string | null = isThere(this.#dir) ? '' : null; from !== null; ) {
+      const page: { entries: [string, number][]; next: string | null } = this.#store.range({ prefix: 'due/', from })
+      for (const job of page.entries.map((entry) => this.#jobOf(entry))) yield { ...job, failure: this.#failureOf(job) }
+      from = page.next
     }
-    this.#setPace(1, number)
   }
 
-  #dueKeys(from: string, limit: number): string[] {
-    return this.#store
-      .range({ prefix: 'due/', from, to: dueKeyOf(this.#now + 1, ''), limit })
-      .entries.map(([key]) => key)
+  /** Runs the jobs that are due. Returns whether the ledger's requests may run after them. */
+  async runDue(host: JobHost): Promise<boolean> {
+    const limit = marks.jobLimit
+    let stops = 0
+    for (let count = 0, job = this.first; job !== undefined && job.due <= this.#now; count++, job = this.first) {
+      this.isBehind = count >= (limit ?? limits.jobs) || stops >= STOPS_MAX || !host.hasRoom()
+      if (this.isBehind) return false
+      this.#from = dueKeyOf(job.due, job.name)
+      const stop = marks.stopOfJob(job)
+      if (stop !== undefined) {
+        stops++
+        this.#store.set('stopped', this.#now)
+        this.#fail(job, STATUS[stop], STOPPED_PAUSE)
+        host.onFailure(job.name, new Refusal(FAILURES[STATUS[stop]] as string))
+      } else if (job.status > STATUS.error && this.#now < this.#store.get('stopped', 0) + MINUTE) {
+        // Many such jobs would otherwise leave no time for anything else.
+        this.#fail(job, job.status, MINUTE)
+      } else await this.#run(job, host)
+    }
+    // The nodes set a limit to learn whether jobs have spoilt an execution, which a request beside them would obscure.
+    return limit === undefined || this.ran.length === 0
   }
 
-  #postpone(name: string, pause: number): void {
-    const [time, every] = this.#store.get<Entry>(`job/${name}`) as Entry
-    this.#put(name, [time, every, this.#now + pause])
-    this.#store.set(`failed/${name}`, pause)
+  async #run(job: ScheduledJob, host: JobHost): Promise<void> {
+    const { name, time, every, due } = job
+    marks.job(host.sender, job)
+    this.ran.push(name)
+    this.#running = job
+    const refusal = await host.transact(name, async (ledger) => {
+      // The schedule moves on first, so that the job can replace or remove itself.
+      if (every === 0) this.unschedule(name)
+      else this.#put({ name, time: time + every, every, due: Math.max(time + every, due), status: STATUS.waiting })
+      const result = await this.#functionOf(name)({ id: name.slice(kindOf(name).length + 1), time }, ledger)
+      // A returned error fails, as it does from a handler.
+      if (result instanceof Error) throw result
+    })
+    this.#running = undefined
+    if (refusal === null) return
+    this.#fail(job, STATUS.error, MINUTE)
+    host.onFailure(name, refusal)
+  }
+
+  #fail(job: ScheduledJob, status: number, pause: number): void {
+    this.#put({ ...job, due: this.#now + pause, status })
+    this.#store.set(`failed/${job.name}`, status === STATUS.error ? MINUTE : STOPPED_PAUSE)
     this.endRequest(true)
   }
 
-  #setPace(most: number, lastNumber: number): void {
-    this.#store.set('pace', [most, (lastNumber + 1) % NUMBERS])
-    this.endRequest(true)
+  #jobOf([dueKey, status]: [string, number]): ScheduledJob {
+    const name = dueKey.slice(dueKeyOf(0, '').length)
+    const [time, every, due] = this.#store.get<Entry>(`job/${name}`) as Entry
+    return { name, time, every, due, status }
+  }
+
+  /** The library of release 0.5 has stored only the pause. */
+  #failureOf({ name, status }: ScheduledJob): string | null {
+    const pause = this.#store.get<number>(`failed/${name}`)
+    if (pause === undefined) return null
+    return FAILURES[status] ?? (FAILURES[pause === STOPPED_PAUSE ? STATUS.crash : STATUS.error] as string)
   }
 
   /** `status` shows only what the last execution has printed, so each one repeats this until the job has succeeded. */
@@ -172,28 +225,38 @@ export class Jobs {
     const page = this.#opened?.range({ prefix: 'failed/', limit: 1 })
     const [key, pause] = page?.entries[0] ?? []
     if (key === undefined) return []
+    const name = key.slice('failed/'.length)
     const others = page?.next === null ? '' : ', as have others'
     const interval = pause === STOPPED_PAUSE ? 'ten minutes' : 'minute'
-    return [`job ${key.slice('failed/'.length)} has failed${others}, and is tried again every ${interval}`]
+    const cause = FAILURES[this.#store.get(dueKeyOf(this.dueOf(name) ?? 0, name), 0)]
+    const warning = `job ${name} has failed${others}, and is tried again every ${interval}`
+    return cause === undefined ? [warning] : [warning, `the cause: ${cause}`]
   }
 
   endRequest(isKept: boolean): void {
     this.#opened?.endRequest(isKept)
   }
 
+  /** Saves the schedule, and tells the node when it needs the next ledger. */
   save(): void {
+    const due = this.first?.due
+    // An `onLedger` that always schedules a job for now must not ask for ledgers without a pause.
+    const least = this.ran.length > 0 && !this.isBehind ? 1 : 0
+    if (due !== undefined) marks.nextJob(Math.max(least, due - this.#now))
     this.#opened?.save(this.#now)
   }
 
   get #store(): Store {
-    this.#opened ??= new Store(new Tree(DIR), this.#readOnly, () => {}, { keyFiles: new KeyFiles([]) })
+    this.#opened ??= new Store(new Tree(this.#dir), this.#readOnly, () => {}, { keyFiles: new KeyFiles([]) })
     return this.#opened
   }
 
-  #put(name: string, entry: Entry): void {
+  #put({ name, time, every, due, status }: ScheduledJob): void {
+    const key = dueKeyOf(due, name)
     this.unschedule(name)
-    this.#store.set(`job/${name}`, entry)
-    this.#store.set(dueKeyOf(entry[2], name), 0)
+    this.#store.set(`job/${name}`, [time, every, due])
+    this.#store.set(key, status)
+    if (key < this.#from) this.#from = key
   }
 
   #functionOf(name: string): (job: Job, ledger: Ledger) => unknown {

@@ -6,7 +6,7 @@
  * again, and that request is listed in `stopped`: the library refuses it without calling the handler.
  *
  * Further marks pause the request's time budget during a wait, and say that the requests are over. protocols/retries.md
- * has the format.
+ * has the format, and protocols/jobs.md that of the marks for scheduled jobs.
  */
 import { fs } from './builtins.js'
 
@@ -18,17 +18,28 @@ export interface BudgetFacts {
   marks?: number
   /** The messages from `first` to `last` of these users must be refused. */
   stopped?: { user: string; first: number; last: number; reason: string }[]
-  /** Present if this ledger and the last one have no inputs, and the last one's execution was discarded. */
-  idleFailed?: 1
   /** Present if the node takes the frame `undo`: the notes of this execution's earlier runs, in base64. */
   undone?: { user: string; index: number; note: string }[]
 }
 
-const KINDS = { request: 1, wait: 2, end: 3, leftover: 4 }
-/** Scheduled jobs are marked with the indexes from this one on, which no real message has. */
-const JOBS_INDEX = 2 ** 30
+const KINDS = { request: 1, wait: 2, end: 3, leftover: 4, nextJob: 5 }
+const JOB_RANGE = 2 ** 27
+/** Where the indexes for scheduled jobs begin, which no real message has. */
+const JOB_INDEXES = { run: 9 * JOB_RANGE, differed: 10 * JOB_RANGE, limit: 11 * JOB_RANGE }
+/** The largest prime below JOB_RANGE. */
+const JOB_NUMBERS = 134_217_689
 /** Without a budget, an execution logs where it is after this long. */
 export const STUCK_MS = 5000
+
+interface JobRun {
+  name: string
+  time: number
+}
+
+/** A run has the same number in each ledger that tries it, so a stop that comes late hits no other job. */
+function numberOf({ name, time }: JobRun): number {
+  return Buffer.from(`${name} ${time}`).reduce((number, byte) => (257 * number + byte) % JOB_NUMBERS, 0)
+}
 
 class Marks {
   /** An adapter proposes the budget that suits its own timeout. */
@@ -72,21 +83,36 @@ class Marks {
     return this.#facts.stopped?.find((each) => each.user === user && each.first <= index && index <= each.last)?.reason
   }
 
-  /** Returns the number with which the jobs were marked, if the nodes have agreed that they failed an execution. */
-  get stoppedJobs(): number | undefined {
-    const stop = this.#facts.stopped?.find(({ first, last }) => first >= JOBS_INDEX && first === last)
-    return stop && stop.first - JOBS_INDEX
+  /** Marks a job's run as a message of the user at `place`. The nodes retry a ledger only for a user with input. */
+  job(place: number, run: JobRun): void {
+    this.#mark.writeUInt16BE(place, 2)
+    this.#mark.writeUInt32BE(JOB_INDEXES.run + numberOf(run), 4)
+    this.#mark.writeUInt32BE(0, 8)
+    this.#write(KINDS.request)
   }
 
-  /**
-   * Marks the scheduled jobs as a message of a user who has input, because only then do the nodes retry the ledger's
-   * inputs. The proposed budget leaves time for several retries.
-   */
-  jobs(place: number, number: number): void {
-    this.#mark.writeUInt16BE(place, 2)
-    this.#mark.writeUInt32BE(JOBS_INDEX + number, 4)
-    this.#mark.writeUInt32BE(Math.floor((this.#facts.budget ?? 0) / 4), 8)
-    this.#write(KINDS.request)
+  /** Returns the cause if the nodes have agreed that this run must not happen. */
+  stopOfJob(run: JobRun): 'time' | 'crash' | 'differed' | undefined {
+    const find = (start: number) => this.#facts.stopped?.find(({ last }) => last === start + numberOf(run))
+    if (find(JOB_INDEXES.differed) !== undefined) return 'differed'
+    const stop = find(JOB_INDEXES.run)
+    return stop && (stop.reason.includes('budget') ? 'time' : 'crash')
+  }
+
+  /** The most jobs that this execution may run, while the nodes look for one that has spoilt an earlier execution. */
+  get jobLimit(): number | undefined {
+    const all = (this.#facts.stopped ?? []).map(({ last }) => last - JOB_INDEXES.limit)
+    const least = Math.min(...all.filter((limit) => limit > 0 && limit < JOB_RANGE))
+    return Number.isFinite(least) ? least : undefined
+  }
+
+  /** Tells the node how long after this ledger's time the next job is due. */
+  nextJob(seconds: number): void {
+    if (this.#facts.marks === undefined) return
+    const mark = Buffer.alloc(this.#mark.length)
+    mark.writeUInt16BE(KINDS.nextJob, 0)
+    mark.writeUInt32BE(Math.min(seconds, 2 ** 32 - 1), 4)
+    fs.writeSync(this.#facts.marks, mark)
   }
 
   /** The time until `waiting` settles does not count against the request's budget. */
@@ -101,8 +127,9 @@ class Marks {
     }
   }
 
-  endRequests(): void {
-    if (this.#kind !== 0) this.#write(KINDS.end)
+  /** @param hasInputs the node then waits for a mark, even if no request has run */
+  endRequests(hasInputs = false): void {
+    if (this.#kind !== 0 || hasInputs) this.#write(KINDS.end)
   }
 
   /**

@@ -15,6 +15,13 @@ export class Outputs {
     return this.#parts.length
   }
 
+  get isHalfFull(): boolean {
+    const { events, allEventBytes, outputBytes } = limits
+    return (
+      2 * Math.max(this.#events / events, (this.#sizes.get(EVENTS) ?? 0) / allEventBytes, this.#total / outputBytes) > 1
+    )
+  }
+
   /** Adds the data if it fits within `share` of the limits. */
   add(user: string, data: string, share: number): boolean {
     const room = Math.min(

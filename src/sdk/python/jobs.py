@@ -25,20 +25,43 @@ class Job:
         self.time: int = time  # The time for which this run was scheduled. `ledger.time` may be later.
 
 
+class _Scheduled:
+    """A job in the schedule. `time` is what the job is told, and `due` when it runs next. `every` is 0 for none."""
+
+    def __init__(self, name: str, time: int, every: int, due: int, status: int) -> None:
+        self.name, self.time, self.every, self.due, self.status = name, time, every, due, status
+
+
 class _Jobs:
-    """The schedule as one execution sees it. An entry is a job's time, its interval or 0, and when it runs next."""
+    """The schedule as one execution sees it."""
 
     DIR = b"state/hp-jobs/"
     # A time in milliseconds, given by mistake, lies beyond SECONDS_MAX.
     MINUTE, SECONDS_MAX = 60, 10**11
-    # The pause of a job that has hung or crashed, and how many numbers the jobs' marks have.
-    STOPPED_PAUSE, NUMBERS = 600, 10**6
+    # The pause of a job that the nodes have stopped, and the most such jobs in one execution.
+    STOPPED_PAUSE, STOPS_MAX = 600, 2
+    # A time within the first ten years of the epoch was meant as a delay, unless a test has set the clock that far back.
+    DELAY_MAX = 3650 * 86400
+    # The values of a `due/` key. A follow-up is a job that another job has scheduled for its own time.
+    WAITING, FOLLOW_UP, ERROR = 0, 1, 2
+    STOPPED = {"time": 3, "crash": 4, "differed": 5}
+    FAILURES = {
+        2: "it ended with an error",
+        3: "it took longer than its budget",
+        4: "it crashed the program or broke a limit",
+        5: "it is not deterministic",
+    }
 
     def __init__(self, now: int, read_only: bool) -> None:
         self.functions: dict[str, Callable] = {}
-        self.has_failed = False  # For the test harness.
-        self._now, self._read_only, self._is_running = now, read_only, False
+        # The test harness reads these: the names of the jobs that have run, and whether due ones were left for later.
+        self.ran: list[str] = []
+        self.has_failed = self.is_behind = False
+        self._now, self._read_only = now, read_only
+        self._running: _Scheduled | None = None
         self._opened: State | None = None
+        # No `due/` key lies before this one, so a scan need not pass the deleted ones again.
+        self._start = ""
 
     def schedule(self, name: str, at: int | None, every: int | None) -> None:
         if not self._is_name(name):
@@ -49,11 +72,23 @@ class _Jobs:
         if every is not None and not self._is_seconds(every, self.MINUTE):
             raise Refusal("a job's interval must be whole seconds, and at least 60")
         time, every = int(at or 0), int(every or 0)
+        if not every and 0 < time < self.DELAY_MAX and self._now >= 2 * self.DELAY_MAX:
+            raise Refusal("a job's time counts from 1970, and is no delay: add the ledger's time to it")
         if every and time <= self._now:
             time += ((self._now - time) // every + 1) * every
-        # What a job schedules waits for a later ledger, or a job that schedules itself would fill this one.
-        earliest = self._now + 1 if self._is_running else self._now
-        self._put(name, time, every, max(time, earliest))
+        self._put(_Scheduled(name, time, every, *self._place_of(name, time)))
+
+    def _place_of(self, name: str, time: int) -> tuple[int, int]:
+        """Returns when the job is due, and its status. Jobs must not keep each other due for ever."""
+        running = self._running
+        if running is None:
+            return max(time, self._now), self.WAITING
+        is_own = name == running.name
+        if time > running.due or (is_own and time >= running.time + self.MINUTE):
+            return max(time, running.due), self.WAITING
+        if not is_own and running.status != self.FOLLOW_UP:
+            return running.due, self.FOLLOW_UP
+        return self._now + 1, self.WAITING
 
     def unschedule(self, name: str) -> None:
         if entry := self.entry_of(name):
@@ -65,77 +100,66 @@ class _Jobs:
         entry = self._store().get(f"job/{name}") if self._is_name(name) else None
         return entry if isinstance(entry, list) else []
 
-    def run_due(self, marks: _Marks, sender: int | None, transact: Callable, call: Callable, log: Callable[[str], None]) -> None:
-        """Runs the jobs that are due, in the order of their times and then of their names.
-
-        `sender` is the place of the first user with input, if there is one.
-        """
+    def first(self) -> _Scheduled | None:
+        """Returns the job that runs next."""
         if self._opened is None and not _is_there(self.DIR[:-1]):
-            return
-        if not (keys := self._due_keys("", 1)):
-            return
-        pace = self._store().get("pace")
-        most, number = pace if isinstance(pace, list) else (Limits.jobs, 0)
-        if (stopped := marks.stopped_jobs()) is not None:
-            # Another number stems from before an execution that has dealt with the jobs since.
-            if stopped == number:
-                self._slow_down(most, number, log)
-            return
-        if marks.has_idle_failed:
-            # No mark says that the jobs were the cause, so none is blamed before it has been tried alone.
-            if most == 1:
-                self._slow_down(most, number, log)
-            else:
-                self._set_pace(1, number)
-            return
-        if sender is not None:
-            marks.jobs(sender, number)
-
-        def run() -> None:
-            # The schedule moves on first, so that the job can replace or remove itself.
-            if every:
-                self._put(name, time + every, every, max(time + every, due))
-            else:
-                self.unschedule(name)
-            call(self._function_of(name), Job(name.partition("/")[2], time))
-
-        self._is_running = True
-        for _ in range(most):
-            name = keys[0].split("/", 2)[2]
+            return None
+        entries, _ = self._store().range("due/", start=self._start, limit=1)
+        for key, status in entries:
+            name = key.split("/", 2)[2]
             time, every, due = self.entry_of(name)
-            if refusal := transact(run):
-                self._postpone(name, self.MINUTE)
-                log(f"job {name} is undone: {refusal}")
-            # No job is ever put before the last key, so the next scan need not pass the deleted ones again.
-            if not (keys := self._due_keys(keys[0], 1)):
-                break
-        self._is_running = False
-        self._set_pace(min(2 * most, Limits.jobs) if keys else Limits.jobs, number)
+            return _Scheduled(name, time, every, due, status if isinstance(status, int) else self.WAITING)
+        return None
 
-    def _slow_down(self, most: int, number: int, log: Callable[[str], None]) -> None:
-        """Follows an execution that the jobs have failed. If it has run only one, that job is the cause."""
-        name, *others = (key.split("/", 2)[2] for key in self._due_keys("", 2))
-        time, every, _ = self.entry_of(name)
-        is_behind = every and time + every <= self._now
-        if most == 1 or not (others or is_behind):
-            self._postpone(name, self.STOPPED_PAUSE)
-            log(f"job {name} is undone: it took longer than its budget, or crashed the program")
-        self._set_pace(1, number)
+    def run_due(self, marks: _Marks, sender: int, run: Callable, has_room: Callable[[], bool], log: Callable[[str], None]) -> bool:
+        """Runs the jobs that are due, and returns whether the ledger's requests may run after them.
 
-    def _due_keys(self, start: str, limit: int) -> list[str]:
-        entries, _ = self._store().range("due/", start=start, end=self._due_key(self._now + 1, ""), limit=limit)
-        return [key for key, _ in entries]
+        `sender` is the place of the user under whom the jobs are marked. `run(prepare, job)` runs one as a request of its own.
+        """
+        limit, count, stops = marks.job_limit(), 0, 0
+        while (job := self.first()) and job.due <= self._now:
+            if count >= (limit or Limits.jobs) or stops >= self.STOPS_MAX or not has_room():
+                self.is_behind = True
+                return False
+            count, self._start = count + 1, self._due_key(job.due, job.name)
+            if stop := marks.stop_of_job(job.name, job.time):
+                stops += 1
+                self._store().set("stopped", self._now)
+                self._fail(job, self.STOPPED[stop], self.STOPPED_PAUSE)
+                log(f"job {job.name} is undone: {self.FAILURES[self.STOPPED[stop]]}")
+            elif job.status > self.ERROR and self._now < self._number_at("stopped") + self.MINUTE:
+                # Many such jobs would otherwise leave no time for anything else.
+                self._fail(job, job.status, self.MINUTE)
+            else:
+                marks.job(sender, job.name, job.time)
+                self.ran.append(job.name)
+                self._running = job
+                refusal = run(self._begin, job)
+                self._running = None
+                if refusal:
+                    self._fail(job, self.ERROR, self.MINUTE)
+                    log(f"job {job.name} is undone: {refusal}")
+        # The nodes set a limit to learn whether jobs have spoilt an execution, which a request beside them would obscure.
+        return limit is None or not self.ran
 
-    def _postpone(self, name: str, pause: int) -> None:
-        time, every, _ = self.entry_of(name)
-        self._put(name, time, every, self._now + pause)
-        self._store().set(f"failed/{name}", pause)
+    def _begin(self, job: _Scheduled) -> Callable:
+        """Returns the job's function. The schedule moves on first, so that the job can replace or remove itself."""
+        if job.every:
+            time = job.time + job.every
+            self._put(_Scheduled(job.name, time, job.every, max(time, job.due), self.WAITING))
+        else:
+            self.unschedule(job.name)
+        return self._function_of(job.name)
+
+    def _fail(self, job: _Scheduled, status: int, pause: int) -> None:
+        self._put(_Scheduled(job.name, job.time, job.every, self._now + pause, status))
+        self._store().set(f"failed/{job.name}", self.MINUTE if status == self.ERROR else self.STOPPED_PAUSE)
         self.end_request(True)
         self.has_failed = True
 
-    def _set_pace(self, most: int, last_number: int) -> None:
-        self._store().set("pace", [most, (last_number + 1) % self.NUMBERS])
-        self.end_request(True)
+    def _number_at(self, key: str) -> int:
+        value = self._store().get(key)
+        return value if isinstance(value, int) else 0
 
     def warnings(self) -> list[str]:
         """`status` shows only what the last execution has printed, so each one repeats this until the job has succeeded."""
@@ -144,13 +168,20 @@ class _Jobs:
             return []
         key, pause = entries[0]
         others, interval = ", as have others" if more else "", "ten minutes" if pause == self.STOPPED_PAUSE else "minute"
-        return [f"job {key.partition('/')[2]} has failed{others}, and is tried again every {interval}"]
+        name = key.partition("/")[2]
+        cause = self.FAILURES.get(self._number_at(self._due_key(self.entry_of(name)[2], name)))
+        warning = f"job {name} has failed{others}, and is tried again every {interval}"
+        return [warning, f"the cause: {cause}"] if cause else [warning]
 
     def end_request(self, is_kept: bool) -> None:
         if self._opened:
             self._opened._end_request(is_kept)
 
-    def save(self) -> None:
+    def save(self, marks: _Marks) -> None:
+        """Saves the schedule, and tells the node when it needs the next ledger."""
+        if job := self.first():
+            # An `on_ledger` that always schedules a job for now must not ask for ledgers without a pause.
+            marks.next_job(max(1 if self.ran and not self.is_behind else 0, job.due - self._now))
         if self._opened:
             self._opened._save(self._now)
 
@@ -161,10 +192,12 @@ class _Jobs:
             self._opened = State(_Tree(self.DIR), self._read_only, lambda _: None, cache)
         return self._opened
 
-    def _put(self, name: str, time: int, every: int, due: int) -> None:
-        self.unschedule(name)
-        self._store().set(f"job/{name}", [time, every, due])
-        self._store().set(self._due_key(due, name), 0)
+    def _put(self, job: _Scheduled) -> None:
+        key = self._due_key(job.due, job.name)
+        self.unschedule(job.name)
+        self._store().set(f"job/{job.name}", [job.time, job.every, job.due])
+        self._store().set(key, job.status)
+        self._start = min(self._start, key)
 
     def _function_of(self, name: str) -> Callable:
         function = self.functions.get(name.partition("/")[0])

@@ -13,7 +13,7 @@ from .error_log import _describe_request, _log_error
 from .file_answer import FileAnswer, _encode_file_of_read, _open_part_question
 from .files import Files, _FileDisk
 from .framing import _encode, _encode_event, _encode_readers, _split_messages
-from .jobs import Job, _Jobs
+from .jobs import Job, _Jobs, _Scheduled
 from .limits import Limits, Refusal
 from .lines import _Channel, _DescriptorLine
 from .marks import _Marks
@@ -34,6 +34,8 @@ if TYPE_CHECKING:
 
 # Unasked messages leave room for answers, and answers leave room for errors.
 _SEND_SHARE, _ANSWER_SHARE, _ERROR_SHARE = 3 / 4, 7 / 8, 1
+# The nodes send an input as this user when a job is due. Anybody can sign for it, so contracts never see it.
+_CLOCK = "580b76c9a9f5a21d3216cdef18e2015a6b4751994f0c18d5e9ffbefb04d5be71"
 
 
 class Ledger:
@@ -51,13 +53,14 @@ class Ledger:
         self.hash: str = facts["lcl"]  # The ledger's hash, in hex.
         self.unl: list[str] = facts["unl"]  # The validators' public keys: the validator list (UNL).
         self.node: str = facts["pubkey"]  # This node's public key. Keep it out of answers and the state.
+        users, self._all_users = [user for user in users if user != _CLOCK], users
         self.users: list[str] = users  # Whom `send` can reach: all with a message in this ledger, and some connected users.
         self._file_disk = _FileDisk(self._read_only)
         self.files: Files = Files(self._file_disk, self._check_in_time)  # The files that users have uploaded.
         self._uploads = _Uploads(self._file_disk, self.files, self.time)
         self._jobs = _Jobs(self.time, self._read_only)
         self._raw = raw
-        self._order: list[int] | range = facts.get("order", range(len(users)))
+        self._order: list[int] | range = facts.get("order", range(len(self._all_users)))
         self._transaction = _Transaction(self._read_only, self.time, self._check_in_time, cache)
         # What the node is to write into the database, if it offers that.
         self._node_writes = facts.get("writes") is True
@@ -141,13 +144,21 @@ class Ledger:
         self._check_in_time("ledger.unschedule")
         self._jobs.unschedule(name)
 
-    def _run_jobs(self, sender: int | None) -> None:
-        def call(function: Callable, job: Job) -> None:
+    def _run_jobs(self, sender: int) -> bool:
+        def call(begin: Callable, job: _Scheduled) -> None:
             # A returned error fails, as it does from a handler.
-            if isinstance(result := _refuse_coroutine(function(job, self)), Exception):
+            if isinstance(result := _refuse_coroutine(begin(job)(Job(job.name.partition("/")[2], job.time), self)), Exception):
                 raise result
 
-        self._jobs.run_due(self._marks, sender, lambda work: self._transact("a job", work), call, lambda line: print(line, file=sys.stderr, flush=True))
+        def run(begin: Callable, job: _Scheduled) -> Refusal | None:
+            return self._transact(f"job {job.name}", lambda: call(begin, job))
+
+        def has_room() -> bool:
+            """False once the outputs are so full that a healthy job might fail for lack of room."""
+            shares = self._event_count / Limits.events, len(self._events) / Limits.all_event_bytes, self._output_bytes / Limits.output_bytes
+            return 2 * max(shares) <= 1
+
+        return self._jobs.run_due(self._marks, sender, run, has_room, lambda line: print(line, file=sys.stderr, flush=True))
 
     def _add_event(self, line: bytes) -> None:
         room = min(Limits.all_event_bytes - len(self._events), _SEND_SHARE * Limits.output_bytes - self._output_bytes)
@@ -223,7 +234,9 @@ class Ledger:
         _log_error(what if isinstance(what, str) else what(), self.hash)
         return Refusal("the contract failed on this request")
 
-    def _serve_user(self, user: str, place: int, data: bytes, handle: Callable, may_upload: Callable | None) -> None:
+    def _serve_user(self, user: str, place: int, data: bytes, handle: Callable, may_upload: Callable | None, obstacle: str | None) -> None:
+        """`obstacle` says why none of the messages may run."""
+
         def call(function: Callable, message: bytes, file: dict | None = None) -> object:
             request = _request_of(user, message, self._read_only)
             request.file = file
@@ -234,7 +247,7 @@ class Ledger:
             return value
 
         def answer() -> None:
-            if reason := self._marks.request(user, place, count - 1):
+            if reason := obstacle or self._marks.request(user, place, count - 1):
                 raise Refusal(reason)
             if count > Limits.user_messages:
                 raise Refusal("too many messages in one ledger")

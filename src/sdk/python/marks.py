@@ -10,16 +10,15 @@ import os
 
 
 class _Marks:
-    REQUEST, WAIT, END = 1, 2, 3
-    # Scheduled jobs are marked with the indexes from this one on, which no real message has.
-    JOBS_INDEX = 2**30
+    REQUEST, WAIT, END, NEXT_JOB = 1, 2, 3, 5
+    # Where the indexes for scheduled jobs begin, which no real message has. protocols/jobs.md has their meaning.
+    JOB_RANGE = 2**27
+    JOB_RUN, JOB_DIFFERED, JOB_LIMIT = 9 * JOB_RANGE, 10 * JOB_RANGE, 11 * JOB_RANGE
+    JOB_NUMBERS = 134_217_689  # The largest prime below JOB_RANGE.
 
     def __init__(self, facts: dict) -> None:
         self._fd, self._stopped = facts.get("marks"), facts.get("stopped", ())
         self.budget_seconds: float = facts.get("budget", 0) / 1000
-        # True if this ledger and the last one have no inputs, and the last one's execution was discarded.
-        self.has_idle_failed: bool = facts.get("idleFailed") == 1
-        self._jobs_ms: int = facts.get("budget", 0) // 4
         self._request: bytes | None = None
 
     def request(self, user: str, place: int, index: int) -> str | None:
@@ -33,15 +32,43 @@ class _Marks:
                 return each["reason"]
         return None
 
-    def stopped_jobs(self) -> int | None:
-        """Returns the number with which the jobs were marked, if the nodes have agreed that they failed an execution."""
-        stops = (each["first"] for each in self._stopped if self.JOBS_INDEX <= each["first"] == each["last"])
-        return next((index - self.JOBS_INDEX for index in stops), None)
+    def _number_of(self, name: str, time: int) -> int:
+        """A run has the same number in each ledger that tries it, so a stop that comes late hits no other job."""
+        number = 0
+        for byte in f"{name} {time}".encode():
+            number = (257 * number + byte) % self.JOB_NUMBERS
+        return number
 
-    def jobs(self, place: int, number: int) -> None:
-        """Marks the scheduled jobs as a message of a user who has input, because only then do the nodes retry the inputs."""
-        self._request = ((place << 32 | self.JOBS_INDEX + number) << 32 | self._jobs_ms).to_bytes(10, "big")
+    def job(self, place: int, name: str, time: int) -> None:
+        """Marks a job's run as a message of the user at `place`. The nodes retry a ledger only for a user with input."""
+        self._request = ((place << 32 | self.JOB_RUN + self._number_of(name, time)) << 32).to_bytes(10, "big")
         self.write(self.REQUEST)
+
+    def stop_of_job(self, name: str, time: int) -> str | None:
+        """Returns the cause if the nodes have agreed that this run must not happen."""
+        if not self._stopped:
+            return None
+        reasons, number = {each["last"]: each["reason"] for each in self._stopped}, self._number_of(name, time)
+        if self.JOB_DIFFERED + number in reasons:
+            return "differed"
+        reason = reasons.get(self.JOB_RUN + number)
+        return reason and ("time" if "budget" in reason else "crash")
+
+    def job_limit(self) -> int | None:
+        """The most jobs that this execution may run, while the nodes look for one that has spoilt an earlier execution."""
+        limits = (each["last"] - self.JOB_LIMIT for each in self._stopped)
+        return min((limit for limit in limits if 0 < limit < self.JOB_RANGE), default=None)
+
+    def next_job(self, seconds: int) -> None:
+        """Tells the node how long after this ledger's time the next job is due."""
+        if self._fd is not None:
+            os.write(self._fd, (self.NEXT_JOB << 80 | min(seconds, 2**32 - 1) << 32).to_bytes(12, "big"))
+
+    def end_requests(self, has_inputs: bool) -> None:
+        """With inputs, the node waits for a mark, even if no request has run."""
+        if has_inputs and self._request is None:
+            self._request = bytes(10)
+        self.write(self.END)
 
     def write(self, kind: int) -> None:
         """Writes nothing outside of the requests."""

@@ -12,10 +12,9 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 
 from .jobs import Job
-from .ledger import Ledger
+from .ledger import _CLOCK, Ledger
 from .limits import Refusal
 from .lines import _Channel, _DescriptorLine
-from .marks import _Marks
 from .migration_sums import _check_migrations
 from .cache import _Cache
 from .request import Request
@@ -25,6 +24,8 @@ from .values import _refuse_coroutine
 
 # An execution that takes this many seconds logs its stack, because the node would kill it without any trace.
 _STUCK_SECONDS = 5
+# Nodes and clients know this text, and report that the request had no effect.
+_BEHIND_JOBS = "not run, because scheduled jobs must run first: send it again"
 
 
 def _refuse_unmigrated(*_: object) -> Refusal:
@@ -46,13 +47,13 @@ def _execute(
         handle = _refuse_unmigrated
     # A program without migrations does not read their count.
     warnings = [] if ledger._read_only else _check_migrations(migrations, ledger._cache.migrations if migrations else None)
-    users = list(ledger._outputs)
+    users = ledger._all_users
     inputs = {place: data for place in ledger._order if (data := input_of(users[place])) or ledger._read_only}
-    if not ledger._read_only:
-        ledger._run_jobs(next(iter(inputs), None))
+    may_serve = ledger._read_only or ledger._run_jobs(next(iter(inputs), 0))
     for place, data in inputs.items():
-        ledger._serve_user(users[place], place, data, handle, may_upload)
-    ledger._marks.write(_Marks.END)
+        if users[place] != _CLOCK:
+            ledger._serve_user(users[place], place, data, handle, may_upload, None if may_serve else _BEHIND_JOBS)
+    ledger._marks.end_requests(not ledger._read_only and bool(inputs))
     if not ledger._read_only:
         if on_ledger and (refusal := ledger._transact("on_ledger", lambda: _refuse_coroutine(on_ledger(ledger)))):
             ledger._on_ledger_failure = str(refusal)
@@ -65,7 +66,7 @@ def _execute(
             ledger._file_disk.end_request(True)
         ledger._file_disk.save()
         ledger.state._save(ledger.time)
-        ledger._jobs.save()
+        ledger._jobs.save(ledger._marks)
     ledger._file_writes = ledger._transaction.commit(ledger._node_writes)
 
 

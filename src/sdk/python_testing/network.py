@@ -10,6 +10,7 @@ import functools
 import json
 import os
 import re
+import time as _time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -21,8 +22,10 @@ from .program import _Program
 from .validators import Validator, _Seat, _Stage, _hash_of
 
 _START_OF_2030 = 1893456000
-# `advance_to_job` gives up after this many ledgers.
+# The harness gives up on due jobs after this many ledgers.
 _JOB_LEDGERS_MAX = 1000
+# The second run of a ledger's jobs sees a clock that is this far ahead, so that each field of a date changes.
+_CLOCK_SHIFT_SECONDS = ((400 * 24 + 5) * 60 + 7) * 60 + 11
 
 
 @functools.lru_cache(maxsize=None)
@@ -122,18 +125,33 @@ class Network:
         return user
 
     def advance(self, seconds: int = 0) -> None:
-        """Moves the clock forward, and runs a ledger without requests.
+        """Moves the clock forward, and runs a ledger without requests, or as many as the due jobs need.
 
-        Raises `LedgerFailed` if a job fails, or if `on_ledger` raises anything but a `Refusal`. A real network would go on
-        without their changes.
+        Raises `LedgerFailed` if a job fails or is not deterministic, or if `on_ledger` raises anything but a `Refusal`. A real
+        network would go on without their changes.
         """
         self.time += seconds
         self._program.has_on_ledger_failed = self._program.has_job_failed = False
-        self.together()
+        self._run_jobs()
         if self._program.has_on_ledger_failed:
             raise LedgerFailed("on_ledger has raised an error, which standard error shows")
         if self._program.has_job_failed:
             raise LedgerFailed("a job has failed, which standard error shows")
+
+    def _run_jobs(self) -> None:
+        for _ in range(_JOB_LEDGERS_MAX):
+            self.together()
+            if not self._program.is_behind:
+                return
+        raise LedgerFailed(f"jobs are still due after {_JOB_LEDGERS_MAX} ledgers: move the clock in smaller steps")
+
+    def _is_job_due(self) -> bool:
+        jobs = getattr(self._program.library, "_Jobs", None)
+        if jobs is None or not hasattr(jobs, "first") or not any(str(path).startswith("hp-jobs") for path in self._state):
+            return False
+        with _in_folders(self._program.bin, self._state, 1):
+            first = jobs(self.time, True).first()
+        return first is not None and first.due <= self.time
 
     def advance_to_job(self, name: str) -> None:
         """Advances to the next run of the job with this name. Earlier jobs run first. Raises `KeyError` if it is not scheduled."""
@@ -155,6 +173,9 @@ class Network:
 
     def together(self, *requests: tuple[User, object]) -> list[object]:
         """Runs several (user, message) pairs in one ledger. Returns the answers, with a `Refused` for each refusal."""
+        # As on a network, due jobs get ledgers of their own before the requests.
+        if requests and self._is_job_due():
+            self._run_jobs()
         raw = self._program.parts["raw"]
         inputs: dict[str, bytes] = {}
         for index, (user, message) in enumerate(requests):
@@ -218,6 +239,31 @@ class Network:
         if self.time < self._last_time:
             raise ValueError(f"a network's time never goes back, and it was {self._last_time}")
         self._seq, self._last_time = self._seq + 1, self.time
+        result, has_used_party_line = self._execute_all(inputs, instead)
+        # What validators tell each other may rightly differ from run to run.
+        if not (inputs or instead or has_used_party_line or self._program.has_job_failed):
+            self._repeat_jobs(result)
+        outputs, self._state = result
+        self._note_events(outputs["events"])
+        return outputs
+
+    def _repeat_jobs(self, first: tuple[dict, dict]) -> None:
+        """No answer shows what a job has done, so its ledger is compared with a second run, even with only one validator."""
+        if not (names := list(dict.fromkeys(self._program.jobs_ran))):
+            return
+        real, real_ns = _time.time, _time.time_ns
+        _time.time, _time.time_ns = lambda: real() + _CLOCK_SHIFT_SECONDS, lambda: real_ns() + _CLOCK_SHIFT_SECONDS * 10**9
+        try:
+            second, _ = self._execute_all({}, {})
+        finally:
+            _time.time, _time.time_ns = real, real_ns
+        if difference := _describe_difference(first, second):
+            which = f"the job {names[0]}" if len(names) == 1 else f"one of the jobs {', '.join(names[:5])}{' and others' * (len(names) > 5)}"
+            hook = ", or on_ledger," if self._program.parts["on_ledger"] else ""
+            raise LedgerFailed(f"{which}{hook} is not deterministic: two runs differ in {difference}")
+
+    def _execute_all(self, inputs: dict[str, bytes], instead: dict) -> tuple[tuple[dict, dict], bool]:
+        """Returns the outputs and the state on which the honest validators agree, and whether they have used the party line."""
         stage, users = _Stage(self.validators), sorted(self._users)
         # Named users are served in the order of their seeds. Tests that were written for release 0.5 may rely on it.
         order = sorted(range(len(users)), key=lambda place: self._users[users[place]].seed or bytes.fromhex(users[place]))
@@ -243,15 +289,16 @@ class Network:
             finished.append(result)
             if difference := _describe_difference(finished[0], result):
                 raise LedgerFailed(f"the contract is not deterministic: validators differ in {difference}")
-        outputs, self._state = finished[0]
-        for line in outputs["events"].splitlines():
+        return finished[0], stage.has_messages
+
+    def _note_events(self, lines: bytes) -> None:
+        for line in lines.splitlines():
             head, _, data = line.partition(b" ")
             if head.startswith(b"~"):
                 topic, _, data = data.partition(b" ")
                 self.events.append((topic.decode(), json.loads(data), head[1:].decode().split(",")))
             else:
                 self.events.append((head.decode(), json.loads(data)))
-        return outputs
 
 
 def _describe_difference(one: tuple[dict, dict], other: tuple[dict, dict]) -> str | None:

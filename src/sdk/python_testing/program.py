@@ -28,7 +28,8 @@ class _Program:
         if not self.path.is_file():
             raise FileNotFoundError(f"there is no contract at {self.path}")
         self.bin = next((folder for folder in self.path.parents if folder.name == "bin"), self.path.parent)
-        self.has_on_ledger_failed = self.has_job_failed = False
+        self.has_on_ledger_failed = self.has_job_failed = self.is_behind = False
+        self.jobs_ran: list[str] = []
 
     def load(self, state: dict) -> None:
         """Runs the contract's file again, and captures what it gives to `serve`."""
@@ -62,4 +63,6 @@ class _Program:
             self.has_on_ledger_failed = True
         if hasattr(ledger, "_jobs") and ledger._jobs.has_failed:
             self.has_job_failed = True
+        jobs = getattr(ledger, "_jobs", None)
+        self.jobs_ran, self.is_behind = getattr(jobs, "ran", []), getattr(jobs, "is_behind", False)
         return {**{user: bytes(output) for user, output in ledger._outputs.items()}, "events": bytes(ledger._events)}

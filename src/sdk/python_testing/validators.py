@@ -42,6 +42,7 @@ class _Seat:
         return self.stage.now
 
     def send(self, message: bytes) -> None:
+        self.stage.has_messages = True
         topic, _, data = message.partition(b" ")
         for seat in self.stage.seats:
             if self.validator.lie is None or seat is self:
@@ -75,7 +76,7 @@ class _Stage:
     """Runs the validators of one ledger in turns, each until it waits on the party line. Its clock skips the waits."""
 
     def __init__(self, validators: list[Validator]) -> None:
-        self.now, self.rested = 0.0, threading.Semaphore(0)
+        self.now, self.rested, self.has_messages = 0.0, threading.Semaphore(0), False
         self.seats = [_Seat(self, index, each) for index, each in enumerate(validators) if not each.is_down]
 
     def perform(self, enter: Callable[[int], None], run: Callable[[_Seat], tuple[dict, dict]]) -> None:

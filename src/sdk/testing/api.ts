@@ -32,7 +32,7 @@ export interface TestNetwork {
    * key stands for itself, so a test can act as a user whom the program or its first state names.
    */
   user(name: string): TestUser
-  /** Moves the clock forward, and runs a ledger without requests. Rejects if a job fails, or if `onLedger` throws anything but a `Refusal`. */
+  /** Moves the clock forward, and runs a ledger without requests, or as many as the due jobs need. Rejects if a job fails or is not deterministic, or if `onLedger` throws anything but a `Refusal`. */
   advance(seconds?: number): Promise<void>
   /** Advances to the next run of the job with this name. Earlier jobs run first. Rejects if it is not scheduled. */
   advanceToJob(name: string): Promise<void>

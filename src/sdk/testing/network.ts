@@ -18,13 +18,15 @@ import type { TestNetwork, TestOptions, TestUser, TestValidator } from './api.js
 import { type Files, inFolders, inTurn, readFiles } from './folders.js'
 import { keyPairOf } from './keys.js'
 import { type Answer, bytesOfMessage, frameRequest, parseAnswers, parseEvents, valueOrRefusal } from './messages.js'
+import { withOtherClock } from './other-clock.js'
 import { loadProgram, type Program, pathOf, placeOf } from './program.js'
 import { perform } from './stage.js'
 
 const START_OF_2030 = 1_893_456_000
 /** A failed comparison shows this much of each output. */
 const SHOWN_BYTES = 200
-/** `advanceToJob` gives up after this many ledgers. */
+const SHOWN_JOBS = 5
+/** The harness gives up on due jobs after this many ledgers. */
 const JOB_LEDGERS_MAX = 1000
 
 const hashOf = (text: string): string => createHash('sha256').update(text).digest('hex')
@@ -32,6 +34,9 @@ const hashOf = (text: string): string => createHash('sha256').update(text).diges
 interface Outcome {
   outputs: Map<string, string>
   state: Files
+  /** What the library has said of its jobs. An older one says nothing. */
+  jobs: { ran: string[]; isBehind: boolean }
+  hasUsedPartyLine: boolean
 }
 
 function describeDifference(one: Outcome, other: Outcome): string | null {
@@ -70,6 +75,8 @@ export class SimulatedNetwork implements TestNetwork {
   #seq = 0
   #lastTime = 0
   #requests = 0
+  /** True if the last ledger has left due jobs for the next. */
+  #isBehind = false
   /** Set if a job or `onLedger` has thrown an error in the last ledger. */
   #failure: Error | null = null
   /** The ledger that takes the requests of this turn of the event loop. */
@@ -136,9 +143,29 @@ export class SimulatedNetwork implements TestNetwork {
   async advance(seconds = 0): Promise<void> {
     this.time += seconds
     await inTurn(async () => {
-      await this.#runLedger(new Map())
-      if (this.#failure !== null) throw this.#failure
+      const failure = await this.#runJobs()
+      if (failure !== null) throw failure
     })
+  }
+
+  /** Runs ledgers without requests until no job is left behind. Returns the first failure of a job or of `onLedger`. */
+  async #runJobs(): Promise<Error | null> {
+    let failure: Error | null = null
+    for (let count = 0; count < JOB_LEDGERS_MAX; count++) {
+      await this.#runLedger(new Map())
+      failure ??= this.#failure
+      if (!this.#isBehind) return failure
+    }
+    throw new Error(`jobs are still due after ${JOB_LEDGERS_MAX} ledgers: move the clock in smaller steps`)
+  }
+
+  /** As on a network, due jobs get ledgers of their own before the requests. */
+  async #runRequests(inputs: Map<string, string>): Promise<Map<string, Answer[]>> {
+    const findFirst = () => inFolders(this.#program, this.#state, 1, async () => new Jobs(this.time, true).first)
+    const hasSchedule = [...this.#state.keys()].some((path) => path.startsWith('hp-jobs'))
+    const first = hasSchedule ? await findFirst() : undefined
+    if (first !== undefined && first.due <= this.time) await this.#runJobs()
+    return await this.#runLedger(inputs)
   }
 
   async advanceToJob(name: string): Promise<void> {
@@ -181,7 +208,7 @@ export class SimulatedNetwork implements TestNetwork {
       const inputs = new Map<string, string>()
       const answers = inTurn(() => {
         this.#open = null
-        return this.#runLedger(inputs)
+        return this.#runRequests(inputs)
       })
       this.#open = { inputs, answers }
     }
@@ -232,6 +259,8 @@ export class SimulatedNetwork implements TestNetwork {
       const difference = describeDifference(agreed, other)
       if (difference !== null) throw new Error(`the contract is not deterministic: validators differ in ${difference}`)
     }
+    if (inputs.size === 0 && instead === undefined) await this.#repeatJobs(agreed)
+    this.#isBehind = agreed.jobs.isBehind
     this.#state = agreed.state
     for (const event of parseEvents(agreed.outputs.get(EVENTS) ?? '')) this.events.push(event)
     const answers = new Map<string, Answer[]>()
@@ -242,6 +271,21 @@ export class SimulatedNetwork implements TestNetwork {
       for (const { id, value } of all) if (id === '-' && !(isRaw && inputs.has(key))) user.messages.push(value)
     }
     return answers
+  }
+
+  /** No answer shows what a job has done, so its ledger is compared with a second run, even with only one validator. */
+  async #repeatJobs(first: Outcome): Promise<void> {
+    const names = [...new Set(first.jobs.ran)]
+    // What validators tell each other may rightly differ from run to run.
+    if (names.length === 0 || first.hasUsedPartyLine || this.#failure !== null) return
+    const [second] = await withOtherClock(() => this.#executeAll(new Map(), undefined))
+    const difference = describeDifference(first, second as Outcome)
+    if (difference === null) return
+    const which =
+      names.length === 1 ? `the job ${names[0]}` : `one of the jobs ${names.slice(0, SHOWN_JOBS).join(', ')}`
+    const more = names.length > SHOWN_JOBS ? ' and others' : ''
+    const hook = this.#program.parts.onLedger === undefined ? '' : ', or onLedger,'
+    throw new Error(`${which}${more}${hook} is not deterministic: two runs differ in ${difference}`)
   }
 
   /** Returns the outcomes of the honest validators. */
@@ -264,11 +308,17 @@ export class SimulatedNetwork implements TestNetwork {
         },
         run: async (line: Line): Promise<Outcome> => {
           const facts: Facts = { ...this.#factsOf(index), events: true, privateEvents: 1, order: this.#orderOf(users) }
-          const outputs = await this.#program.execute(
-            { facts, users, inputOf, line, onLedgerError, onJobError },
-            instead
-          )
-          return { outputs, state: readFiles(join(folder, 'state')) }
+          const seen = { jobs: { ran: [] as string[], isBehind: false }, hasUsedPartyLine: false }
+          const onJobs = (ran: string[], isBehind: boolean): void => {
+            seen.jobs = { ran, isBehind }
+          }
+          const send = (message: Buffer): void => {
+            seen.hasUsedPartyLine = true
+            line.send(message)
+          }
+          const job = { facts, users, inputOf, line: { ...line, send }, onLedgerError, onJobError, onJobs }
+          const outputs = await this.#program.execute(job, instead)
+          return { outputs, state: readFiles(join(folder, 'state')), ...seen }
         }
       }))
       const parts = all.filter(({ index }) => !this.validators[index]?.isDown)

@@ -226,7 +226,7 @@ export class RequestService implements Requests, LedgerListener {
       return
     }
     const answered: Answered = { status: 'answered', seq, answers: answers.answersOf(place) }
-    const notRunFrom = answers.notRunFrom(place)
+    const notRunFrom = answers.notRunFrom(place, answered.answers)
     if (notRunFrom !== undefined) answered.notRunFrom = notRunFrom
     if (isRaw(answers, place) && this.#endIfCopiedTooOften(waiter, answered, answers, place)) return
     const { secret } = waiter

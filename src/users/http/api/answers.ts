@@ -2,6 +2,8 @@
 import { isUtf8 } from 'node:buffer'
 import { buildReceipts, toReceiptBytes } from '../../../codec/receipts/receipt.js'
 import type { AnswerKind, RequestAnswer } from '../../../model/index.js'
+import { BEHIND_JOBS } from '../../../model/jobs.js'
+import { saysBehindJobs } from '../../../model/stop.js'
 import { HttpError } from '../errors.js'
 import type { Exchange } from '../exchange.js'
 import type { AnsweredBatch } from './calls.js'
@@ -27,6 +29,8 @@ export const contractError = (payload: Uint8Array): HttpError =>
 export async function sendAnswer(exchange: Exchange, answer: RequestAnswer | null): Promise<void> {
   if (answer === null) return await exchange.send(204, {})
   const { kind, payload } = answer
+  if (saysBehindJobs(answer))
+    throw new HttpError(409, 'busy', `${BEHIND_JOBS} as a new request`, { effect: 'none', retryAfterMs: 1000 })
   if (kind === 'error') throw contractError(payload)
   await exchange.send(200, HEADERS_OF_KIND[kind], payload)
 }
