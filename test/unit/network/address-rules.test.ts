@@ -77,7 +77,7 @@ async function openService(): Promise<{ port: number; calls: () => number }> {
   return { port: (server.address() as AddressInfo).port, calls: () => calls }
 }
 
-it("a dial of one of libp2p's services passes the rules, however it comes by its address", async () => {
+it('a dial of a library passes the rules, however it comes by its address', async () => {
   const { network, options } = await startNode(createKeyPair())
   await network.stop()
   const { endpoint, store, tasks } = await assemble(options)
