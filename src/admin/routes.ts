@@ -17,12 +17,15 @@ function readCount(text: string | null, name: string, min: number, max: number, 
   return value
 }
 
-/** A ledger's number, its hash, or 'latest'. */
+/** A ledger's number, its hash or the first digits of that, or 'latest'. What can be a number is one. */
 export function parseLedgerRef(text: string): LedgerRef {
   if (text === 'latest') return text
   if (/^\d{1,15}$/.test(text)) return Number(text)
-  if (/^[0-9a-fA-F]{64}$/.test(text)) return text.toLowerCase()
-  throw new AdminError('bad-request', 'a ledger is named by its number, its hash (64 hex digits) or "latest"')
+  if (/^[0-9a-fA-F]{6,64}$/.test(text)) return text.toLowerCase()
+  throw new AdminError(
+    'bad-request',
+    'a ledger is named by its number, its hash, at least 6 first digits of that, or "latest"'
+  )
 }
 
 async function getLedgers(source: AdminSource, query: URLSearchParams): Promise<unknown> {
@@ -107,7 +110,14 @@ export const READS: ReadonlyMap<string, Read> = new Map<string, Read>([
       answer: (source, _, query) => getLedgers(source, query)
     }
   ],
-  ['/v1/ledgers/{ledger}', { doc: 'One ledger, by number, hash or `latest`.', name: /^.{1,80}$/, answer: getLedger }]
+  [
+    '/v1/ledgers/{ledger}',
+    {
+      doc: 'One ledger, by number, hash, the first digits of its hash, or `latest`.',
+      name: /^.{1,80}$/,
+      answer: getLedger
+    }
+  ]
 ])
 
 /** Answers a GET request. Throws `AdminError` 'not-found' or 'bad-request'. */

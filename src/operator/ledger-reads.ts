@@ -23,6 +23,13 @@ function unwrapFrames(content: Uint8Array): Uint8Array[] {
   return splitFrames(content).map((part) => (isFrame(part) ? part.payload : part))
 }
 
+async function completeHash(store: LedgerStore, prefix: string): Promise<string> {
+  const [hash, ...others] = await store.hashesLike(prefix)
+  if (hash === undefined) throw new AdminError('not-found', `no ledger here has a hash that begins with ${prefix}`)
+  if (others.length === 0) return hash
+  throw new AdminError('bad-request', `several ledgers begin with ${prefix}: ${[hash, ...others].join(', ')}`)
+}
+
 /**
  * Returns null if the latest ledger is requested and the node has no complete ledger yet.
  *
@@ -30,6 +37,8 @@ function unwrapFrames(content: Uint8Array): Uint8Array[] {
  */
 export async function showLedger(store: LedgerStore, ref: LedgerRef): Promise<LedgerView | null> {
   if (ref === 'latest') return await view(store, store.tip().seq, unwrapFrames)
+  if (typeof ref === 'string' && /^[0-9a-f]{6,63}$/.test(ref))
+    return await showLedger(store, await completeHash(store, ref))
   const earlier = store.earlier()
   for (const { last } of [...earlier, { last: Number.POSITIVE_INFINITY }]) {
     const found = await view(await store.rangeOf(last), ref, unwrapFrames)

@@ -3,12 +3,11 @@
  * inputs, and prints the report. src/debug/check runs the program in two different environments and compares the
  * results. For an adapted program, it also finds the settings that contract.json lacks.
  */
+
 import { existsSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { formatCount } from '../../base/format.js'
-import { messageOf } from '../../base/thrown.js'
 import { describeStaleRead } from '../../compare/stale-read.js'
 import { ConfigError } from '../../config/index.js'
 import type { CheckReport } from '../../debug/check/check.js'
@@ -20,6 +19,7 @@ import type { Need, Settings } from '../../debug/check/needs.js'
 import { type Contract, prepareContract } from '../devnet/contract.js'
 import { isDevkitFolder, readDevkitFolder, type Seed } from '../devnet/devkit.js'
 import { CliError } from '../errors.js'
+import { readNamedText } from '../named-file.js'
 import { untilSignal } from '../operator/long-task.js'
 import { collect, interfaceOption, wholeNumber } from '../options.js'
 import { ADAPTER_HINT, describeHiddenSettings, mayNeedAdapter, remedyUnder } from '../project/adapters/advice.js'
@@ -53,14 +53,7 @@ const ROUNDS = 4
 const PRINTED_LINE_MAX = 400
 
 async function readInputFile(path: string): Promise<string[]> {
-  let text: string
-  try {
-    // The decoder drops a byte order mark.
-    text = new TextDecoder('utf-8', { fatal: true }).decode(await readFile(path))
-  } catch (error) {
-    throw new CliError(`--inputs ${path} cannot be read as UTF-8 text: ${messageOf(error)}`)
-  }
-  const lines = text.split(/\r?\n/).filter((line) => line !== '')
+  const lines = (await readNamedText(path)).split(/\r?\n/).filter((line) => line !== '')
   if (lines.length === 0) throw new CliError(`--inputs ${path} is empty: write one input on each line`)
   return lines
 }

@@ -2,12 +2,14 @@
  * `hp-p2p ledger export` and `import`, and `ledger verify` for an exported file. Such a file holds a range of ledgers
  * with their certificates, so that it can be verified without a node.
  */
-import { resolve } from 'node:path'
+
+import { join } from 'node:path'
 import type { Command } from 'commander'
 import { adminPost, MAX_SEQ } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'
 import type { Recovery } from '../../ledger/index.js'
 import { CliError } from '../errors.js'
+import { STDIO, withInputFile, withOutputFile } from '../named-file.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
 import { loadBackup, orOffline } from '../operator/node-api.js'
 import type { RecoveryOption } from '../operator/recovery-option.js'
@@ -22,16 +24,17 @@ interface ExportCommandOptions {
 
 async function runExport(dir: string, file: string, options: ExportCommandOptions): Promise<void> {
   await requireContractDir(dir)
-  const path = resolve(file)
   const range = { from: options.from, to: options.to }
-  const online = adminPost(dir, '/v1/export', { path, ...range }, { timeoutMs: LONG_TASK_TIMEOUT_MS })
-  const result = await orOffline(online, async () => {
-    const { exportDirectory } = await loadBackup()
-    return await runLongTask(options, (task) => exportDirectory(dir, path, { ...range, ...task }))
-  })
+  const result = await withOutputFile(file, { folder: join(dir, 'hist'), json: options.json }, (path) =>
+    orOffline(adminPost(dir, '/v1/export', { path, ...range }, { timeoutMs: LONG_TASK_TIMEOUT_MS }), async () => {
+      const { exportDirectory } = await loadBackup()
+      return await runLongTask(options, (task) => exportDirectory(dir, path, { ...range, ...task }))
+    })
+  )
   for (const { first, last } of result.apart ?? [])
     printNote(`note: a gap keeps ledgers ${first} to ${last} out of this file: export them with --from ${first}`)
   if (options.json) return printValue(result)
+  if (file === STDIO) return
   printFields([
     ['file', result.path],
     ['bytes', String(result.bytes)],
@@ -49,7 +52,7 @@ export function noteUnconfirmed(first: number, last: number): void {
 async function runImport(dir: string, file: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const { importDirectory } = await loadBackup()
-  const result = await runLongTask(options, (task) => importDirectory(dir, file, task))
+  const result = await withInputFile(file, (path) => runLongTask(options, (task) => importDirectory(dir, path, task)))
   noteUnconfirmed(result.first, result.last)
   if (options.json) return printValue(result)
   printFields([
@@ -80,7 +83,9 @@ export function printRecoveries(found: Recovery[] = []): void {
 export async function verifyFile(file: string, options: JsonOption & RecoveryOption): Promise<void> {
   const { verifyExport } = await loadBackup()
   const recoveries = new Set(options.recovery)
-  const report = await runLongTask(options, (task) => verifyExport(file, { ...task, recoveries }))
+  const report = await withInputFile(file, (path) =>
+    runLongTask(options, (task) => verifyExport(path, { ...task, recoveries }))
+  )
   requireRecoveries(options, report.recoveries)
   noteUnconfirmed(report.first, report.last)
   if (options.json) return printValue({ ok: true, ...report })

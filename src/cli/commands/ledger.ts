@@ -2,6 +2,7 @@
  * `hp-p2p ledger ls`, `show` and `verify` inspect a node's chain of ledgers (blocks). They ask the running node, or
  * open the store of a stopped one. A report's `milestones` are the ledgers that changed the agreed config.
  */
+
 import { type Command, InvalidArgumentError } from 'commander'
 import {
   AdminError,
@@ -24,12 +25,14 @@ import { formatCount } from '../../base/format.js'
 import { shellWord } from '../../base/shell-word.js'
 import { isContractDir } from '../../config/index.js'
 import { CliError, usageError } from '../errors.js'
+import { STDIO } from '../named-file.js'
 import { withProgress } from '../operator/long-task.js'
 import { type OfflineLedgers, readLedger, readLedgers } from '../operator/node-api.js'
 import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
 import { type JsonOption, wholeNumber } from '../options.js'
 import { formatFields, printLine, printNote, printValue } from '../terminal/output.js'
 import { unwrap } from '../terminal/pasted.js'
+import { readPrefix } from '../terminal/prefix.js'
 import { formatTable } from '../terminal/table.js'
 import {
   addLedgerFileCommands,
@@ -57,7 +60,7 @@ async function listOffline(ledgers: OfflineLedgers, options: ListOptions): Promi
 }
 
 function readUser(text: string): string {
-  const digits = unwrap(text).toLowerCase()
+  const digits = readPrefix(text) ?? unwrap(text).toLowerCase()
   if (/^[0-9a-f]{8,64}$/.test(digits)) return digits
   throw new InvalidArgumentError("It must be a user's public key, or at least its first 8 hex digits.")
 }
@@ -204,7 +207,7 @@ function formatLedger(ledger: LedgerView): string {
 
 function readRef(text: string): LedgerRef | null {
   try {
-    return parseLedgerRef(text)
+    return parseLedgerRef(readPrefix(text) ?? text)
   } catch {
     return null
   }
@@ -217,7 +220,9 @@ async function sortArguments(first: string, second: string): Promise<{ ref: Ledg
   if (secondRef !== null && (firstRef === null || (await isContractDir(first)))) return { ref: secondRef, dir: first }
   if (firstRef !== null) return { ref: firstRef, dir: second }
   const wrong = (await isContractDir(first)) ? second : first
-  throw usageError(`"${wrong}" is no ledger: name it by its number, its hash (64 hex digits) or "latest"`)
+  throw usageError(
+    `"${wrong}" is no ledger: name it by its number, its hash, at least 6 first digits of that, or "latest"`
+  )
 }
 
 async function runShow(first: string, second: string, options: JsonOption): Promise<void> {
@@ -251,7 +256,7 @@ function describeVerified(result: VerifyResult): string {
 
 async function runVerify(dir: string, options: JsonOption & RecoveryOption): Promise<void> {
   const found = await statOrNull(dir)
-  if (found?.isFile()) return await verifyFile(dir, options)
+  if (dir === STDIO || found?.isFile()) return await verifyFile(dir, options)
   const result = await readLedgers(
     dir,
     () => verifyOnline(dir),

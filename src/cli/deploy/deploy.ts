@@ -11,6 +11,7 @@
 
 import { stat } from 'node:fs/promises'
 import { AdminError, adminPost, adminRequest, type Deployment, type ProgramView } from '../../admin/index.js'
+import { statOrNull } from '../../base/files.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { formatNeeds } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
@@ -45,6 +46,7 @@ import { findUndecided, formatDenial, type GrantOptions } from '../project/grant
 import { type PrepareOptions, prepareProgram } from '../project/prepare.js'
 import type { CommandOptions } from '../project/start-command.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
+import { completePrefix, readPrefix } from '../terminal/prefix.js'
 import { inWorkFolder } from '../work-folder.js'
 import { describeChanges, findChanges } from './changes.js'
 import { finishDryRun, showTextChanges, tryOnCopy } from './dry-run.js'
@@ -126,7 +128,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
     if (error instanceof AdminError && error.code === 'not-found') return LOST
     throw error
   })
-  const known = findHash(named, deployments)
+  const known = findHash(named, deployments) ?? (await completeHash(dir, named, deployments, options))
   if (known !== null && (options.binary ?? options.binargs ?? options.adapter) !== undefined)
     throw usageError('a hash covers the command too: --binary, --binargs and --adapter go only with a file or folder')
   const { hash, faulty, trial } = await untilSignal((signal) =>
@@ -232,6 +234,26 @@ interface Destination {
   dir: string
   inForce: Hash
   wireVersion: number
+}
+
+/** The first digits do for a program that has been in force, or that waits for approvals. A file of that name wins. */
+async function completeHash(
+  dir: string,
+  named: string,
+  deployments: Deployment[],
+  { dryRun }: DeployOptions
+): Promise<Hash | null> {
+  const prefix = readPrefix(named)
+  if (prefix === null || (await statOrNull(named)) !== null) return null
+  const { pending } = await adminRequest(dir, '/v1/unl')
+  const deployed = deployments.map(({ hash }) => hash)
+  const offered = pending.flatMap(({ wish }) => (wish.kind === 'program' ? [wish.hash] : []))
+  const isOffered = !dryRun && !deployed.some((hash) => hash.startsWith(prefix))
+  return completePrefix(prefix, [...deployed, ...offered], {
+    kind: 'program',
+    shownBy: 'hp-p2p deploy --list',
+    isOffered
+  })
 }
 
 /** The command itself stores the files, because a node that runs as a service may not see the operator's folders. */

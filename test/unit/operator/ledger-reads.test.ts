@@ -67,3 +67,9 @@ it('gives each ledger the outcome of its own execution, which the next one recor
     ['void', null]
   ])
 })
+
+it('finds a ledger by the first digits of its hash', async () => {
+  const { hash } = (await showLedger(store, 155)) ?? expect.fail('ledger 155 is kept')
+  expect((await showLedger(store, hash.slice(0, 6)))?.seq).toBe(155)
+  await expect(showLedger(store, 'abcdef0123')).rejects.toMatchObject({ code: 'not-found' })
+})
