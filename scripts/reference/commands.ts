@@ -2,6 +2,10 @@ import type { Command } from 'commander'
 import { createProgram } from '../../src/cli/start/program.js'
 
 const WIDTH = 100
+const CONVENTIONS = `In place of a file, \`-\` means standard input or output, as in \`hp-p2p backup node1 - | ssh other 'cat > node1.hpb'\`.
+The first six digits of a key or hash do if the node knows only one that fits. To approve a new validator or program, give at least 16.
+A network's id and a recovery's hash must be whole.
+`
 
 /** Returns what `--help` prints, including the text that a command adds after its options. */
 function helpOf(command: Command): string {
@@ -27,5 +31,5 @@ function sectionsOf(parent: Command, prefix = ''): string[] {
 
 export function describeCommands(): string {
   const program = createProgram()
-  return ['# Commands\n', helpOf(program), ...sectionsOf(program)].join('\n')
+  return ['# Commands\n', CONVENTIONS, helpOf(program), ...sectionsOf(program)].join('\n')
 }

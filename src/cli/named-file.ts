@@ -40,13 +40,14 @@ export async function readNamedFile(path: string, bytesMax = Number.POSITIVE_INF
 }
 
 /** Reads UTF-8 or UTF-16, without its byte order mark. @throws CliError */
-export async function readNamedText(path: string): Promise<string> {
-  const bytes = await readNamedFile(path, TEXT_BYTES_MAX)
+export async function readNamedText(path: string, bytesMax = TEXT_BYTES_MAX): Promise<string> {
+  const bytes = await readNamedFile(path, bytesMax)
   try {
-    return decodeSavedText(bytes, { fatal: true })
-  } catch {
-    throw new CliError(`${describeFile(path)} cannot be read as UTF-8 text: save it in that encoding`)
-  }
+    const text = decodeSavedText(bytes, { fatal: true })
+    // UTF-16 without its mark would pass for UTF-8 with a null after each letter.
+    if (!text.includes('\0')) return text
+  } catch {}
+  throw new CliError(`${describeFile(path)} cannot be read as UTF-8 text: save it in that encoding`)
 }
 
 /** For work that reads a file more than once, or by position. Standard input is saved in a temporary file first. */

@@ -1,3 +1,4 @@
+import { rmSync } from 'node:fs'
 import { mkdtemp, realpath } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -6,5 +7,14 @@ import { removeTree } from '../state/disk/files.js'
 /** Runs `work` in a temporary folder, and removes whatever a contract has left there. */
 export async function inWorkFolder<T>(name: string, work: (folder: string) => Promise<T>): Promise<T> {
   const folder = await realpath(await mkdtemp(join(tmpdir(), `hp-${name}-`)))
-  return await work(folder).finally(() => removeTree(folder, folder))
+  // A reader such as `head` ends the command at once, and the users' data must not stay behind.
+  const removeAtExit = (): void => {
+    try {
+      rmSync(folder, { recursive: true, force: true })
+    } catch {
+      // A contract may have closed a folder. The exit code must stay the command's own.
+    }
+  }
+  process.once('exit', removeAtExit)
+  return await work(folder).finally(() => removeTree(folder, folder).finally(() => process.off('exit', removeAtExit)))
 }

@@ -1,13 +1,13 @@
 /** Answers a query without a running node: from a backup, or from the directory of a stopped node. */
-import { createWriteStream, rmSync } from 'node:fs'
+
 import { symlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import { pipeline } from 'node:stream/promises'
 import { QUERY_SECONDS, type QueryReader, type QueryRequest } from '../../admin/query.js'
 import { parseBody, QUERY } from '../../admin/requests.js'
 import { extractState, type StoredState, withStoppedState } from '../../backup/stored-state.js'
 import { checkRequest } from '../../operator/queries.js'
 import { describeOverdue, readFromProcess } from '../../operator/query-process.js'
+import { withInputFile } from '../named-file.js'
 import { printNote } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
 import { untilSignal } from './long-task.js'
@@ -16,14 +16,7 @@ type Work = (folder: string, signal: AbortSignal) => Promise<boolean>
 
 function inPrivateFolder(request: QueryRequest, work: Work): Promise<boolean> {
   checkRequest(parseBody(QUERY, request))
-  return untilSignal((signal) =>
-    inWorkFolder('query', (folder) => {
-      // A reader such as `head` ends the command at once, and the users' data must not stay behind.
-      const remove = () => rmSync(folder, { recursive: true, force: true })
-      process.once('exit', remove)
-      return work(folder, signal).finally(() => process.off('exit', remove))
-    })
-  )
+  return untilSignal((signal) => inWorkFolder('query', (folder) => work(folder, signal)))
 }
 
 async function ask(
@@ -42,11 +35,11 @@ async function ask(
 
 /** Returns whether the limit has left rows out. The path `-` is standard input. */
 export function queryBackup(path: string, request: QueryRequest, reader: QueryReader): Promise<boolean> {
-  return inPrivateFolder(request, async (folder, signal) => {
-    const file = path === '-' ? join(folder, 'standard-input') : path
-    if (path === '-') await pipeline(process.stdin, createWriteStream(file), { signal })
-    return await ask(folder, await extractState(file, folder, signal), request, reader, signal)
-  })
+  return withInputFile(path, (file) =>
+    inPrivateFolder(request, async (folder, signal) =>
+      ask(folder, await extractState(file, folder, signal), request, reader, signal)
+    )
+  )
 }
 
 /** Returns whether the limit has left rows out. */
