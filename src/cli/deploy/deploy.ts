@@ -131,11 +131,12 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
   const known = findHash(named, deployments) ?? (await completeHash(dir, named, deployments, options))
   if (known !== null && (options.binary ?? options.binargs ?? options.adapter) !== undefined)
     throw usageError('a hash covers the command too: --binary, --binargs and --adapter go only with a file or folder')
+  const destination = { dir, inForce: { hash: inForce, files: current.files }, wireVersion }
   const { hash, faulty, trial } = await untilSignal((signal) =>
     inWorkFolder('deploy', async (workDir) => {
       const target =
         known === null
-          ? await prepare(named, { ...options, replaces: current, workDir, signal }, { dir, inForce, wireVersion })
+          ? await prepare(named, { ...options, replaces: current, workDir, signal }, destination)
           : { hash: known, program: await (options.dryRun ? fetchProgram : describeProgram)(dir, known, signal) }
       const view = await show(target, inForce, current, options)
       if (options.dryRun && !options.json)
@@ -232,7 +233,7 @@ function findHash(named: string, deployments: Deployment[]): Hash | null {
 /** What a deploy knows of the node that it asks. */
 interface Destination {
   dir: string
-  inForce: Hash
+  inForce: { hash: Hash; files: ProgramView['files'] }
   wireVersion: number
 }
 
@@ -269,9 +270,7 @@ async function prepare(path: string, options: PrepareOptions, to: Destination): 
   const program = await prepareProgram(path, options)
   const { notes, wantsSignedOnly } = program
   for (const note of notes) printNote(printable(note))
-  // An operator who approves late must get the hash that the others have approved, when the state lacked the data.
-  const isInForce = manifestHash(program.manifest) === to.inForce
-  const { manifest: whole, sourceOf } = isInForce ? program : await withoutSpentData(program, to.dir, options.workDir)
+  const { manifest: whole, sourceOf } = await withoutSpentData(program, to.dir, options.workDir, to.inForce)
   if (holdsFirstData(whole.files)) printNote(HOLDS_FIRST_DATA)
   const manifest = fitToWire(whole, to.wireVersion)
   const store = async (dir: string) => {

@@ -8,6 +8,7 @@ import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
 import { eraseOriginalData } from '../../../src/governance/deploy/first-data.js'
 import { selectOutlived } from '../../../src/governance/deploy/history.js'
 import { ProgramStore } from '../../../src/governance/deploy/store.js'
+import { holdsFirstData } from '../../../src/programs/first-data.js'
 import { listProgram } from '../../../src/programs/listing.js'
 import { decodeManifest, encodeManifest, manifestHash } from '../../../src/programs/manifest.js'
 import { StateStore } from '../../../src/state/index.js'
@@ -66,9 +67,20 @@ it('a deploy brings first content only for a path that the state has never had',
   fs.rmSync(join(dir, 'state/db'))
   const program = await prepare([...DATA, 'bin/new'])
   const root = await makeTempDir()
-  await writeBin({ ...program, ...(await withoutSpentData(program, dir, await makeTempDir())) }, root)
+  const deployed = await withoutSpentData(program, dir, await makeTempDir())
+  await writeBin({ ...program, ...deployed }, root)
   expect(hasName(root)).toBe(false)
   expect(readTree(root)['/bin/hp-first-data/new']).toBe('new')
+
+  // The same project must give the same program after that is in force, and a changed one needs no content.
+  provideData('bin/new', join(root, 'bin'), join(dir, 'state'))
+  const { manifest } = deployed
+  const inForce = { hash: manifestHash(manifest), files: manifest.files }
+  expect((await withoutSpentData(program, dir, await makeTempDir(), inForce)).manifest).toEqual(manifest)
+  const changed = { ...program, manifest: { ...program.manifest, args: [...manifest.args, '-v'] } }
+  expect(holdsFirstData((await withoutSpentData(changed, dir, await makeTempDir(), inForce)).manifest.files)).toBe(
+    false
+  )
 })
 
 it('an original program loses its first data once the committed state has it', async () => {

@@ -4,9 +4,16 @@ import { join } from 'node:path'
 import { FOLDER_MARK, innerPathOf, isProvided, provideData } from '../../../adapters/data.js'
 import { makeDirs } from '../../../base/files.js'
 import { contractPaths } from '../../../config/index.js'
+import type { Hash } from '../../../model/index.js'
 import { describeFile } from '../../../programs/files.js'
 import { isFirstContent, removeFirstContent } from '../../../programs/first-data.js'
-import { byPath, type ContractManifest, type ProgramCommand } from '../../../programs/manifest.js'
+import {
+  byPath,
+  type ContractFile,
+  type ContractManifest,
+  manifestHash,
+  type ProgramCommand
+} from '../../../programs/manifest.js'
 import { unwrap } from './wrap.js'
 
 interface Files {
@@ -24,11 +31,34 @@ export async function moveFirstDataToState(command: ProgramCommand, dir: string)
   await removeFirstContent(bin, paths.map(innerPathOf))
 }
 
-/** For a deploy: leaves out the first content that the adapter would not use, because the node in `dir` has the data. */
-export async function withoutSpentData({ manifest, sourceOf }: Files, dir: string, workDir: string): Promise<Files> {
-  const spent = dataPathsOf(manifest)
+/**
+ * For a deploy: leaves out the first content that the adapter would not use, because the node in `dir` has the data.
+ *
+ * @param inForce the files of the program in force. The project that made it gives it again, so that an operator who
+ *   approves late gets the hash that the others have approved.
+ */
+export async function withoutSpentData(
+  program: Files,
+  dir: string,
+  workDir: string,
+  inForce: { hash: Hash; files: readonly Pick<ContractFile, 'path' | 'bytes' | 'link'>[] } = { hash: '', files: [] }
+): Promise<Files> {
+  const spent = dataPathsOf(program.manifest)
     .map(innerPathOf)
     .filter((inner) => isProvided(inner, contractPaths(dir).state))
+  // An empty file to which a link leads is a stand-in.
+  const targets = inForce.files.flatMap(({ link }) => (link === undefined ? [] : [link, `${link}/${FOLDER_MARK}`]))
+  const carried = inForce.files.filter(({ path, bytes }) => bytes > 0 || !targets.includes(path))
+  const isCarried = (inner: string) => carried.some(({ path }) => isFirstContent(path, [inner]))
+  const asBefore = await leaveOut(
+    program,
+    spent.filter((inner) => !isCarried(inner)),
+    workDir
+  )
+  return manifestHash(asBefore.manifest) === inForce.hash ? asBefore : await leaveOut(program, spent, workDir)
+}
+
+async function leaveOut({ manifest, sourceOf }: Files, spent: string[], workDir: string): Promise<Files> {
   const files = manifest.files.filter(({ path }) => !isFirstContent(path, spent))
   const targets = files.flatMap(({ link }) => (link !== undefined && isFirstContent(link, spent) ? link : []))
   const isFile = (target: string) => manifest.files.some(({ path }) => path === target)
