@@ -204,7 +204,14 @@ function declineUpgrade(server: HttpServer | TlsServer, request: IncomingMessage
     .flatMap(([name, values = []]) => values.map((value) => `${name}:${value}\r\n`))
   const text = `${request.method} ${request.url} HTTP/${request.httpVersion}\r\n${lines.join('')}\r\n`
   socket.unshift(Buffer.concat([Buffer.from(text, 'latin1'), head]))
-  server.emit('encrypted' in socket ? 'secureConnection' : 'connection', socket)
+  const ignore = (): void => {}
+  socket.on('error', ignore)
+  // Thousands of such requests may follow each other, and would all be served in one turn of the event loop.
+  setImmediate(() => {
+    if (socket.destroyed) return
+    socket.off('error', ignore)
+    server.emit('encrypted' in socket ? 'secureConnection' : 'connection', socket)
+  })
 }
 
 const refuseRequest: RequestListener = (_request, response) => {

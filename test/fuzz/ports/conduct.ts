@@ -5,8 +5,9 @@ import { mutateBytes, randomBytes } from '../engine/mutate/bytes.js'
 import { mutate } from '../engine/mutate/mutate.js'
 import type { Caller, Message, Talk } from './layer.js'
 
-/** A write that makes no progress for this long has met the node's backpressure. */
-const STUCK_MS = 1500
+/** A write that makes no progress for this long, although the node rests, has met its backpressure. */
+const STUCK_MS = 500
+const WORK_MAX_MS = 20_000
 const PIECES = [1000, 16_000, 60_000, 1_000_000]
 
 export interface Play extends Talk {
@@ -22,10 +23,10 @@ export interface Play extends Talk {
 type Distortion = (play: Play) => Promise<string>
 
 /** Returns false if the node takes no more. */
-export async function send({ pipe }: Pick<Talk, 'pipe'>, bytes: Uint8Array): Promise<boolean> {
+export async function send({ pipe, caller }: Pick<Play, 'pipe' | 'caller'>, bytes: Uint8Array): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined
   const isSent = await new Promise<boolean>((resolve) => {
-    timer = setTimeout(resolve, STUCK_MS, false)
+    timer = setTimeout(() => caller.subject.whenIdle(WORK_MAX_MS).then(() => resolve(false)), STUCK_MS)
     void pipe.write(bytes).then(() => resolve(true))
   })
   clearTimeout(timer)
@@ -40,6 +41,8 @@ async function flood(play: Play, piece: Uint8Array, what: string): Promise<strin
   // Small pieces cost the fuzzer more than the node, so their number is bounded too.
   const most = Math.min(play.floodBytes, 2000 * piece.length)
   while (sent < most && (await send(play, piece))) sent += piece.length
+  // Beside the next flood, the node might reach its timeout before the end of this one.
+  await play.caller.subject.whenIdle(WORK_MAX_MS)
   return `${what} in writes of ${piece.length} bytes, ${sent} sent${isDeaf ? ', never reading' : ''}`
 }
 

@@ -18,8 +18,8 @@ import { Closed } from './pipe.js'
 import { Subject } from './subject.js'
 import { USER_LAYERS } from './user-layers.js'
 
-/** Callers at one time. A flood comes nearly alone, so that the node reads all of it before its timeouts. */
-const AT_ONCE: Record<Kind, number> = { mutate: 8, repeat: 2, fill: 2, stall: 16, crowd: 60 }
+/** Callers at one time. A flood comes alone, so that the node reads all of it before its timeouts. */
+const AT_ONCE: Record<Kind, number> = { mutate: 8, repeat: 1, fill: 1, stall: 16, crowd: 60 }
 /** The time to pass the layers below. */
 const OPEN_MS = 5000
 const BRIEF_STAYS_MS = [0, 5, 100]
@@ -113,7 +113,7 @@ async function play(
   let did: string | null = null
   try {
     const { pipe, messages } = await Promise.race([spot.layer.open(caller), timeOut(OPEN_MS, new Closed())])
-    for (const { body, frame } of messages.slice(0, spot.step)) await send({ pipe }, frame(body))
+    for (const { body, frame } of messages.slice(0, spot.step)) await send({ pipe, caller }, frame(body))
     const [chosen, ...rest] = messages.slice(spot.step)
     did = await DISTORTIONS[kind]({ caller, pipe, messages: [chosen!, ...rest], random, floodBytes: effort.floodBytes })
   } catch (error) {

@@ -13,6 +13,7 @@ import { findFreeRow, HOST } from '../../helpers/ports.js'
 
 const PROBE = fileURLToPath(new URL('./probe.cjs', import.meta.url))
 const CONTRACT = fileURLToPath(new URL('../../fixtures/contracts/echo.sh', import.meta.url))
+const MOMENT_MS = 30
 /** The states of a listening socket in /proc/net/tcp, and of a connected one in /proc/net/unix. */
 const TCP_LISTEN = '0A'
 const UNIX_CONNECTED = '03'
@@ -68,6 +69,25 @@ export class Subject {
 
   get adminSocket(): string {
     return adminSocketPath(this.node.dir)
+  }
+
+  /** Resolves when the event loop has rested for half of a moment, or after `patienceMs`. */
+  async whenIdle(patienceMs: number): Promise<void> {
+    const busyMs = (): number => {
+      const [running, waiting] = readFileSync(`/proc/${this.node.pid}/schedstat`, 'latin1').split(' ')
+      return (Number(running) + Number(waiting)) / 1e6
+    }
+    const isRunnable = (): boolean => readFileSync(`/proc/${this.node.pid}/stat`, 'latin1').includes(') R ')
+    for (const endMs = Date.now() + patienceMs; Date.now() < endMs; ) {
+      try {
+        const before = busyMs()
+        await delay(MOMENT_MS)
+        if (busyMs() - before < MOMENT_MS / 2 && !isRunnable()) return
+      } catch {
+        // The node has ended, or the kernel keeps no such figures.
+        return
+      }
+    }
   }
 
   /** Returns null if the node has ended, or its event loop does not turn within `patienceMs`. */

@@ -244,6 +244,15 @@ describe('a connection', () => {
     expect(warnings).toEqual([])
   })
 
+  it('that offers an upgrade in each of many requests leaves the event loop to others between them', async () => {
+    const { open, server } = await startHttp()
+    const offer = 'GET /v1/info HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n'
+    open(offer.repeat(100))
+    const counts = new Set<number>()
+    for (; !counts.has(100); await nextTurn()) counts.add(server.status().http?.answeredByStatus[200] ?? 0)
+    expect(counts.size).toBeGreaterThan(50)
+  })
+
   it('that has closed its sending side gets its answers, and then ends', async () => {
     const { open, node } = await startHttp()
     const { decide } = node
