@@ -104,7 +104,9 @@ export class Contacts {
   /** @param remote where the reporter's connection comes from */
   #check(told: readonly string[], about: PublicKey, reporter: PublicKey, remote: string): string[] {
     const { members, limits } = this.#parts
-    const source = { isTrusted: members.isTrusted(reporter), isLocal: isLoopback(remote) }
+    const isTrusted = members.isTrusted(reporter)
+    // Behind a relay on this machine, a stranger may be anywhere.
+    const source = { isTrusted, isLocal: isLoopback(remote) && (isTrusted || !needsRelay(remote)) }
     return checkToldAddresses(told, about, source, limits.maxAddressesPerPeer, limits.maxAddressLength)
   }
 

@@ -4,13 +4,14 @@ import { type AddressInfo, createServer } from 'node:net'
 import { type Libp2p, stop } from '@libp2p/interface'
 import { lpStream } from '@libp2p/utils'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createKeyPair } from '../../../src/crypto/index.js'
 import { checkToldAddresses, DialGate } from '../../../src/network/addresses/address-rules.js'
 import { toPeerId } from '../../../src/network/addresses/peer-id.js'
 import { assemble } from '../../../src/network/assemble.js'
+import { Contacts, type ContactsParts } from '../../../src/network/peers/contacts.js'
 import { startAttacker } from './attacker.js'
-import { startNode, until } from './helpers.js'
+import { fakeParts, startNode, until } from './helpers.js'
 
 const about = createKeyPair().publicKey
 const id = toPeerId(about)
@@ -63,6 +64,14 @@ describe('the rules for addresses', () => {
     expect(await lookUp()).toEqual([[], false])
     expect(await gate.whileDialling(name, lookUp)).toEqual([[found], true])
   })
+})
+
+it('a stranger behind a relay on this machine does not count as local', () => {
+  const add = vi.fn()
+  const contacts = new Contacts(fakeParts<ContactsParts>({}, { book: { add, addresses: () => [] } }))
+  const local = '/ip4/127.0.0.1/tcp/1'
+  expect(contacts.remember(about, `${local}/p2p/${relay}/p2p-circuit/p2p/${id}`, ['/ip4/127.0.0.1/tcp/2'])).toBe(false)
+  expect(contacts.remember(about, local, ['/ip4/127.0.0.1/tcp/2'])).toBe(true)
 })
 
 /** Stands for a private service on the node's machine. */
