@@ -35,9 +35,9 @@ it('a flood first shuts out untrusted peers, and stops the node only if it outla
     report(200, 30)
     report(0, 50)
   }
-  expect(onFlood).toHaveBeenCalledWith(60_000)
   report(20, 50)
   expect(await hasStopped()).toBe(false)
+  expect(onFlood).toHaveBeenCalledWith(60_000)
   report(20, 10)
   expect(await hasStopped()).toBe(true)
 })
