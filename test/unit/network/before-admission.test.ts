@@ -99,7 +99,7 @@ describe('before its handshake, a socket', () => {
   })
 
   it('has one deadline for all its steps, which ends with the handshake', async () => {
-    const node = await start({ limits: { ...PATIENT, upgradeTimeoutMs: 3000 } })
+    const node = await start({ limits: { ...PATIENT, upgradeTimeoutMs: 5000 } })
     const { connection } = await startAttacker(node, true)
     const stalled = ['', 'GET / HT', UPGRADE].map((text) => answerTo(node.wsPort, text))
     await Promise.all([...stalled, ...['', HEADER].map((text) => answerTo(portOf(tcpAddressOf(node)), text))])
