@@ -24,6 +24,11 @@ export interface UploadOptions {
   timeoutMs?: number
   /** Ends the upload when it is aborted. */
   signal?: AbortSignal
+  /**
+   * Gets the ticket of the last step, which runs the handler, as in `request`. If that step has no effect and is
+   * repeated, the new ticket replaces the old one.
+   */
+  onTicket?: RequestOptions['onTicket']
 }
 
 interface UploadHost {
@@ -94,7 +99,7 @@ class Upload {
         throw asUnfinished(error)
       })
       // This is the only step that must not run twice. It is one request, and is renewed only if it had no effect.
-      return await this.#send('end 0', () => this.message, NOT_EXECUTED)
+      return await this.#send('end 0', () => this.message, NOT_EXECUTED, this.options.onTicket)
     } catch (error) {
       const mayStillEnd = error instanceof HotPocketClientError && error.ticket !== undefined
       if (this.#mayHaveBegun && !mayStillEnd) this.host.request(this.#encode('cancel 0'), {}).catch(() => {})
@@ -158,12 +163,17 @@ class Upload {
   }
 
   /** @param retried the codes of the errors after which the step is sent again */
-  async #send(step: string, bodyOf: () => Uint8Array | Promise<Uint8Array>, retried: string[]): Promise<unknown> {
+  async #send(
+    step: string,
+    bodyOf: () => Uint8Array | Promise<Uint8Array>,
+    retried: string[],
+    onTicket?: UploadOptions['onTicket']
+  ): Promise<unknown> {
     const { signal, timeoutMs = TIMEOUT_MS } = this.options
     for (let attempt = 1; ; attempt++) {
       const message = this.#encode(step, await bodyOf())
       try {
-        return await this.host.request(message, { ...(signal && { signal }), timeoutMs, lifeMs: LIFE_MS })
+        return await this.host.request(message, { ...(signal && { signal }), timeoutMs, lifeMs: LIFE_MS, onTicket })
       } catch (error) {
         if (attempt === ATTEMPTS || !(error instanceof HotPocketClientError && retried.includes(error.code)))
           throw error

@@ -13,9 +13,10 @@ const uncertain = (code: ClientErrorCode) => withTicket(certain(code), () => 'ti
 /** @param replies what the first attempts at each step end with */
 function start(replies: Record<string, unknown[]>) {
   const steps: string[] = []
-  const uploader = new Uploader(new CallLine(() => false), async (message) => {
+  const uploader = new Uploader(new CallLine(() => false), async (message, { onTicket }) => {
     const step = Buffer.from(message).toString().split(' ')[2] as string
     steps.push(step)
+    onTicket?.(step)
     const reply = replies[step]?.shift() ?? { begin: { received: 0 }, piece: { received: 10 } }[step] ?? 'done'
     if (reply instanceof Error) throw reply
     return await reply
@@ -47,6 +48,12 @@ it.each<[string, Record<string, unknown[]>, string, string]>([
 ])('an upload %s', async (_, replies, result, expected) => {
   const { steps, upload } = start(replies)
   expect([await upload(), steps.join(' ')]).toEqual([result, expected])
+})
+
+it('an upload hands out only the tickets of its last step', async () => {
+  const tickets: string[] = []
+  await start({ end: [certain('no_effect')] }).upload({ onTicket: (ticket: string) => tickets.push(ticket) })
+  expect(tickets).toEqual(['end', 'end'])
 })
 
 it('an upload that waits for its turn can be aborted', async () => {
