@@ -17,6 +17,8 @@ const GROUPS = {
     'loadOrCreateStoredKey',
     'storeKey',
     'formerStoredKeys',
+    'fromPasskey',
+    'PasskeyOptions',
     'toRecoveryPhrase',
     'fromRecoveryPhrase',
     'KeyPair'
@@ -46,7 +48,7 @@ export function describeClient(): string {
 import { HotPocketClient } from 'hp-p2p/client'
 \`\`\`
 
-\`loadOrCreateKeyFile\`, \`nodeKeyTools\` and \`wsOpener\` exist only in Node.js. The functions for stored keys can be imported anywhere, but work only in browsers. A property with \`?\` is optional.
+\`loadOrCreateKeyFile\`, \`nodeKeyTools\` and \`wsOpener\` exist only in Node.js. The functions for stored keys and passkeys can be imported anywhere, but work only in browsers. A property with \`?\` is optional.
 The exports that [seal data](../privacy.md) come from \`hp-p2p/seal\`.
 
 ${describeExports(['client/index.d.ts', 'client/node.d.ts', 'client/seal.d.ts'], GROUPS, ['Receipt', 'WebSocketLike'])}`

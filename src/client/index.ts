@@ -10,6 +10,7 @@ export type { UploadOptions } from './files/uploader.js'
 export type { Message } from './frames.js'
 export { type KeyPair, type KeyTools, webKeyTools } from './keys.js'
 export type { Notice } from './messages.js'
+export { fromPasskey, type PasskeyOptions } from './passkey.js'
 export { QuorumClient, type QuorumOptions } from './quorum-client.js'
 export type { ReadOptions } from './reading.js'
 export {

@@ -20,6 +20,7 @@ export type { Message } from './frames.js'
 export { loadOrCreateKeyFile } from './key-file.js'
 export { type KeyPair, type KeyTools, webKeyTools } from './keys.js'
 export type { Notice } from './messages.js'
+export { fromPasskey, type PasskeyOptions } from './passkey.js'
 export type { QuorumOptions } from './quorum-client.js'
 export type { ReadOptions } from './reading.js'
 export {
