@@ -1,5 +1,6 @@
 import { HotPocketClient, loadOrCreateStoredKey } from './hp-client.js'
 import { offerRecovery } from './key.js'
+import { requestOnce, resumeRequests } from './once.js'
 
 const form = document.querySelector('form')
 
@@ -14,6 +15,7 @@ const spellBigint = (_, value) => (typeof value === 'bigint' ? `${value}` : valu
 async function showAnswer(message, pending) {
   const row = document.createElement('li')
   const output = document.createElement('output')
+  output.textContent = 'Waiting for the network…'
   row.append(message, output)
   document.querySelector('#answers').prepend(row)
   try {
@@ -24,6 +26,18 @@ async function showAnswer(message, pending) {
     output.className = 'error'
   }
 }
+
+const send = form.querySelector('[value=request]')
+let unanswered = 0
+
+/** Send takes no click until each request has its outcome. `disabled` would take the keyboard's focus away. */
+async function showRequest(message, pending) {
+  send.setAttribute('aria-disabled', ++unanswered > 0)
+  await showAnswer(message, pending)
+  send.setAttribute('aria-disabled', --unanswered > 0)
+}
+
+const giveUp = () => confirm('The node cannot tell whether your request has run. Stop asking?')
 
 async function start() {
   // The node that served this page. Add other nodes to the list, and the client moves on when one is down.
@@ -40,8 +54,12 @@ async function start() {
   form.addEventListener('submit', (event) => {
     event.preventDefault()
     const message = form.elements.message.value
-    showAnswer(message, event.submitter?.value === 'read' ? client.read(message) : client.request(message))
+    if (event.submitter?.value === 'read') showAnswer(message, client.read(message))
+    else if (unanswered === 0) showRequest(message, requestOnce(client, message, giveUp))
   })
+  // An answer can be faster than a double click.
+  send.addEventListener('click', (event) => event.detail > 1 && event.preventDefault())
+  for (const [message, pending] of resumeRequests(client, giveUp)) showRequest(message, pending)
   form.querySelector('fieldset').disabled = false
 }
 

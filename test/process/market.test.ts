@@ -60,8 +60,8 @@ describe('the example market', { timeout: 600_000, ...needs('c++', HAS_SQLITE), 
   })
 
   it('serves two users in Chromium while a node is killed', needs('Chromium', HAS_BROWSER), async () => {
-    const [first, second] = await startNodes()
-    if (first === undefined || second === undefined) throw new Error('devnet has named no nodes')
+    const [first, second, third] = await startNodes()
+    if (first === undefined || second === undefined || third === undefined) throw new Error('devnet has named no nodes')
     const { page: ada, errors } = await openPage()
     const phone = await ada
       .context()
@@ -96,7 +96,19 @@ describe('the example market', { timeout: 600_000, ...needs('c++', HAS_SQLITE), 
     await expectCoins(bob, '1,068')
     expect(await ada.getByRole('status').first().textContent()).not.toContain(new URL(first.userUrl).host)
 
-    await submit(bob, 'Sell', { 'What you sell': 'Short', Minutes: '0.1' })
+    // The network halts. Bob reloads and tries again, and yet the feed below has one such auction.
+    process.kill(third.pid, 'SIGSTOP')
+    try {
+      await submit(bob, 'Sell', { 'What you sell': 'Short', Minutes: '0.1' })
+      await bob.getByText('Waiting for the network').waitFor()
+      await bob.reload()
+      await bob.getByText('Waiting for the network').waitFor()
+      await submit(bob, 'Sell', { 'What you sell': 'Short', Minutes: '0.1' })
+      await bob.getByRole('alert').getByText('Please wait').waitFor()
+    } finally {
+      process.kill(third.pid, 'SIGCONT')
+    }
+    await bob.getByText('Your last order has been carried out').waitFor()
     await ada.getByRole('article', { name: 'Short' }).getByText('Nobody bid').waitFor()
     await bob.reload()
     await expectCoins(bob, '1,068')

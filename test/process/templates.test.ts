@@ -170,8 +170,18 @@ describe('dev', { timeout: 600_000 }, () => {
     await page.getByText('a read cannot change the state').waitFor()
     const readUser = async () => (await page.getByText('Connected to').textContent())?.split(' as ')[1]
     const user = await readUser()
+
+    // A request gets no answer, so the user sends it again, and reloads. It must run once.
+    await page.evaluate(() => void Object.assign(WebSocket.prototype, { send() {} }))
+    await page.getByLabel('Message').fill('Cleo')
+    await page.getByRole('button', { name: 'Send' }).click()
+    await page.getByText('Waiting for the network').waitFor()
+    await page.getByLabel('Message').press('Enter')
+    await waitUntil('the ticket', () => page.evaluate(() => Object.keys(localStorage).join().includes('ticket/')))
     await page.reload()
     expect(await readUser()).toBe(user)
+    await page.getByText('Hello Cleo, you are visitor 3').waitFor()
+    await dev.say('Dan', 'Hello Dan, you are visitor 4')
 
     await page.getByText('Show the recovery phrase').click()
     const phrase = String(await page.getByText(/^(\w+ ){23}\w+$/).textContent())

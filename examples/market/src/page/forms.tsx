@@ -37,7 +37,8 @@ export function OrderForm({ name, action, send, orderOf, children }: OrderFormPr
   return (
     <form aria-label={name} aria-busy={isBusy} onSubmit={onSubmit} autocomplete="off">
       {children}
-      <button type="submit" aria-disabled={isBusy}>
+      {/* An answer can be faster than a double click, whose second half would then be a second order. */}
+      <button type="submit" aria-disabled={isBusy} onClick={(event) => event.detail > 1 && event.preventDefault()}>
         {action}
       </button>
       {problem !== '' && <p role="alert">{problem}</p>}

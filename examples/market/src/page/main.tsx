@@ -3,9 +3,10 @@ import { useEffect, useState } from 'preact/hooks'
 import type { View } from '../types.js'
 import { Feed } from './activity.js'
 import { type Connection, connect, follow } from './connection.js'
-import { Join, messageOf, Pay, Sell, type Send } from './forms.js'
+import { Join, messageOf, Pay, Sell } from './forms.js'
 import { DeviceList, LinkDevice, YourKey } from './keys.js'
 import { LotCard } from './lots.js'
+import { useOrders } from './orders.js'
 import { Receipts, useReceipts } from './receipts.js'
 
 const Brand = () => (
@@ -32,8 +33,7 @@ function Market({ connection, view }: { connection: Connection; view: View }) {
   const { client, keyPair, network, now } = connection
   const [receipts, addReceipt] = useReceipts(network)
   const me = view.accounts.find(({ name }) => name === view.devices[0]?.account)
-  // The answer is not applied to the view: the order's event does that, in the same order for all users.
-  const send: Send = async (order) => addReceipt((await client.request(order, { receipt: true })).receipt)
+  const { send, progress } = useOrders(client, addReceipt)
   return (
     <>
       <header>
@@ -48,6 +48,7 @@ function Market({ connection, view }: { connection: Connection; view: View }) {
           </p>
         )}
       </header>
+      {progress}
       <main>
         <div class="column">
           {me === undefined && <Join send={send} />}
