@@ -99,7 +99,7 @@ export function describeHttpRoutes(): string {
   return `# HTTP routes
 
 Every node serves these routes on its users' port (\`pubport\`). [HTTP](../http.md) shows how to use them.
-Paths outside \`/v1/\` belong to the program's [web page](../web-application.md#a-web-page).
+Paths outside \`/v1/\` belong to the program's [web page](../http.md#a-web-page).
 
 ${table(['Route', 'Use'], overview)}
 

@@ -35,3 +35,13 @@ export async function openPage(options: BrowserContextOptions = {}): Promise<Bro
   })
   return { page, errors }
 }
+
+/** Gives a page an authenticator whose user consents at once. Its passkeys outlast navigations. */
+export async function addAuthenticator(page: Page, { hasPrf = true } = {}): Promise<void> {
+  const devTools = await page.context().newCDPSession(page)
+  await devTools.send('WebAuthn.enable')
+  const user = { hasResidentKey: true, hasUserVerification: true, isUserVerified: true }
+  await devTools.send('WebAuthn.addVirtualAuthenticator', {
+    options: { protocol: 'ctap2', ctap2Version: 'ctap2_1', transport: 'internal', hasPrf, ...user }
+  })
+}

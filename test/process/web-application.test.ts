@@ -1,5 +1,4 @@
 /** Follows docs/web-application.md as a reader would: it saves the page's files, types its commands, and clicks in Chromium. */
-
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -8,13 +7,13 @@ import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import { stripVTControlCharacters } from 'node:util'
-import type { Locator, Page } from 'playwright-core'
+import type { Browser, Locator, Page } from 'playwright-core'
 import { describe, expect, it } from 'vitest'
 import { adminRequest } from '../../src/admin/index.js'
 import { parseCursor } from '../../src/codec/events/cursor.js'
 import { findInPath } from '../../src/config/index.js'
 import { readNodePid } from '../../src/system/directory-lock.js'
-import { HAS_BROWSER, openPage } from '../helpers/browser.js'
+import { addAuthenticator, HAS_BROWSER, openPage } from '../helpers/browser.js'
 import { makeTempDir, onCleanup } from '../helpers/cluster.js'
 import { needs } from '../helpers/needs.js'
 import { MAIN } from '../helpers/node-process.js'
@@ -52,8 +51,8 @@ function readSteps(page: string): Step[] {
 async function startReader() {
   const dir = await makeTempDir()
   const [base, webhook] = [await findFreeRow(40), await findFreePort()]
-  const ports: Record<string, number> = { 8080: base, 8090: base + 10, 8100: base + 20, 8110: base + 30, 9000: webhook }
-  const withPorts = (text: string) => text.replace(/\b(80[89]0|81[01]0|9000)\b/g, (port) => `${ports[port]}`)
+  const ports: Record<string, number> = { 8080: base, 8090: base + 10, 9000: webhook }
+  const withPorts = (text: string) => text.replace(/\b(80[89]0|9000)\b/g, (port) => `${ports[port]}`)
   const flags: Record<string, string> = {
     'hp-p2p dev': `--base-port ${base}`,
     'hp-p2p new ../node --binary . --closed': `--pubport ${base} --peerport ${await findFreePort()}`
@@ -120,12 +119,6 @@ async function startReader() {
     return expect.fail(`the page lacks the step ${last}`)
   }
 
-  /** An address that the page names. */
-  function address(port: number): string {
-    expect(PAGE).toContain(`<http://127.0.0.1:${port}/>`)
-    return withPorts(`http://127.0.0.1:${port}/`)
-  }
-
   const path = (name: string) => join(cwd, name)
 
   function edit(name: string, from: RegExp | string, to: string): void {
@@ -134,7 +127,7 @@ async function startReader() {
     writeFileSync(path(name), text.replace(from, to))
   }
 
-  return { steps, known, base, webhook, followTo, type, pressCtrlC, address, path, edit }
+  return { steps, known, base, webhook, followTo, type, pressCtrlC, path, edit }
 }
 
 type Reader = Awaited<ReturnType<typeof startReader>>
@@ -146,48 +139,68 @@ function bold(name: string): string {
 }
 
 const button = (within: Page | Locator, name: string) => within.getByRole('button', { name: bold(name), exact: true })
-const ordersOn = (page: Page) => page.getByRole('list', { name: 'Orders' })
-const seeStatus = (page: Page, status: string) => ordersOn(page).getByText(status, { exact: true }).waitFor()
-const keyOn = (page: Page) => page.getByText(bold('Your key')).getByRole('code').innerText()
+/** A button that the page does not name. */
+const click = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click()
+const see = (page: Page, text: string | RegExp) => page.getByText(text).first().waitFor()
+const goTo = (page: Page, name: string) => page.getByRole('link', { name, exact: true }).click()
 const find = (pattern: RegExp, text: string) => pattern.exec(text)?.[1] ?? expect.fail(`no ${pattern} in ${text}`)
+const linkIn = (printed: () => string) => find(/(http\S+#join=\w+)/, printed())
 
 const filesWith = (text: string, dir: string) => String(spawnSync('grep', ['-rlsF', text, dir]).stdout)
 
-async function open(page: Page, url: string): Promise<void> {
-  await waitUntil(url, async () => (await fetch(url).catch(() => null))?.ok === true)
-  await page.goto(url)
+/** Each person has a storage and an authenticator of their own. */
+async function newDevice(browser: Browser, faults: string[], hasPrf = true): Promise<Page> {
+  const page = await browser.newPage()
+  await addAuthenticator(page, { hasPrf })
+  page.setDefaultTimeout(2 * PATIENCE_MS)
+  page.on('pageerror', ({ message }) => faults.push(message))
+  page.on('dialog', (dialog) => {
+    faults.push("a user's text ran as a script")
+    void dialog.dismiss()
+  })
+  return page
 }
 
-/** Nodes switch to a new program one after another, so this waits until the page's node serves the new script. */
-async function reloadUntil(page: Page, heading: string, inScript = 'Send your key'): Promise<void> {
-  const served = async () => {
-    const html = await (await fetch(page.url())).text()
-    const script = await fetch(new URL(find(/src="([^"]+)"/, html), page.url()))
-    return (await script.text()).includes(inScript)
-  }
-  await waitUntil('the new page', served)
-  await page.reload()
-  await page.getByRole('heading', { name: heading, exact: true }).waitFor()
+/** Nodes switch to a new program one after another, so this waits until the node serves a script with this text. */
+async function waitForScript(port: number | string, text: string): Promise<void> {
+  const script = async () => (await fetch(`http://127.0.0.1:${port}/assets/index.js`)).text()
+  await waitUntil(`the page with ${text}`, async () => (await script().catch(() => '')).includes(text))
+}
+
+async function joinBy(page: Page, link: string, name?: string): Promise<void> {
+  await page.goto(link)
+  const form = page.getByRole('form', { name: 'Join with a passkey' })
+  if (name !== undefined) await form.getByLabel(bold('Your name')).fill(name)
+  await button(form, 'Join with a passkey').click()
+  await page.waitForURL((url) => url.hash === '')
+  await page.getByRole('link', { name: 'Account' }).waitFor()
+}
+
+/** Closes the dialog with a new link by the keyboard, and returns to the first page. */
+async function takeLink(page: Page): Promise<string> {
+  const link = await page.getByRole('textbox', { name: 'Link' }).inputValue()
+  await page.keyboard.press('Escape')
+  await page.getByRole('navigation').getByRole('link').first().click()
+  return link
+}
+
+async function invite(page: Page, name: string, role: string): Promise<string> {
+  await goTo(page, bold('Members'))
+  await page.getByLabel(bold('Name')).fill(name)
+  await page.getByLabel(bold('Role')).selectOption(role)
+  await button(page, 'Invite').click()
+  return takeLink(page)
 }
 
 async function order(page: Page, item: string): Promise<void> {
   await page.getByLabel(bold('Item')).fill(item)
-  await page.getByLabel(bold('Price')).fill('19.99')
   await button(page, 'Order').click()
 }
 
-async function invite(page: Page, key: string, name: string, role: string): Promise<void> {
-  await page.getByLabel(bold('Key')).fill(key)
-  await page.getByLabel(bold('Name')).fill(name)
-  await page.getByLabel(bold('Role')).selectOption(role)
-  await button(page, 'Invite').click()
-  // The form is emptied when the answer has come.
-  await waitUntil('the invitation', async () => (await page.getByLabel('Key').inputValue()) === '')
-}
-
-async function attach(page: Page, buffer: Buffer): Promise<void> {
-  await page.getByLabel(bold('Terms')).setInputFiles({ name: 'a.pdf', mimeType: 'application/pdf', buffer })
+async function attach(page: Page): Promise<void> {
+  await page.getByLabel(bold('Terms')).setInputFiles({ name: 'a.pdf', mimeType: 'application/pdf', buffer: TERMS })
   await button(page, 'Attach').click()
+  await button(page, 'Open terms').waitFor()
 }
 
 async function download(page: Page, name: string): Promise<Buffer> {
@@ -195,36 +208,88 @@ async function download(page: Page, name: string): Promise<Buffer> {
   return readFileSync(await saved.path())
 }
 
+/** Cleo's device gives no key from a passkey, so she has a phrase. She then loses that, and gets a new link. */
+async function tryLostDevice(admin: Page, old: Page, fresh: Page): Promise<void> {
+  const link = await invite(admin, 'Cleo', 'editor')
+  await old.goto(link.slice(0, -1))
+  await see(old, 'The link is incomplete')
+  await old.goto(link)
+  await button(old, 'Join with a passkey').click()
+  await see(old, 'cannot keep a key')
+  await old.getByText('Passkeys do not work here').click()
+  await button(old, 'Join without a passkey').click()
+  await old.waitForURL(/#Account$/)
+  await old.getByText('Show my recovery phrase').click()
+  const phrase = await old.getByText(/^(\w+ ){23}\w+$/).innerText()
+  await old.getByLabel('I have written down').check()
+  await click(old, 'Sign out')
+  await old.getByText('I have a recovery phrase').click()
+  await old.getByLabel('Recovery phrase').fill(phrase)
+  await click(old, 'Sign in')
+  await button(old, 'Open terms').waitFor()
+  expect(await old.getByRole('link', { name: 'Members' }).count()).toBe(0)
+  await fresh.goto(link)
+  await see(fresh, 'This link has been used')
+
+  await goTo(admin, 'Members')
+  await click(admin, `${bold('Manage')} Cleo`)
+  await button(admin, 'New link').click()
+  await joinBy(fresh, await takeLink(admin))
+  await see(old, 'Your access has ended')
+  await button(fresh, 'Open terms').click()
+  await see(fresh, 'sealed for other keys')
+  await goTo(fresh, 'Account')
+  await fresh.getByRole('heading', { name: 'Cleo' }).waitFor()
+}
+
 /** The webhook fails at first. The worker then stops, misses an order, and delivers it after its restart. */
 async function tryWorker(reader: Reader, north: Page, south: Page): Promise<void> {
   const calls: { key: unknown; order: unknown }[] = []
+  const readCursor = () => readFileSync(reader.path('../worker.cursor'), 'utf8')
   const server = createServer(async (request, response) => {
     calls.push({ key: request.headers['idempotency-key'], order: await json(request) })
     response.writeHead(calls.length === 1 ? 503 : 204).end()
   }).listen(reader.webhook, '127.0.0.1')
   onCleanup(async () => void server.close().closeAllConnections())
   const start = reader.steps.find((step) => 'command' in step && WORKER.test(step.command))!
+  reader.known.link = await invite(south, 'Worker', 'viewer')
   const printed = await reader.followTo(WORKER)
-  const readCursor = () => readFileSync(reader.path('../worker.cursor'), 'utf8')
-  await invite(south, await waitUntil('its key', () => /key is (\w{64})/.exec(printed())?.[1]), 'Worker', 'viewer')
-  await south.getByText('Worker, viewer').waitFor()
-  await button(south, 'Mark paid').click()
-  await waitUntil('the delivery', () => calls.length > 1, { describe: printed })
+  await order(north, 'Nuts')
+  await waitUntil('the second attempt', () => calls.length > 1, { describe: printed })
   // The cursor must follow the ledgers while the firm has no events, or a limited history would overtake it.
   const { seq } = await adminRequest(reader.path('.devnet/node1'), '/v1/status')
-  await waitUntil('a later cursor', () => (parseCursor(readCursor())?.seq ?? 0) > seq + 1, {
-    timeoutMs: 4 * PATIENCE_MS,
-    describe: readCursor
-  })
+  await invite(north, 'Otto', 'viewer')
+  await waitUntil('a later cursor', () => (parseCursor(readCursor())?.seq ?? 0) > seq, { describe: readCursor })
   await reader.pressCtrlC(WORKER)
 
-  await order(north, 'Nuts')
-  await seeStatus(south, 'ordered')
+  await button(south, 'Invoice').click()
+  await button(south, 'Invoice').waitFor({ state: 'detached' })
   reader.steps.unshift(start)
   await reader.followTo(WORKER)
-  await waitUntil('the missed order', () => calls.length > 2)
-  const paid = { key: '"order-1-paid"', order: { id: 1, item: ITEM, cents: 1999, status: 'paid' } }
-  expect(calls).toMatchObject([paid, paid, { key: '"order-2-ordered"', order: { item: 'Nuts' } }])
+  await waitUntil('the missed invoice', () => calls.length > 2)
+  const ordered = { key: '"order-2-ordered"', order: { item: 'Nuts' } }
+  expect(calls).toMatchObject([ordered, ordered, { key: '"order-2-invoiced"' }])
+}
+
+/** A second validator stands still, which halts the network. The user is impatient, and reloads. */
+async function tryHalt(page: Page, pid: number): Promise<void> {
+  process.kill(pid, 'SIGSTOP')
+  try {
+    await order(page, 'Springs')
+    await see(page, 'Waiting for the network')
+    expect(await button(page, 'Order').isDisabled()).toBe(true)
+    await page.reload()
+    await see(page, 'Waiting for the network')
+    await order(page, 'Springs')
+    await see(page, 'Please wait until')
+  } finally {
+    process.kill(pid, 'SIGCONT')
+  }
+  await see(page, 'Your last action has been carried out')
+  await order(page, 'Last')
+  await page.getByRole('heading', { name: 'Last' }).waitFor()
+  expect(await page.getByRole('heading', { name: 'Springs' }).count()).toBe(1)
+  await waitUntil('no ticket', () => page.evaluate(() => !Object.keys(localStorage).join().includes('ticket')))
 }
 
 /** Adds the other firms with the tutorial's commands, and returns the users' ports of all four nodes. */
@@ -250,111 +315,97 @@ const OPTIONS = { timeout: 900_000, ...needs('Chromium and c++', HAS_BROWSER && 
 describe('the page "Build a web application"', NEEDS_REGISTRY, () => {
   it('works as printed', OPTIONS, async () => {
     const reader = await startReader()
-    const { known, followTo, address, path, edit } = reader
+    const { known, base, followTo, path, edit } = reader
     await followTo(/^npm test$/)
-    edit('web/network.ts', ':8080', `:${reader.base}`)
+    for (const file of ['web/network.ts', 'src/admin-link.ts']) edit(file, ':8080', `:${base}`)
+    const trialLinks = [linkIn(await followTo(/North$/)), linkIn(await followTo(/South/))] as const
     const dev = await followTo(/^hp-p2p dev$/)
-    const { page: north } = await openPage()
-    const newPage = () => north.context().newPage()
-    const [south, colleague, phone] = [await newPage(), await newPage(), await newPage()]
+    const browser = (await openPage()).page.context().browser()!
     const faults: string[] = []
-    for (const page of [north, south, colleague, phone]) {
-      page.setDefaultTimeout(2 * PATIENCE_MS)
-      page.on('pageerror', ({ message }) => faults.push(message))
-      page.on('dialog', (dialog) => {
-        faults.push("a user's text ran as a script")
-        void dialog.dismiss()
-      })
-    }
+    const device = (hasPrf = true) => newDevice(browser, faults, hasPrf)
+    const [north, south, cleo, old] = [await device(), await device(), await device(), await device(false)]
 
-    // The template's own page works before any edit, also on Vite's server.
-    await open(north, address(8080))
-    await open(south, address(8090))
-    await south.getByText('Total: 0').waitFor()
-    await north.getByRole('button', { name: 'Add one' }).click()
-    await south.getByText('Total: 1').waitFor()
+    // The template's own page works before any edit: at the address that `dev` prints, and on Vite's server.
+    for (const port of [base, base + 10]) await waitForScript(port, 'Notices')
+    await joinBy(north, trialLinks[0].replace('localhost', '127.0.0.1'), 'Nora')
+    await joinBy(south, trialLinks[1], 'Sam')
+    await north.getByLabel('Title').fill(ITEM)
+    await north.getByLabel('Text').fill('Welcome')
+    await north.getByRole('button', { name: 'Post' }).dblclick()
+    await south.getByRole('heading', { name: ITEM }).waitFor()
     const vitePort = await findFreePort()
     await reader.type(`npx vite --port ${vitePort} --strictPort`, `localhost:${vitePort}`)
-    await phone.goto(`http://localhost:${vitePort}/`)
-    await phone.getByText('Total: 1').waitFor()
-    await phone.goto('about:blank')
+    await north.goto(`http://localhost:${vitePort}/`)
+    await button(north, 'Sign in with a passkey').click()
+    await see(north, 'Nora, North')
+    expect(await north.getByRole('heading', { name: ITEM }).count()).toBe(1)
+    await north.goto(trialLinks[0])
+    await see(north, 'You are signed in as Nora')
     await reader.pressCtrlC(/^npx vite/)
 
-    known['key of north'] = await keyOn(north)
-    known['key of south'] = await keyOn(south)
     await followTo(/main\.tsx$/)
     const options = { timeoutMs: 4 * PATIENCE_MS, describe: dev }
     await waitUntil('the new program', () => dev().includes('the new program runs'), options)
-    await reloadUntil(north, 'Orders of north')
-    await reloadUntil(south, 'Orders of south')
-
+    for (const page of [north, south]) {
+      await waitForScript(new URL(page.url()).port, 'Open terms')
+      await page.reload()
+    }
     await order(north, ' ')
-    await north.getByText('item: this must not be blank').waitFor()
+    await see(north, 'item: this must not be blank')
     await order(north, ITEM)
-    await ordersOn(south).getByText(`1. north buys ${ITEM} from south for 19.99`).waitFor()
-    await attach(north, Buffer.alloc(25_000_001))
-    await north.getByText('a file can have at most 25 MB').waitFor()
-    await attach(north, TERMS)
+    await south.getByRole('heading', { name: ITEM }).waitFor()
+    await attach(north)
     expect((await download(south, 'Open terms')).equals(TERMS)).toBe(true)
     await button(south, 'Invoice').click()
-    await seeStatus(north, 'invoiced')
+    await see(north, 'North buys from South: invoiced')
     expect(filesWith('age-encryption.org/v1', path('.devnet/node2/state'))).not.toBe('')
     expect(filesWith(SECRET, path('.devnet'))).toBe('')
-
-    await open(colleague, address(8100))
-    await colleague.getByText('Send your key').waitFor()
-    await invite(north, await keyOn(colleague), 'Cleo', 'clerk')
-    await button(colleague, 'Join north').click()
-    await button(colleague, 'Open terms').click()
-    await colleague
-      .getByRole('alert')
-      .getByText(/sealed for other/)
-      .waitFor()
-    expect(await button(colleague, 'Invite').count()).toBe(0)
-    await invite(north, await keyOn(colleague), 'Cleo', 'viewer')
-    await button(colleague, 'Order').waitFor({ state: 'detached' })
-    await north.getByText('Cleo, viewer').waitFor()
-    await button(north.getByRole('listitem').filter({ hasText: 'Cleo' }), 'Remove').click()
-    await colleague.getByText('Send your key').waitFor()
-
-    await open(phone, address(8110))
-    for (const page of [south, phone]) await page.getByText(bold('Use another device')).click()
-    await phone.getByLabel(bold('Phrase')).fill(await south.getByText(/^(\w+ ){23}\w+$/).innerText())
-    await button(phone, 'Log in').click()
-    expect((await download(phone, 'Open terms')).equals(TERMS)).toBe(true)
+    // A link's first half is its secret.
+    expect(filesWith(find(/=(\w{64})/, trialLinks[0]), path('.'))).toBe('')
+    await tryLostDevice(north, old, await device())
 
     writeFileSync(path('order-1.json'), await download(north, 'Receipt'))
     known.id = find(NETWORK_ID, (await followTo(/^hp-p2p status/))())
     await followTo(/^hp-p2p verify/)
     await tryWorker(reader, north, south)
-    for (const page of [north, south, colleague, phone]) await page.goto('about:blank')
+    for (const page of browser.contexts().flatMap((context) => context.pages())) await page.goto('about:blank')
     await reader.pressCtrlC()
     await followTo(/^npm test$/)
 
-    edit('src/firms.ts', /'\w{64}'/g, "''")
+    edit('src/organizations.json', /.+/s, '{}')
     await followTo(/^hp-p2p run/)
     const ports = await addValidators(reader)
-    await open(north, address(8080))
-    await open(south, address(8090))
-    await north.getByText('Send your key').waitFor()
-    edit('src/firms.ts', "north: ''", `north: '${await keyOn(north)}'`)
-    edit('src/firms.ts', "south: ''", `south: '${await keyOn(south)}'`)
+    // Chromium finds every name below localhost on this machine.
+    const hosts = ['north', 'south', 'east', 'west'].map((firm, at) => `${firm}.orders.localhost:${ports[at]}`)
     const id = find(NETWORK_ID, (await reader.type('hp-p2p status ../node'))())
+    edit('web/network.ts', /(?<=PASSKEY_DOMAIN.* = )undefined/, "'orders.localhost'")
     edit('web/network.ts', /(?<=NETWORK.* = )undefined/, `'${id}'`)
-    edit('web/network.ts', /(?<=OTHER_NODES.* = )\[\]/, JSON.stringify(ports.map((port) => `ws://127.0.0.1:${port}`)))
+    edit('web/network.ts', /(?<=OTHER_NODES.* = )\[\]/, JSON.stringify(hosts.map((host) => `ws://${host}`)))
+    const links = [linkIn(await followTo(/North/)), linkIn(await followTo(/South/))]
     known.hash = find(/program (\w{64})/, (await followTo(/^hp-p2p deploy/))())
     // Another operator can read what has changed, also in the page.
     const review = (await reader.type('hp-p2p deploy node <hash> --dry-run --no-try', '', 'south'))()
     expect(review).toMatch(new RegExp(`^=== bin/hp-public/assets/index.js$[^]*^\\+.*${id}`, 'm'))
     await followTo(/--wait$/)
-    await reloadUntil(north, 'Orders of north', id)
-    await reloadUntil(south, 'Orders of south', id)
+    for (const port of ports) await waitForScript(port, id)
+    await joinBy(north, `http://${hosts[0]}/${new URL(links[0]!).hash}`, 'Nora')
+    await joinBy(south, `http://${hosts[1]}/${new URL(links[1]!).hash}`, 'Sam')
 
-    // North's page goes on at another node when its own one dies.
-    process.kill((await readNodePid(path('../node'))) ?? expect.fail('the node has no process'), 'SIGKILL')
+    // Cleo joins at North's node, which then dies. Her passkey alone opens the terms at another.
+    await joinBy(cleo, await invite(north, 'Cleo', 'editor'))
     await order(north, 'Washers')
+    await attach(north)
+    const pidOf = async (dir: string) => (await readNodePid(path(dir))) ?? expect.fail(`${dir} has no process`)
+    process.kill(await pidOf('../node'), 'SIGKILL')
+    await cleo.goto(`http://${hosts[2]}/`)
+    await button(cleo, 'Sign in with a passkey').click()
+    expect((await download(cleo, 'Open terms')).equals(TERMS)).toBe(true)
+    expect(await cleo.locator('body').innerText()).not.toMatch(/[0-9a-f]{8}/)
+    // A page that was open goes on by itself.
     await button(south, 'Invoice').click()
-    await seeStatus(north, 'invoiced')
+    await see(north, 'invoiced')
+
+    await tryHalt(cleo, await pidOf('../west/node'))
     expect([reader.steps, faults]).toEqual([[], []])
   })
 })

@@ -94,13 +94,14 @@ async function runInit(dir: string, options: InitOptions): Promise<void> {
       await writeFile(join(dir, path), text, { flag: 'wx' })
     }
   })
-  const { source, test, tools, needs }: Template = TEMPLATES[template]
+  const { source, test, tools, needs, setup }: Template = TEMPLATES[template]
   if (json) {
     printValue({ dir: resolve(dir), template, files: [...files.keys()].sort() })
   } else {
     printLine(`Made a ${template} project. Its contract is ${printable(join(dir, source))}. Next:\n`)
     if (resolve(dir) !== process.cwd()) printLine(`  cd ${printable(shellWord(dir))}`)
-    if (tools.includes('npm')) printLine(`  ${'npm install'.padEnd(22)}# optional: the first build does it too`)
+    if (setup !== undefined) printLine(`  npm install\n  ${setup[0]}  # ${setup[1]}`)
+    else if (tools.includes('npm')) printLine(`  ${'npm install'.padEnd(22)}# optional: the first build does it too`)
     printLine(`  ${'hp-p2p dev'.padEnd(22)}# four nodes that follow your edits\n  ${test.padEnd(22)}# the test`)
   }
   for (const tool of tools) {

@@ -18,6 +18,8 @@ export interface Template {
   packages?: string
   /** The README's paragraph about the template's own page, if it has one. */
   page?: string
+  /** A command that a new project needs before its first run, and why. */
+  setup?: [command: string, purpose: string]
   /** The template whose files come first. This one adds to them, and replaces some. */
   base?: string
 }
@@ -50,9 +52,10 @@ export const TEMPLATES = {
   web: {
     ...TYPESCRIPT,
     base: 'typescript',
+    setup: ['npm run admin-link -- "My organization"', "the first administrator's link"],
     ignored: [...TYPESCRIPT.ignored, '/public/'],
     page:
-      'The page is in `web/`, and uses React. The build puts it into `public/`, which every node serves, and `dev` prints its address.\n' +
+      'The page is in `web/`, and uses React. The build puts it into `public/`, which every node serves.\n' +
       'To see each edit without a reload, also run `npx vite`. `docs/web-application.md` in the hp-p2p package builds an application from here.'
   },
   python: {

@@ -1,6 +1,15 @@
-/** The contract's side of typed calls. A message is a call's name, and then its input as JSON, such as `add 5`. */
+/** The contract's side of typed calls. A message is a call's name, and then its input as JSON, such as `post {"title":…}`. */
 import { type Handler, type Ledger, Refusal, type Request } from 'hp-p2p/contract'
 import * as v from 'valibot'
+
+/** The schema of a text that a user has typed. */
+export const text = (maxLength: number) =>
+  v.pipe(
+    v.string(),
+    v.trim(),
+    v.nonEmpty('this must not be blank'),
+    v.maxLength(maxLength, `this can have ${maxLength} characters`)
+  )
 
 /** Defines a call. Anybody can send any bytes, so `handle` runs only if the input fits the schema. */
 export function call<Schema extends v.GenericSchema, Answer>(

@@ -1,21 +1,24 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { startNetwork } from 'hp-p2p/testing'
-import { typed } from './api.js'
+import { startWith } from './testing.js'
 
-// The tests run the bundle, as the nodes do.
-const CONTRACT = new URL('../bin/contract.mjs', import.meta.url)
-
-test('all users add to one counter', async () => {
-  const network = await startNetwork(CONTRACT)
-  assert.equal(await typed(network.user('alice')).request('add', 2), 2)
-  assert.equal(await typed(network.user('bob')).read('get'), 2)
+test('editors post notices, which only members read', async () => {
+  const { as } = await startWith({ ed: ['North', 'editor'], vi: ['South', 'viewer'], sam: ['South', 'admin'] })
+  await as('ed').request('post', { title: 'First', body: 'Hello' })
+  const id = await as('ed').request('post', { title: 'Second', body: 'Hello' })
+  const titles = async () => (await as('vi').read('notices')).map(({ title }) => title)
+  assert.deepEqual(await titles(), ['Second', 'First'])
+  await assert.rejects(as('stranger').read('notices'), /Only members/)
+  await assert.rejects(as('vi').request('post', { title: 'Mine', body: 'Hello' }), /role Editor/)
+  await assert.rejects(as('sam').request('withdraw', id), /no such notice/)
+  await as('ed').request('withdraw', id)
+  assert.deepEqual(await titles(), ['First'])
 })
 
 test('the contract refuses what the types forbid', async () => {
-  const alice = (await startNetwork(CONTRACT)).user('alice')
-  // @ts-expect-error: `add` takes a number.
-  await assert.rejects(typed(alice).request('add', 'many'), { message: /Expected number/ })
-  await assert.rejects(alice.request('add {'), { message: /must be JSON/ })
-  await assert.rejects(alice.request('constructor'), { message: 'the calls are get, add' })
+  const { network, as } = await startWith({ ed: ['North', 'editor'] })
+  // @ts-expect-error: `withdraw` takes a number.
+  await assert.rejects(as('ed').request('withdraw', 'all'), /Expected number/)
+  await assert.rejects(network.user('ed').request('post {'), /must be JSON/)
+  await assert.rejects(network.user('ed').request('constructor'), /the calls are/)
 })

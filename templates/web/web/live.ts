@@ -7,7 +7,7 @@ import { client } from './network.js'
 const RETRY_MS = 3000
 
 interface Live<Value> {
-  /** Missing until the first answer, and while there is a problem. */
+  /** Missing until the first answer, and while the contract refuses the read. */
   value?: Value
   problem?: string
 }
@@ -15,6 +15,7 @@ interface Live<Value> {
 async function follow<Value>(read: string, show: (live: Live<Value>) => void, signal: AbortSignal): Promise<void> {
   let isStale = false
   let isReading = false
+  let value: Value | undefined
 
   // Only one read runs at a time. A burst of events thus costs two reads, and an old answer never replaces a newer one.
   async function refresh(): Promise<void> {
@@ -24,11 +25,16 @@ async function follow<Value>(read: string, show: (live: Live<Value>) => void, si
     while (isStale && !signal.aborted) {
       isStale = false
       try {
-        show({ value: await client.read<Value>(read, { signal }) })
+        value = await client.read<Value>(read, { signal })
+        show({ value })
       } catch (error) {
-        show({ problem: (error as Error).message })
-        // The contract would repeat a refusal, but a busy or lost node may recover.
-        if (error instanceof HotPocketClientError && error.code === 'contract_error') continue
+        // The contract would repeat a refusal, but a busy or lost node may recover. Until then the last answer stays.
+        if (error instanceof HotPocketClientError && error.code === 'contract_error') {
+          value = undefined
+          show({ problem: error.message })
+          continue
+        }
+        show({ value, problem: 'The network does not answer just now. This page keeps trying.' })
         isStale = true
         await new Promise((done) => setTimeout(done, RETRY_MS))
       }

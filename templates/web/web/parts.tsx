@@ -1,28 +1,30 @@
-/** The parts that most pages need: a form that shows its errors, the user's key, and a download. */
-import { formerStoredKeys, fromRecoveryPhrase, type KeyPair, storeKey, toRecoveryPhrase } from 'hp-p2p/client'
-import { type ReactNode, useState } from 'react'
-import { keyPair } from './network.js'
+/** The parts that most pages need: a form, a dialog, a date and a download. */
+import { type ReactNode, useEffect, useId, useRef, useState } from 'react'
+import { dismissOutcome, explain, useProgress } from './actions.js'
 
 interface FormProps {
   button: string
-  run: (fields: FormData) => unknown
+  /** Gets the values of the fields by their names. A file's is in `data`. */
+  run: (fields: Record<string, string>, data: FormData) => unknown
+  /** Draws a smaller button, as in the row of a table. */
+  quiet?: boolean
   children?: ReactNode
 }
 
-/** The form is disabled while `run` works, so that it sends one request. After an error it keeps its fields. */
-export function Form({ button, run, children }: FormProps) {
+/** The form takes no second click while `run` works. After an error it shows the reason, and keeps its fields. */
+export function Form({ button, run, quiet = false, children }: FormProps) {
   const [isBusy, setBusy] = useState(false)
   const [problem, setProblem] = useState('')
 
   async function submit(form: HTMLFormElement): Promise<void> {
-    const fields = new FormData(form)
+    const data = new FormData(form)
     setBusy(true)
     setProblem('')
     try {
-      await run(fields)
+      await run(Object.fromEntries([...data].map(([name, value]) => [name, String(value)])), data)
       form.reset()
     } catch (error) {
-      setProblem((error as Error).message)
+      setProblem(explain(error))
     }
     setBusy(false)
   }
@@ -30,51 +32,93 @@ export function Form({ button, run, children }: FormProps) {
   return (
     <form
       aria-label={button}
+      className={quiet ? 'quiet' : undefined}
       onSubmit={(event) => {
         event.preventDefault()
-        void submit(event.currentTarget)
+        if (!isBusy) void submit(event.currentTarget)
       }}
     >
-      <fieldset disabled={isBusy}>
-        {children}
-        {/* An answer can be faster than a double click, whose second half would then hit the next form in this place. */}
-        <button type="submit" onClick={(event) => event.detail > 1 && event.preventDefault()}>
-          {button}
-        </button>
-        {problem && <span role="alert">{problem}</span>}
-      </fieldset>
+      {children}
+      <button
+        type="submit"
+        className={quiet ? 'outline' : undefined}
+        // `disabled` would take the keyboard's focus away.
+        aria-disabled={isBusy}
+        aria-busy={isBusy}
+        // An answer can be faster than a double click, whose second half would then be a second action.
+        onClick={(event) => event.detail > 1 && event.preventDefault()}
+      >
+        {button}
+      </button>
+      <Problem>{problem}</Problem>
     </form>
   )
 }
 
-function logIn(user: KeyPair): void {
-  storeKey(user)
-  location.reload()
+export const Problem = ({ children }: { children?: string }) => (children ? <p role="alert">{children}</p> : null)
+
+/** Says that an action is late, and then what has become of it. */
+export function Progress() {
+  const { isWaiting, giveUp, outcome } = useProgress()
+  return (
+    // A screen reader announces changes only in an element that was there before.
+    <div role="status" className="progress">
+      {isWaiting && (
+        <p>
+          Waiting for the network to confirm your last action. Do not repeat it: you will see the outcome here, also if
+          you come back later.
+          {giveUp && (
+            <button type="button" className="outline contrast" onClick={giveUp}>
+              Stop waiting
+            </button>
+          )}
+        </p>
+      )}
+      {!isWaiting && outcome && (
+        <p className={outcome.isDone ? 'done' : undefined}>
+          {outcome.text}
+          <button type="button" className="outline contrast" onClick={dismissOutcome}>
+            OK
+          </button>
+        </p>
+      )}
+    </div>
+  )
 }
 
-/** Shows the user's public key, and moves the key to another device by its recovery phrase. */
-export function Account() {
+/** A modal dialog, which is open for as long as it is rendered. Escape closes it. */
+export function Dialog({ title, onClose, children }: { title: string; onClose: () => void; children: ReactNode }) {
+  const dialog = useRef<HTMLDialogElement>(null)
+  const heading = useId()
+  useEffect(() => {
+    const opener = document.activeElement as HTMLElement | null
+    dialog.current?.showModal()
+    dialog.current?.querySelector('input')?.focus()
+    // A browser returns the focus from a dialog that is closed, but not from one that is removed.
+    return () => (opener?.isConnected ? opener : document.querySelector('h1'))?.focus()
+  }, [])
   return (
-    <footer>
-      <p>
-        Your key: <code>{keyPair.publicKey}</code>
-      </p>
-      <details>
-        <summary>Use another device</summary>
-        <p>
-          Keep these words secret, because whoever knows them can act as you: <code>{toRecoveryPhrase(keyPair)}</code>
-        </p>
-        <Form button="Log in" run={(fields) => logIn(fromRecoveryPhrase(String(fields.get('phrase'))))}>
-          <label>
-            Phrase <input name="phrase" autoComplete="off" spellCheck={false} required />
-          </label>
-        </Form>
-        {formerStoredKeys().map((former) => (
-          <Form key={former.publicKey} button={`Switch to ${former.publicKey.slice(0, 8)}`} run={() => logIn(former)} />
-        ))}
-      </details>
-    </footer>
+    <dialog ref={dialog} aria-labelledby={heading} onClose={onClose}>
+      <article>
+        <header>
+          <h2 id={heading}>{title}</h2>
+          <form method="dialog" className="quiet">
+            <button type="submit" className="outline secondary">
+              Close
+            </button>
+          </form>
+        </header>
+        <Progress />
+        {children}
+      </article>
+    </dialog>
   )
+}
+
+/** Shows a time in seconds, like `ledger.time`, as a date in the user's language. */
+export function Day({ time }: { time: number }) {
+  const date = new Date(1000 * time)
+  return <time dateTime={date.toISOString()}>{date.toLocaleDateString(undefined, { dateStyle: 'medium' })}</time>
 }
 
 /** Lets the browser save the data as a file. It never shows the data, so another user's file cannot run as this page. */

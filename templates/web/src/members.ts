@@ -1,0 +1,193 @@
+/**
+ * Accounts, roles and links. A member belongs to one organization, and only its administrators can change the account.
+ *
+ * - An account has a key or a link that waits to be used, and never both. A new link thus revokes the key at once.
+ * - `key/` remembers every key of a member or a link, so that none is accepted twice.
+ * - Administrators cannot change their own account, so an organization always keeps one.
+ *
+ * Store a member's `id` in your own data, because the key changes after a lost device.
+ */
+import { createPublicKey, verify } from 'node:crypto'
+import { type Ledger, Refusal } from 'hp-p2p/contract'
+import * as v from 'valibot'
+import { call, text } from './calls.js'
+import listed from './organizations.json' with { type: 'json' }
+import { hasRole, ROLE_NAMES, ROLES, type Role } from './roles.js'
+
+const LINK_SECONDS = 7 * 86_400
+const MEMBERS_MAX = 5000
+
+interface Link {
+  key: string
+  expires: number
+}
+
+export interface Member {
+  id: string
+  organization: string
+  name: string
+  role: Role
+  key: string | null
+  /** `by` is the administrator who has made the link, and so knows its secret. */
+  link: (Link & { by: string }) | null
+}
+
+const ADMIN_LINKS: Record<string, Link> = listed
+export const ORGANIZATIONS = Object.keys(ADMIN_LINKS)
+
+const Id = text(100)
+const Name = text(100)
+const Key = v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/, 'a key has 64 hex digits'))
+const Signature = v.pipe(v.string(), v.regex(/^[0-9a-f]{128}$/, 'a signature has 128 hex digits'))
+
+export const memberById = ({ state }: Ledger, id: string) => state.get<Member>(`member/${id}`)
+
+export function membersOf({ state }: Ledger, organization: string): Member[] {
+  return state.range<Member>({ prefix: `member/${organization}/`, limit: MEMBERS_MAX }).entries.map(([, one]) => one)
+}
+
+/** The keys of an organization's members who have at least this role, for `emitTo` and `seal`. */
+export function keysOf(ledger: Ledger, organization: string, least: Role): string[] {
+  return membersOf(ledger, organization).flatMap((member) => (hasRole(member, least) && member.key) || [])
+}
+
+const isUsed = ({ state }: Ledger, key: string) => state.get(`key/${key}`) !== undefined
+
+/** The account that has or had this key, as its own or as its link's. */
+function ownerOf(ledger: Ledger, key: string): Member | undefined {
+  const id = ledger.state.get<string>(`key/${key}`)
+  return id === undefined ? undefined : memberById(ledger, id)
+}
+
+function findMember(ledger: Ledger, user: string): Member | null {
+  const member = ownerOf(ledger, user)
+  return member?.key === user ? member : null
+}
+
+/** Anybody can make a key and send a request, so begin each of your calls with this. */
+export function authorize(ledger: Ledger, user: string, least: Role): Member {
+  const member = findMember(ledger, user)
+  if (member === null) throw new Refusal('Only members can do this.')
+  if (!hasRole(member, least)) throw new Refusal(`This needs the role ${ROLE_NAMES[least]}.`)
+  return member
+}
+
+function store(ledger: Ledger, member: Member): void {
+  ledger.state.set(`member/${member.id}`, member)
+  // Anybody can subscribe to this event, so it says only that pages should read again.
+  ledger.emit('members')
+}
+
+function claim(ledger: Ledger, key: string, id: string): void {
+  if (isUsed(ledger, key)) throw new Refusal('This passkey or link has been used before. Make a new one.')
+  ledger.state.set(`key/${key}`, id)
+}
+
+/** Makes an account. Tests give it a key, to save the link. */
+export function addMember(ledger: Ledger, organization: string, name: string, role: Role, key?: string): Member {
+  if (ledger.state.keys(`member/${organization}/`).length >= MEMBERS_MAX) {
+    throw new Refusal(`An organization can have ${MEMBERS_MAX} members.`)
+  }
+  const number = ledger.state.get<number>('last-member', 0) + 1
+  ledger.state.set('last-member', number)
+  const member = { id: `${organization}/${number}`, organization, name, role, key: key ?? null, link: null }
+  if (key !== undefined) claim(ledger, key, member.id)
+  store(ledger, member)
+  return member
+}
+
+function giveLink(ledger: Ledger, member: Member, key: string, admin: Member): void {
+  claim(ledger, key, member.id)
+  store(ledger, { ...member, key: null, link: { key, expires: Math.floor(ledger.time) + LINK_SECONDS, by: admin.id } })
+}
+
+/** An administrator who has lost the right, or a device, must not come back through a link made earlier. */
+function cancelLinksBy(ledger: Ledger, { id, organization }: Member): void {
+  for (const member of membersOf(ledger, organization)) {
+    if (member.link?.by === id) store(ledger, { ...member, link: null })
+  }
+}
+
+/** Returns the administrator who calls, and the colleague with this id. */
+function manage(ledger: Ledger, user: string, id: string): { admin: Member; member: Member } {
+  const admin = authorize(ledger, user, 'admin')
+  const member = memberById(ledger, id)
+  if (member?.organization !== admin.organization) throw new Refusal('Your organization has no such member.')
+  if (member.id === admin.id) throw new Refusal('Ask another administrator to change your own account.')
+  return { admin, member }
+}
+
+/** Returns what a link leads to. One of the program has no account yet. */
+function openLink(ledger: Ledger, key: string): { organization: string; member?: Member } {
+  const member = ownerOf(ledger, key)
+  const organization = member?.organization ?? ORGANIZATIONS.find((name) => ADMIN_LINKS[name]?.key === key)
+  const link = isUsed(ledger, key) ? member?.link : ADMIN_LINKS[organization ?? '']
+  if (organization === undefined || link?.key !== key) {
+    throw new Refusal('This link has been used or replaced, or is not known here. Ask for a new one.')
+  }
+  if (ledger.time > link.expires) throw new Refusal('This link has expired. Ask for a new one.')
+  return { organization, member }
+}
+
+function hasSigned(link: string, user: string, signature: string): boolean {
+  const x = Buffer.from(link, 'hex').toString('base64url')
+  const key = createPublicKey({ format: 'jwk', key: { kty: 'OKP', crv: 'Ed25519', x } })
+  return verify(null, Buffer.from(`join ${user}`), key, Buffer.from(signature, 'hex'))
+}
+
+export const memberCalls = {
+  session: call(v.undefined(), (_, ledger, { user }) => {
+    const me = findMember(ledger, user)
+    return { me, isRevoked: me === null && isUsed(ledger, user), organizations: ORGANIZATIONS }
+  }),
+
+  invitation: call(Key, (link, ledger) => {
+    const { organization, member } = openLink(ledger, link)
+    return { organization, name: member?.name ?? null }
+  }),
+
+  // The link has signed the user's key, and that key has signed this request. So nobody can enrol another's key.
+  join: call(v.object({ link: Key, signature: Signature, name: v.optional(Name) }), (input, ledger, { user }) => {
+    const { organization, member } = openLink(ledger, input.link)
+    if (!hasSigned(input.link, user, input.signature)) throw new Refusal('This link is damaged. Copy it again.')
+    const account = member ?? addMember(ledger, organization, input.name ?? ROLE_NAMES.admin, 'admin')
+    if (member === undefined) claim(ledger, input.link, account.id)
+    claim(ledger, user, account.id)
+    store(ledger, { ...account, key: user, link: null })
+  }),
+
+  members: call(v.undefined(), (_, ledger, { user }) =>
+    membersOf(ledger, authorize(ledger, user, 'admin').organization)
+  ),
+
+  invite: call(
+    v.object({ name: Name, role: v.picklist(ROLES), link: Key }),
+    ({ name, role, link }, ledger, { user }) => {
+      const admin = authorize(ledger, user, 'admin')
+      const member = addMember(ledger, admin.organization, name, role)
+      giveLink(ledger, member, link, admin)
+      return member.id
+    }
+  ),
+
+  newLink: call(v.object({ id: Id, link: Key }), ({ id, link }, ledger, { user }) => {
+    const { admin, member } = manage(ledger, user, id)
+    cancelLinksBy(ledger, member)
+    giveLink(ledger, member, link, admin)
+  }),
+
+  changeMember: call(
+    v.object({ id: Id, name: Name, role: v.picklist(ROLES) }),
+    ({ id, name, role }, ledger, { user }) => {
+      const { member } = manage(ledger, user, id)
+      if (role !== 'admin') cancelLinksBy(ledger, member)
+      store(ledger, { ...member, name, role })
+    }
+  ),
+
+  removeMember: call(Id, (id, ledger, { user }) => {
+    cancelLinksBy(ledger, manage(ledger, user, id).member)
+    ledger.state.delete(`member/${id}`)
+    ledger.emit('members')
+  })
+}

@@ -1,0 +1,21 @@
+import { startNetwork } from 'hp-p2p/testing'
+import { typed } from './api.js'
+import { addMember } from './members.js'
+import type { Role } from './roles.js'
+
+// The tests run the bundle, as the nodes do.
+const CONTRACT = new URL('../bin/contract.mjs', import.meta.url)
+
+/** Starts a test network with these members. `as(name)` calls the contract as one of them, or as a stranger. */
+export async function startWith(members: Record<string, [organization: string, role: Role]>) {
+  // A test user's key depends only on the name, so an empty network can tell it.
+  const empty = await startNetwork(CONTRACT)
+  const network = await startNetwork(CONTRACT, {
+    seed(ledger) {
+      for (const [name, [organization, role]] of Object.entries(members)) {
+        addMember(ledger, organization, name, role, empty.user(name).key)
+      }
+    }
+  })
+  return { network, as: (name: string) => typed(network.user(name)) }
+}

@@ -1,0 +1,103 @@
+/** The frame around every page: the menu, signing in, and what has become of a late action. */
+import { type ComponentType, useEffect, useRef, useSyncExternalStore } from 'react'
+import { createRoot } from 'react-dom/client'
+import { parseLink } from '../src/links.js'
+import type { Member } from '../src/members.js'
+import { Account } from './account.js'
+import { useLive } from './live.js'
+import { Members } from './members.js'
+import { Problem, Progress } from './parts.js'
+import { BadLink, Join, SignIn } from './welcome.js'
+
+/** What each page gets: the member who is signed in, and the names of all organizations. */
+export interface PageProps {
+  me: Member
+  organizations: string[]
+}
+
+type Pages = Record<string, ComponentType<PageProps>>
+
+const APP_NAME = document.title
+const hashOf = (name: string) => `#${encodeURIComponent(name)}`
+
+function onHashChange(listener: () => void) {
+  addEventListener('hashchange', listener)
+  return () => removeEventListener('hashchange', listener)
+}
+
+function Title({ name }: { name: string }) {
+  const heading = useRef<HTMLHeadingElement>(null)
+  useEffect(() => {
+    // The keyboard and screen readers continue at the new page, as they would after an ordinary link.
+    if (document.title !== APP_NAME) heading.current?.focus()
+    document.title = `${name} · ${APP_NAME}`
+  }, [name])
+  return (
+    <h1 ref={heading} tabIndex={-1}>
+      {name}
+    </h1>
+  )
+}
+
+function App({ pages }: { pages: Pages }) {
+  const { value: session, problem } = useLive('session')
+  const hash = useSyncExternalStore(onHashChange, () => location.hash)
+  const me = session?.me
+  const menu = me ? Object.entries({ ...pages, ...(me.role === 'admin' && { Members }), Account }) : []
+  const current = menu.find(([name]) => hashOf(name) === hash) ?? menu[0]
+  const isLink = hash.startsWith('#join')
+
+  function content() {
+    if (session === undefined) return <p aria-busy>Loading…</p>
+    if (me && current) {
+      const [name, Page] = current
+      return (
+        <>
+          {isLink && (
+            <p>
+              You are signed in as <bdi>{me.name}</bdi>. To use a link for another account, sign out first.
+            </p>
+          )}
+          <Title name={name} />
+          <Page key={name} me={me} organizations={session.organizations} />
+        </>
+      )
+    }
+    if (!isLink) return <SignIn {...session} />
+    const link = parseLink(hash)
+    return link ? <Join key={hash} link={link} /> : <BadLink problem="The link is incomplete. Copy all of it." />
+  }
+
+  return (
+    <>
+      <header className="container">
+        <nav aria-label="Pages">
+          <ul>
+            <li>
+              <strong className="brand">{APP_NAME}</strong> {me && <bdi>{me.organization}</bdi>}
+            </li>
+          </ul>
+          <ul>
+            {menu.map(([name]) => (
+              <li key={name}>
+                <a href={hashOf(name)} aria-current={name === current?.[0] ? 'page' : undefined}>
+                  {name}
+                </a>
+              </li>
+            ))}
+          </ul>
+        </nav>
+      </header>
+      <main className="container">
+        <Progress />
+        <Problem>{problem}</Problem>
+        {content()}
+      </main>
+    </>
+  )
+}
+
+/** Shows the application. Members get these pages in the menu, and begin at the first. */
+export function startApp(pages: Pages): void {
+  createRoot(document.getElementById('app')!).render(<App pages={pages} />)
+}

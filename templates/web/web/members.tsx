@@ -1,0 +1,155 @@
+/** The administrator's page. */
+import { useState } from 'react'
+import { makeLink } from '../src/links.js'
+import type { Member } from '../src/members.js'
+import { ROLE_NAMES, ROLES, type Role } from '../src/roles.js'
+import { api } from './actions.js'
+import type { PageProps } from './app.js'
+import { useLive } from './live.js'
+import { Day, Dialog, Form, Problem } from './parts.js'
+
+function MemberFields({ name = '', role = 'editor' }: Partial<Member>) {
+  return (
+    <div className="grid">
+      <label>
+        Name <input name="name" defaultValue={name} maxLength={100} autoComplete="off" required />
+      </label>
+      <label>
+        Role
+        <select name="role" defaultValue={role}>
+          {ROLES.map((one) => (
+            <option key={one} value={one}>
+              {ROLE_NAMES[one]}
+            </option>
+          ))}
+        </select>
+      </label>
+    </div>
+  )
+}
+
+function Status({ member: { key, link } }: { member: Member }) {
+  if (key !== null) return 'Joined'
+  if (link === null || 1000 * link.expires < Date.now()) return 'Needs a new link'
+  return (
+    <>
+      Invited until <Day time={link.expires} />
+    </>
+  )
+}
+
+function ShareLink({ address }: { address: string }) {
+  const [isCopied, setCopied] = useState(false)
+  return (
+    <Form button="Copy" run={() => navigator.clipboard.writeText(address).then(() => setCopied(true))}>
+      <p>Send this link privately, because whoever opens it first gets the account. You cannot see it again.</p>
+      <input aria-label="Link" value={address} readOnly onFocus={(event) => event.target.select()} />
+      <small role="status">{isCopied ? 'Copied.' : 'It works once, within seven days.'}</small>
+    </Form>
+  )
+}
+
+export function Members({ me }: PageProps) {
+  const { value: members = [], problem } = useLive('members')
+  const [chosenId, choose] = useState<string | null>(null)
+  const [made, setMade] = useState<{ name: string; address: string } | null>(null)
+  const chosen = members.find(({ id }) => id === chosenId)
+
+  async function withLink(name: string, register: (link: string) => Promise<unknown>): Promise<void> {
+    const { address, key } = await makeLink(location.origin)
+    await register(key)
+    choose(null)
+    setMade({ name, address })
+  }
+
+  const invite = ({ name = '', role }: Record<string, string>) =>
+    withLink(name, (link) => api.request('invite', { name, role: role as Role, link }))
+
+  async function change(id: string, { name = '', role }: Record<string, string>): Promise<void> {
+    await api.request('changeMember', { id, name, role: role as Role })
+    choose(null)
+  }
+
+  return (
+    <>
+      <Problem>{problem}</Problem>
+      <article>
+        <table aria-label="Members">
+          <thead>
+            <tr>
+              <th scope="col">Name</th>
+              <th scope="col">Role</th>
+              <th scope="col">Status</th>
+              <td />
+            </tr>
+          </thead>
+          <tbody>
+            {members
+              .toSorted((a, b) => a.name.localeCompare(b.name))
+              .map((member) => (
+                <tr key={member.id}>
+                  <th scope="row">{member.name}</th>
+                  <td>{ROLE_NAMES[member.role]}</td>
+                  <td>
+                    <Status member={member} />
+                  </td>
+                  <td>
+                    {member.id === me.id ? (
+                      'You'
+                    ) : (
+                      <button
+                        type="button"
+                        className="outline"
+                        aria-label={`Manage ${member.name}`}
+                        onClick={() => choose(member.id)}
+                      >
+                        Manage
+                      </button>
+                    )}
+                  </td>
+                </tr>
+              ))}
+          </tbody>
+        </table>
+      </article>
+      <article>
+        <h2>Invite a member</h2>
+        <Form button="Invite" run={invite}>
+          <MemberFields />
+          <p>
+            <small>A viewer reads, an editor also makes changes, and an administrator also manages members.</small>
+          </p>
+        </Form>
+      </article>
+      {chosen && (
+        <Dialog title={chosen.name} onClose={() => choose(null)}>
+          <Form button="Save" run={(fields) => change(chosen.id, fields)}>
+            <MemberFields name={chosen.name} role={chosen.role} />
+          </Form>
+          <hr />
+          <Form
+            quiet
+            button="New link"
+            run={() => withLink(chosen.name, (link) => api.request('newLink', { id: chosen.id, link }))}
+          >
+            <p>
+              After a lost device, a new link leads to the same account. It signs the member out everywhere, and files
+              that were sealed for the member must be sealed again.
+            </p>
+          </Form>
+          <hr />
+          <Form quiet button="Remove" run={() => api.request('removeMember', chosen.id)}>
+            <label>
+              <input type="checkbox" required /> Remove this member for good
+            </label>
+          </Form>
+        </Dialog>
+      )}
+      {made && (
+        <Dialog title={`Link for ${made.name}`} onClose={() => setMade(null)}>
+          <ShareLink address={made.address} />
+        </Dialog>
+      )}
+    </>
+  )
+}

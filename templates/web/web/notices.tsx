@@ -1,0 +1,43 @@
+/** An example of an application's own page. */
+import { hasRole } from '../src/roles.js'
+import { api } from './actions.js'
+import type { PageProps } from './app.js'
+import { useLive } from './live.js'
+import { Day, Form, Problem } from './parts.js'
+
+export function Notices({ me }: PageProps) {
+  const { value: notices, problem } = useLive('notices')
+  const isEditor = hasRole(me, 'editor')
+  return (
+    <>
+      <Problem>{problem}</Problem>
+      {isEditor && (
+        <article>
+          <Form button="Post" run={({ title = '', body = '' }) => api.request('post', { title, body })}>
+            <label>
+              Title <input name="title" maxLength={200} autoComplete="off" required />
+            </label>
+            <label>
+              Text <textarea name="body" maxLength={10_000} required />
+            </label>
+          </Form>
+        </article>
+      )}
+      {notices?.length === 0 && <p>There are no notices yet.</p>}
+      {notices?.map(({ id, title, body, name, organization, time }) => (
+        <article key={id} aria-label={title}>
+          <hgroup>
+            <h2>{title}</h2>
+            <p>
+              <bdi>{name ?? 'A former member'}</bdi>, <bdi>{organization}</bdi> · <Day time={time} />
+            </p>
+          </hgroup>
+          <p className="typed">{body}</p>
+          {isEditor && organization === me.organization && (
+            <Form quiet button="Withdraw" run={() => api.request('withdraw', id)} />
+          )}
+        </article>
+      ))}
+    </>
+  )
+}

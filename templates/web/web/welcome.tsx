@@ -1,0 +1,89 @@
+/** What a visitor sees who is not signed in. */
+import type { KeyPair } from 'hp-p2p/client'
+import { useState } from 'react'
+import type { Answer } from '../src/api.js'
+import { useLive } from './live.js'
+import { Form, Problem } from './parts.js'
+import { join, method, signInWithPasskey, signInWithPhrase } from './session.js'
+
+export function SignIn({ isRevoked, organizations }: Answer<'session'>) {
+  const isStranger = method !== null && !isRevoked
+  return (
+    <article className="narrow">
+      <h1>Sign in</h1>
+      {isRevoked && <Problem>Your access has ended or was replaced. Ask your administrator for a new link.</Problem>}
+      {isStranger && <Problem>{`That ${method} belongs to no member. Try another one.`}</Problem>}
+      <p>Use the passkey that you made when you joined.</p>
+      <Form button="Sign in with a passkey" run={signInWithPasskey} />
+      <details>
+        <summary>I have a recovery phrase</summary>
+        <Form button="Sign in" run={({ phrase = '' }) => signInWithPhrase(phrase)}>
+          <label>
+            Recovery phrase
+            {/* A spelling checker may send the words to a server. */}
+            <textarea name="phrase" rows={4} autoComplete="off" autoCapitalize="none" spellCheck={false} required />
+          </label>
+        </Form>
+      </details>
+      <footer>
+        {organizations.length > 0
+          ? 'Are you new here, or have you lost your device? Ask your administrator for a link.'
+          : 'This application has no organization yet. In its folder, run: npm run admin-link -- "Name"'}
+      </footer>
+    </article>
+  )
+}
+
+export function Join({ link }: { link: KeyPair }) {
+  const { value, problem } = useLive('invitation', link.publicKey)
+  // The user's own request uses the link up, a moment before its answer comes.
+  const [invitation, setInvitation] = useState(value)
+  if (invitation === undefined && value !== undefined) setInvitation(value)
+  if (invitation === undefined) return problem ? <BadLink problem={problem} /> : <p aria-busy>Checking your link…</p>
+  const { organization, name } = invitation
+  // The date tells a new passkey from one that it replaces.
+  const label = (member: string) => `${member} (${organization}), ${new Date().toLocaleDateString()}`
+  const nameField = name === null && (
+    <label>
+      Your name <input name="name" autoComplete="name" maxLength={100} pattern=".*\S.*" required />
+    </label>
+  )
+  const nameIn = (fields: Record<string, string>) => name ?? fields.name ?? ''
+  return (
+    <article className="narrow">
+      <h1>
+        Join <bdi>{organization}</bdi>
+      </h1>
+      <p>
+        {name === null ? (
+          'This link makes you an administrator.'
+        ) : (
+          <>
+            Welcome, <bdi>{name}</bdi>.
+          </>
+        )}{' '}
+        You will sign in with a passkey, which your fingerprint, face or PIN unlocks.
+      </p>
+      <Form button="Join with a passkey" run={(fields) => join(link, nameIn(fields), label(nameIn(fields)))}>
+        {nameField}
+      </Form>
+      <details>
+        <summary>Passkeys do not work here</summary>
+        <p>Then this browser keeps you signed in, and you get 24 words to write down for other devices.</p>
+        <Form button="Join without a passkey" run={(fields) => join(link, nameIn(fields), null)}>
+          {nameField}
+        </Form>
+      </details>
+    </article>
+  )
+}
+
+export function BadLink({ problem }: { problem: string }) {
+  return (
+    <article className="narrow">
+      <h1>This link does not work</h1>
+      <Problem>{problem}</Problem>
+      <a href="/">Go to the sign-in page</a>
+    </article>
+  )
+}
