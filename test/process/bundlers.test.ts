@@ -163,9 +163,13 @@ describe('the client of the packed package', { ...NEEDS_REGISTRY, timeout: 600_0
       'Set.union',
       'URL.canParse'
     ])
-    // The sources have more types, and the bundle has the libraries. These look for the two functions before they call them.
+    // The sources have more types, and the bundle has the libraries. They look for these functions before they call them.
     const files = [join(PACKAGE_DIR, 'src/client/index.ts'), forBrowsers]
-    expect(findNewerApis(files, data)).toEqual(['Uint8Array.fromHex', 'Uint8Array.toHex'])
+    expect(findNewerApis(files, data)).toEqual([
+      'PublicKeyCredential.signalUnknownCredential',
+      'Uint8Array.fromHex',
+      'Uint8Array.toHex'
+    ])
   })
 
   it('gives tabs that ask at the same moment one key', NEEDS_BROWSER, async () => {
