@@ -4,6 +4,7 @@
  * again.
  */
 import { DATA_PATHS_MAX, isDataPath } from './data.js'
+import { PORT_RULES, type PortRule } from './http/port-choice.js'
 import { checkPatternIntent, isPathPattern, WRITING_PATHS_MAX } from './http/writing-paths.js'
 import { isLocalPath, LOCAL_PATHS_MAX } from './local.js'
 
@@ -21,7 +22,7 @@ export const START_FACTOR = 3
 export interface AdapterOptions {
   /**
    * The seconds that one request may take. A server gets three times as long to start. One and a half times as much,
-   * plus 0.5 s, must be below the network's `exectimeout`, so by default 19 is the most.
+   * plus 0.5 s, should be below the network's `exectimeout`, so by default the commands warn of more than 19.
    */
   timeout: number
   /**
@@ -44,8 +45,8 @@ export interface AdapterOptions {
   /** With `false`, the program sees each machine's own clock and random bytes, in place of the agreed ones. */
   world?: boolean
   /**
-   * The port at which the server takes requests, if it opens several. `PORT` then has this value. Without it, the
-   * adapter takes the port in `PORT`, else one that the command names, else the lowest.
+   * The port at which the server takes requests, if it opens several. `PORT` then has this value. Without it, such a
+   * server starts only if the choice is clear.
    */
   port?: number
   /** The paths at which GET and the other safe methods go through a ledger too, as in `["/logout", "/confirm/*"]`. */
@@ -56,6 +57,8 @@ export interface AdapterOptions {
   local?: string[]
   /** The key `data` of contract.json. */
   data?: string[]
+  /** `deploy` sets this when it replaces nothing but an older adapter. */
+  portrule?: PortRule
   /** `check` sets this for the run in which it finds out what the program needs. */
   survey?: boolean
 }
@@ -166,6 +169,10 @@ export function parseArguments([given, ...rest]: readonly string[]): AdaptedComm
   if (data.length > 0) options.data = data
   for (const pair of pairs.filter((each) => !/^(data|writes|local)=/.test(each))) {
     const [, key = '', text = ''] = /^(\w+)=(\w+)$/.exec(pair) ?? []
+    if (key === 'portrule' && PORT_RULES.some((rule) => rule === text)) {
+      options[key] = text
+      continue
+    }
     const value = text === 'true' || text === 'false' ? text === 'true' : Number(text)
     if (pair !== 'survey=true' && checkOption(key, value) !== null) return null
     options[key] = value

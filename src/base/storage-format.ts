@@ -8,7 +8,7 @@ import { replaceFile } from './durable-file.js'
 import { errorCodeOf } from './thrown.js'
 
 /** Release 0.1 wrote format 1, and release 0.2 format 2. Both marked theirs as 1. */
-export const STORAGE_FORMAT = 5
+export const STORAGE_FORMAT = 6
 
 /** A later release may write more after the number. */
 const NUMBER = /^[1-9][0-9]{0,8}(?=\s|$)/

@@ -85,7 +85,7 @@ const prototypeKeys = {
     ...agreed(CONFIG_RANGES.roundtimeMs),
     unit: 'a number of milliseconds',
     scope: 'network',
-    doc: 'Time between ledgers while no user sends anything, in ms. For a project or an adapted program, `new` writes 45000.'
+    doc: 'Time between ledgers while no user sends anything, in ms. `new` writes 45000 for an adapted program, and for a project that needs no idle ledgers.'
   }),
   pubport: portKey({ fallback: 8080, doc: 'The port for users, by WebSocket and HTTP. 0 or null closes it.' }),
   pubmaxsize: integerKey({

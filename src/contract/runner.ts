@@ -21,7 +21,8 @@ import { OrphanReaper } from './process/orphan-reaper.js'
 import { RunMarker } from './process/run-marker.js'
 import { RESIDENT_PARTY_LINE, ResidentInterface } from './resident/run.js'
 import { AgreedWorld, type WorldLack } from './run/agreed-world.js'
-import { budgetOf, RequestClock } from './run/marks.js'
+import { findEditionIn } from './run/edition.js'
+import { findBudget, RequestClock } from './run/marks.js'
 import { pythonVariables } from './run/python.js'
 import { Supervisor } from './run/supervisor.js'
 import { createRunTools, type RunTools } from './run/tools.js'
@@ -218,6 +219,9 @@ export class ContractRunner {
   /** Probes the machine first if `start` was never called. */
   async #run(execution: Execution, supervisor: Supervisor, partyLine: PartyLine): Promise<ExecutionOutcome> {
     await this.#probe()
+    const budget = await findBudget(execution.config, (execution.program ?? this.#options).settings, () =>
+      findEditionIn(`${this.#options.dir}/bin`, execution.program?.hash)
+    )
     const traced = await this.#world.prepare(execution, () => this.#resident.stop())
     if (this.#isStopped) throw new ContractError('stopped', 'the contract was stopped')
     const startMs = performance.now()
@@ -231,7 +235,6 @@ export class ContractRunner {
       for (const message of this.#earlyMessages.take(execution.seq, execution.lcl)) partyLine.receive(message)
     }
     const hasUsedPartyLine = this.#hasUsedPartyLine
-    const budget = budgetOf(execution.config, (program ?? options).settings)
     const clock = budget && new RequestClock(execution, budget, () => partyLine.sentMessages > 0)
     const tools = this.#tools
     const context = { options, tools, spec, execution, supervisor, partyLine, clock, hasUsedPartyLine, onStarted }

@@ -8,7 +8,7 @@ import type { ConsensusConfig } from './index.js'
 /** The range of wire versions whose rules this release follows, and the version that brought each feature. */
 export const WIRE = {
   oldest: 2,
-  newest: 8,
+  newest: 9,
   /** A peer must support this version, that of release 0.3, even while an older one is in force. */
   oldestPeer: 6,
   attestations: 3,
@@ -44,7 +44,9 @@ export const WIRE = {
   startByTime: 8,
   idleFailures: 8,
   logicalClock: 8,
-  noDefaultBudget: 8
+  noDefaultBudget: 8,
+  /** A program without a `budget` has the default of its library's edition. */
+  editionBudget: 9
 } as const
 
 /** A network whose validators are all connected raises its version within this many ledgers of its genesis. */

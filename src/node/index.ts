@@ -118,7 +118,7 @@ export async function openOfflineLedgers(
     throw error
   }
   return {
-    ledger: (ref) => showLedger(store, ref),
+    ledger: (ref) => showLedger(store, ref, dir),
     ledgers: (from, count) => listLedgers(store, from, count),
     searchLedgers: (search) => searchLedgers(store, search),
     verify: (onProgress) => verifyKept(store, { onProgress }),

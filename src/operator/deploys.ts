@@ -14,10 +14,10 @@ import { contractPaths, findOriginalRoot, findUnmetNeeds, formatNeeds, grantsOf 
 import { ORIGINAL_PROGRAM } from '../consensus/approvals.js'
 import { resolveBinary } from '../contract/binary.js'
 import { CONTRACT_PATH } from '../contract/process/command.js'
-import { hasRun, readDeployments } from '../governance/deploy/history.js'
+import { readDeployments } from '../governance/deploy/history.js'
 import type { Hash } from '../model/index.js'
 import { WIRE, wireOf } from '../model/wire.js'
-import { checkBudget, raiseByConfigSet } from '../programs/budget.js'
+import { checkBudget } from '../programs/budget.js'
 import { findDeployedBinary } from '../programs/command.js'
 import { checkReplaceable } from '../programs/folders.js'
 import { describeTooNew } from '../programs/manifest.js'
@@ -64,9 +64,6 @@ export async function prepareApproval(node: NodeView, hash: Hash): Promise<void>
   const manifest = await programs.fetcher.program(hash, signal).catch(refuse)
   const tooNew = describeTooNew(manifest, wireOf(node.chain.agreed))
   if (tooNew !== null) throw new AdminError('bad-request', tooNew)
-  const tooLong = checkBudget(manifest, node.chain.agreed.execTimeoutMs, raiseByConfigSet)
-  if (tooLong !== null && !hasRun(await readDeployments(node.ledgers), hash))
-    throw new AdminError('bad-request', tooLong)
   const command = await findDeployedBinary(manifest, commandOf(config).binary)
   try {
     resolveBinary(command.startsWith('state/') ? config.dir : programs.store.rootOf(hash), command, CONTRACT_PATH)
@@ -84,11 +81,10 @@ async function checkReadsState({ chain, programs }: NodeView, hash: Hash): Promi
   if (refusal !== null) throw new AdminError('bad-request', refusal)
 }
 
-/** Refuses to lower `exectimeout` to the running program's budget. A higher value can only help, so it always passes. */
-export function checkExecTimeout({ chain, programs, config: { contract } }: NodeView, wantedMs: number): void {
-  if (wantedMs > chain.agreed.execTimeoutMs) return
-  const refusal = checkBudget(programs.installedOr(contract), wantedMs, (ms) => `choose at least ${ms}`)
-  if (refusal !== null) throw new AdminError('bad-request', refusal)
+/** Warns of an `exectimeout` that is not above the running program's budget. */
+export function checkExecTimeout({ programs, config: { contract } }: NodeView, wantedMs: number): string[] {
+  const words = checkBudget(programs.installedOr(contract), wantedMs, (ms) => `choose at least ${ms}`)
+  return words === null ? [] : [words]
 }
 
 /** Says what the running program asks for and this node does not grant, or returns null. */

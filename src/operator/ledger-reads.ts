@@ -4,6 +4,8 @@ import { AdminError, DEFAULT_LEDGERS, type LedgerRef, type LedgerSearch, type Le
 import { describeSpan } from '../base/duration.js'
 import { isFrame, splitFrames } from '../codec/frames.js'
 import { EMPTY_INPUTS_HASH } from '../codec/index.js'
+import { contractPaths } from '../config/index.js'
+import { findEditionIn } from '../contract/run/edition.js'
 import {
   describeRanges,
   type LedgerStore,
@@ -30,18 +32,25 @@ async function completeHash(store: LedgerStore, prefix: string): Promise<string>
   throw new AdminError('bad-request', `several ledgers begin with ${prefix}: ${[hash, ...others].join(', ')}`)
 }
 
+async function isFormerProgram(dir: string): Promise<boolean> {
+  const edition = await findEditionIn(contractPaths(dir).bin)
+  return edition === '0.3' || edition === '0.4'
+}
+
 /**
  * Returns null if the latest ledger is requested and the node has no complete ledger yet.
  *
+ * @param dir the node's directory, whose program decides on the form of the contents
  * @throws AdminError 'not-found' with the reason why any other ledger is missing
  */
-export async function showLedger(store: LedgerStore, ref: LedgerRef): Promise<LedgerView | null> {
-  if (ref === 'latest') return await view(store, store.tip().seq, unwrapFrames)
+export async function showLedger(store: LedgerStore, ref: LedgerRef, dir?: string): Promise<LedgerView | null> {
+  const isFormer = dir !== undefined && (await isFormerProgram(dir))
+  if (ref === 'latest') return await view(store, store.tip().seq, unwrapFrames, isFormer)
   if (typeof ref === 'string' && /^[0-9a-f]{6,63}$/.test(ref))
-    return await showLedger(store, await completeHash(store, ref))
+    return await showLedger(store, await completeHash(store, ref), dir)
   const earlier = store.earlier()
   for (const { last } of [...earlier, { last: Number.POSITIVE_INFINITY }]) {
-    const found = await view(await store.rangeOf(last), ref, unwrapFrames)
+    const found = await view(await store.rangeOf(last), ref, unwrapFrames, isFormer)
     if (found !== null) return found
   }
   const [first, last] = [store.first(), store.tip().seq]

@@ -106,7 +106,7 @@ export async function approve(
   if (!isFulfilled(wanted, node.chain.agreed)) {
     if (!node.driver.isValidator) return { outcome: 'not-counted', change: null, notes }
     checkPossible(node, wanted)
-    if (wanted.kind === 'set' && wanted.name === 'execTimeoutMs') checkExecTimeout(node, wanted.value)
+    if (wanted.kind === 'set' && wanted.name === 'execTimeoutMs') notes.push(...checkExecTimeout(node, wanted.value))
     if (wanted.kind === 'program') {
       await node.programs.markUsed(wanted.hash)
       await prepareApproval(node, wanted.hash)

@@ -53,7 +53,7 @@ export function createAdminSource(node: NodeView): AdminSource {
     state: () => viewState(node),
     stateRoot: (root) => findStateRoot(node.ledgers, root),
     doctor: () => examineNode(node, statusOf(node)),
-    ledger: (ref) => showLedger(node.ledgers, ref),
+    ledger: (ref) => showLedger(node.ledgers, ref, node.config.dir),
     ledgers: (from, count) => listLedgers(node.ledgers, from, count),
     searchLedgers: (search) => searchLedgers(node.ledgers, search),
     query: (request, signal) => queries.start(request, signal),

@@ -1,9 +1,8 @@
 /**
- * Refuses a time limit for requests that the network's limit for a whole execution, `exectimeout`, would cut short. The
- * limit could then never apply: a hanging request would fail its whole ledger first.
+ * Warns of a time limit for requests that the network's limit for a whole execution, `exectimeout`, would cut short. A
+ * hanging request then holds its whole ledger up until that limit.
  *
- * This is checked only where an operator or author sets one of the two. It is no rule of consensus, so a program that
- * is already deployed goes on running.
+ * Such a program works otherwise, and a slow server may need its `timeout` only to start, so nothing is refused.
  */
 import { ADAPTER_FILE, budgetMsOf, DEFAULT_OPTIONS, openRequestsOf, parseArguments } from '../adapters/options.js'
 import { parseSettings } from '../config/index.js'
@@ -30,7 +29,7 @@ export function checkBudget(
     ? `the adapter's timeout of ${timeout} s needs a budget of ${adapterMs} ms, which`
     : `the program's budget of ${budget} ms`
   const key = isOfAdapter ? '"timeout" in "adapteroptions" of' : '"budget" in'
-  return `${found} is not below the ${execTimeoutMs} ms that a whole execution may take (exectimeout): lower ${key} contract.json, or ${raise(neededMs + 1)}`
+  return `${found} is not below the ${execTimeoutMs} ms that a whole execution may take (exectimeout), so a request that hangs holds up its whole ledger: lower ${key} contract.json, or ${raise(neededMs + 1)}`
 }
 
 /** How many requests one ledger may hold before the program's adapter begins to refuse them. */
@@ -40,7 +39,6 @@ export function requestsPerLedger({ args: [file, ...args] }: Pick<ProgramCommand
   return openRequestsOf(adapted.options.requests ?? DEFAULT_OPTIONS.requests)
 }
 
-export const raiseByConfigSet = (ms: number): string =>
-  `first raise exectimeout to at least ${ms} with \`hp-p2p config set\``
+export const raiseByConfigSet = (ms: number): string => `raise exectimeout to at least ${ms} with \`hp-p2p config set\``
 
 export const raiseByOption = (ms: number): string => `give --exectimeout with at least ${ms}`

@@ -8,8 +8,8 @@
  */
 
 import fs from 'node:fs'
-import { open, readdir, stat } from 'node:fs/promises'
 import { join, relative } from 'node:path'
+import { findTexts, listFilesBelow } from '../base/file-texts.js'
 import { shellWord } from '../base/shell-word.js'
 import { errorCodeOf } from '../base/thrown.js'
 
@@ -81,8 +81,6 @@ const KNOWN_FAULTS: KnownFault[] = [
 ]
 
 const TEXTS = [...new Set(KNOWN_FAULTS.flatMap(({ marks, lacks }) => [...marks, ...lacks]))]
-const OVERLAP_BYTES = Math.max(...TEXTS.map(({ length }) => length))
-const PIECE_BYTES = 1024 * 1024
 
 export interface FaultyFile {
   /** As in a manifest, such as bin/hp_contract.py. */
@@ -90,56 +88,21 @@ export interface FaultyFile {
   fault: KnownFault
 }
 
-/** A switch of programs removes files, and a link may lead nowhere. Any other error is passed on. */
-function ignoreGone(error: unknown): null {
-  if (errorCodeOf(error) === 'ENOENT' || errorCodeOf(error) === 'ELOOP') return null
-  throw error
-}
-
-/** Returns those of `TEXTS` that occur in the file. The pieces overlap, so that no text is missed at a boundary. */
-async function findTexts(file: string, buffer: Buffer): Promise<Set<string>> {
-  const found = new Set<string>()
-  // Opening a named pipe would block.
-  if ((await stat(file)).isFile() !== true) return found
-  const handle = await open(file)
-  try {
-    for (let position = 0; ; position += PIECE_BYTES - OVERLAP_BYTES) {
-      const { bytesRead } = await handle.read(buffer, 0, PIECE_BYTES, position)
-      const piece = buffer.subarray(0, bytesRead)
-      for (const text of TEXTS) if (!found.has(text) && piece.includes(text)) found.add(text)
-      if (bytesRead < PIECE_BYTES) return found
-    }
-  } finally {
-    await handle.close()
-  }
-}
-
 /** Returns the first file with each fault. `sourceOf` says where a file lies. */
 export async function findFaults(paths: Iterable<string>, sourceOf: (path: string) => string): Promise<FaultyFile[]> {
   const faulty: FaultyFile[] = []
-  const buffer = Buffer.allocUnsafe(PIECE_BYTES)
   for (const path of paths) {
-    const texts = await findTexts(sourceOf(path), buffer).catch(ignoreGone)
-    const has = (text: string) => texts?.has(text) === true
+    const texts = await findTexts(sourceOf(path), TEXTS)
+    const has = (text: string) => texts.has(text)
     for (const fault of KNOWN_FAULTS.filter(({ marks, lacks }) => marks.every(has) && !lacks.some(has)))
       if ((fault.path ?? path) === path && !faulty.some((other) => other.fault === fault)) faulty.push({ path, fault })
   }
   return faulty
 }
 
-async function listFiles(folder: string): Promise<string[]> {
-  const files: string[][] = []
-  for (const entry of (await readdir(folder, { withFileTypes: true }).catch(ignoreGone)) ?? []) {
-    const path = join(folder, entry.name)
-    // Python's cache may be older than the source that replaces it.
-    if (entry.name !== '__pycache__') files.push(entry.isDirectory() ? await listFiles(path) : [path])
-  }
-  return files.flat()
-}
-
 /** Examines the program in `root`/bin. */
 export async function findFaultsBelow(root: string): Promise<FaultyFile[]> {
-  const paths = (await listFiles(join(root, 'bin'))).map((file) => relative(root, file))
+  const paths = (await listFilesBelow(join(root, 'bin'))).map((file) => relative(root, file))
   return await findFaults(paths.sort(), (path) => join(root, path))
 }
 

@@ -28,7 +28,7 @@ if (hasCommit(COMMIT)) {
 async function compare<Result>(language: keyof typeof FILES, use: (library: string) => Promise<Result>) {
   const original = readFileSync(join(old, 'src/sdk', FILES[language]), 'utf8')
   const today = readFileSync(join(PACKAGE_DIR, 'dist/sdk', FILES[language]), 'utf8')
-  expect([editionOf(original), editionOf(today)]).toEqual(['0.3', '0.4'])
+  expect([editionOf(original), editionOf(today)]).toEqual(['0.3', '0.6'])
   const before = await use(original)
   expect(await use(withEdition(today, '0.3'))).toEqual(before)
   expect(await use(today)).not.toEqual(before)

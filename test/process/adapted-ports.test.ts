@@ -39,6 +39,23 @@ socketserver.TCPServer(("", 5000), Handler).serve_forever()`
     expect(await answerOf(serve('2000', 'metrics') + serve('process.env.PORT', 'app'))).toBe('200 app')
   })
 
+  it('may bind an address that this machine does not have', NEEDS_PYTHON, async () => {
+    expect(await answerOf(serve('3000, "192.0.2.7"', 'app'))).toBe('200 app')
+    const script = `
+import http.server
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        self.send_response(200); self.end_headers(); self.wfile.write(b"app")
+http.server.HTTPServer(("192.0.2.7", 5000), Handler).serve_forever()`
+    const json = { adapter: 'http', binary: '/usr/bin/python3', binargs: ['bin/app.py'], adapteroptions: { linger: 0 } }
+    const { send } = await openAdapted(json, { 'bin/app.py': script })
+    expect((await send(['POST /'])).answers.map(brief)).toEqual(['200 app'])
+  })
+
+  it('does not start if releases 0.4 and 0.5 would have chosen different ports', async () => {
+    expect(await answerOf(serve('8080', 'app') + serve('3001', 'private'))).toMatch(/^503 .*ports 3001, 8080.*"port"/)
+  })
+
   it('may ask for a privileged port', async () => {
     expect(await answerOf(serve('80', 'app'))).toBe('200 app')
   })

@@ -36,7 +36,7 @@ const RELEASES: Release[] = [
     // This demands that nothing records the migrations' text, so that an edited one is skipped without a word.
     wrong: { 'sqlite-requests': "toEqual(['db.sqlite', 'migrations.count'])" }
   },
-  { edition: '0.4', commit: '8efa9abd16dc16ff7747897c60145d459086da92', always: ['values', 'jobs'], wrong: {} }
+  { edition: '0.5', commit: '8efa9abd16dc16ff7747897c60145d459086da92', always: ['values', 'jobs'], wrong: {} }
 ]
 
 /** Checks a release out, and puts today's libraries wherever its tests look for its own. */

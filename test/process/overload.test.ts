@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto'
-import { copyFile } from 'node:fs/promises'
+import { copyFile, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { withEdition } from '../../src/cli/project/editions.js'
 import { HotPocketClient } from '../../src/client/node.js'
 import { Cluster } from '../helpers/cluster.js'
 
@@ -10,7 +11,8 @@ const config = { binary: 'node', binargs: ['bin/contract.mjs'], binsettings: ['r
 const cluster = await Cluster.create({ contract: 'switch.sh', nodes: 1, config })
 const { dir, userUrl } = cluster.node(0)
 await copyFile(new URL('../fixtures/budget/contract.mjs', import.meta.url), join(dir, 'bin/contract.mjs'))
-await copyFile(new URL('../../dist/sdk/contract.js', import.meta.url), join(dir, 'bin/hp-contract.mjs'))
+const library = await readFile(new URL('../../dist/sdk/contract.js', import.meta.url), 'utf8')
+await writeFile(join(dir, 'bin/hp-contract.mjs'), withEdition(library, '0.5'))
 await cluster.startAll()
 
 const SLOW = 'sleep 500'

@@ -54,7 +54,7 @@ describe('an operator', { timeout: 300_000, ...NEEDS_PYTHON }, () => {
     writeFileSync(join(project, 'bin', 'contract.py'), CONTRACT)
     const json = JSON.parse(readFileSync(join(project, 'contract.json'), 'utf8'))
     // A slow machine must not exceed the template's budget.
-    writeFileSync(join(project, 'contract.json'), JSON.stringify({ ...json, budget: undefined }))
+    writeFileSync(join(project, 'contract.json'), JSON.stringify({ ...json, budget: 25_000 }))
     expect(await callCli(['deploy', node.dir, project, '--wait', '200'])).toMatchObject({ code: 0 })
     for (const text of [HOSTILE, 'a\0b']) await ada.request(text)
     expect(await rowsOf('select text from note order by id; -- all')).toEqual([{ text: HOSTILE }, { text: 'a\0b' }])

@@ -79,7 +79,7 @@ it.for(UPDATED)(
     // Going back is refused before a repair could take the new ledgers for damage.
     for (const words of [['run'], ['ledger', 'verify'], ['forget-votes']]) {
       await expect(runOld([old, ...words, first.dir])).rejects.toThrow(
-        /has layout 5, .* Run the newer hp-p2p|has storage format 5, .* install the newer hp-p2p/
+        /has layout 6, .* Run the newer hp-p2p|has storage format 6, .* install the newer hp-p2p/
       )
     }
     await checkOneChain(cluster.nodes.slice(0, IS_LONG ? 5 : 4), { isStateSettled: false })

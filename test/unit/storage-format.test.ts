@@ -32,7 +32,7 @@ describe('the mark of a ledger store', () => {
     const store = await LedgerStore.open(path, { log })
     await store.putGenesis(GENESIS)
     await store.close()
-    expect(await readMark(path)).toBe('5')
+    expect(await readMark(path)).toBe('6')
     await writeMark(path, 1)
     return path
   }
@@ -47,7 +47,7 @@ describe('the mark of a ledger store', () => {
     expect(batch.mock.calls).toEqual([[expect.arrayContaining(keys), { sync: true }]])
     batch.mockRestore()
     await store.close()
-    expect(await readMark(path)).toBe('5')
+    expect(await readMark(path)).toBe('6')
   })
 
   it('comes before the file, and the next start finishes an interrupted marking', async () => {
@@ -59,12 +59,12 @@ describe('the mark of a ledger store', () => {
     }
     fs.symlinkSync('no/such/folder', `${file}.tmp`)
     await expect(mark()).rejects.toThrow('ENOENT')
-    expect([await readMark(path), fs.existsSync(file)]).toEqual(['5', false])
+    expect([await readMark(path), fs.existsSync(file)]).toEqual(['6', false])
     await mark()
-    expect(fs.readFileSync(file, 'utf8')).toBe('5\n')
+    expect(fs.readFileSync(file, 'utf8')).toBe('6\n')
     fs.writeFileSync(file, '\0\0')
     await mark()
-    expect(fs.readFileSync(file, 'utf8')).toBe('5\n')
+    expect(fs.readFileSync(file, 'utf8')).toBe('6\n')
   })
 
   it('is not looked for in a database whose directory is of a newer format', async () => {
@@ -120,7 +120,7 @@ describe('commands', () => {
     await callCli(['doctor', node])
     expect([await readMark(ledgers), fs.existsSync(join(node, 'hist', 'format'))]).toEqual(['1', false])
     expect(await callCli(['forget-votes', node])).toMatchObject({ code: 0 })
-    expect(await readMark(ledgers)).toBe('5')
+    expect(await readMark(ledgers)).toBe('6')
   })
 
   it('refuse a directory of a newer format, and change no byte of it', async () => {

@@ -51,8 +51,6 @@ export class HttpAdapter {
   readonly #writer: LedgerServer
   readonly #reader: ReadServer
   #budget: LedgerBudget | null = null
-  /** The node starts the adapter of a newly deployed program with this variable. */
-  #isOnTrial = process.env.HP_TRIAL === '1'
 
   constructor(words: readonly string[], options: AdapterOptions) {
     this.#requestsMax = options.requests
@@ -95,9 +93,9 @@ export class HttpAdapter {
   }
 
   async endLedger({ hash }: Pick<Ledger, 'hash'>): Promise<void> {
-    if (this.#isOnTrial) await this.#writer.prove()
+    if (this.#writer.isOnTrial) await this.#writer.prove()
     else if (this.#budget === null) return this.#writer.endIdleLedger()
-    this.#isOnTrial = false
+    this.#writer.isOnTrial = false
     this.#budget = null
     await this.#writer.endLedger(hash)
   }

@@ -2,19 +2,31 @@
  * Node.js and Python load these before the server. Where the server may not have the TCP port that it binds, they put a
  * unix socket in its place. That holds for all ports if the network is shared, so that a server with a fixed port runs
  * many times on one machine and nobody else reaches it. On the sandbox's own loopback, it holds only for the privileged
- * ports. The server still sees a client on the loopback.
+ * ports, and for addresses that the loopback does not have. The server still sees a client on the loopback.
  *
  * Requests go to HP_SOCKET. It takes the place of the port HP_PORT if that is set, and otherwise of the first one.
+ * Each port is also noted in a file beside that socket, because only these languages can tell which came first.
  */
+import { existsSync, readFileSync } from 'node:fs'
 import { BYTECODE } from '../data.js'
 import { NODE_GENERATORS } from './node-generators.js'
 
+const OPENED = '.ports'
+const LOOPBACK = JSON.stringify(['', '0.0.0.0', '127.0.0.1', '::', '::1', 'localhost', 'contract'])
+
+/** Lists the ports that the server has opened, in that order. `path` is the socket in a port's place, or empty. */
+export function readOpened(socketPath: string): { port: number; path: string }[] {
+  const text = existsSync(socketPath + OPENED) ? readFileSync(socketPath + OPENED, 'utf8') : ''
+  return Array.from(text.matchAll(/^(\d+) (.*)\n/gm), ([, port, path = '']) => ({ port: Number(port), path }))
+}
+
 const NODE = `
-const { existsSync } = require('node:fs')
+const { appendFileSync, existsSync } = require('node:fs')
 const { Server } = require('node:net')
 const listen = Server.prototype.listen
 const { HP_SOCKET: first, HP_SWAP_BELOW: below, HP_PORT: wanted } = process.env
 let count = 0
+const note = (port, path) => appendFileSync(first + '${OPENED}', port + ' ' + path + '\\n')
 Server.prototype.listen = function (...args) {
   const port = Number((typeof args[0] === 'object' && args[0] !== null ? args[0].port : args[0]) ?? Number.NaN)
   const isAnyPort = args[0] === undefined || typeof args[0] === 'function'
@@ -23,12 +35,18 @@ Server.prototype.listen = function (...args) {
   this.prependListener('connection', (socket) => {
     for (const name of ['remoteAddress', 'localAddress']) Object.defineProperty(socket, name, { value: '127.0.0.1' })
   })
-  if ((port || 65535) >= Number(below)) return listen.apply(this, args)
+  const host = args[0]?.host ?? (typeof args[1] === 'string' ? args[1] : '')
+  if ((port || 65535) >= Number(below) && ${LOOPBACK}.includes(host)) {
+    if (port) note(port, '')
+    else this.prependOnceListener('listening', () => note(this.address().port, ''))
+    return listen.apply(this, args)
+  }
   const isWanted = wanted ? port === Number(wanted) : count === 0
   const isFirst = isWanted && (require('node:cluster').isWorker || !existsSync(first))
   count++
   this.address = () => ({ address: '127.0.0.1', family: 'IPv4', port: port || 0 })
   const path = isFirst ? first : first + process.pid + '.' + count
+  note(port || 0, path)
   return listen.call(this, path, ...args.filter((each) => typeof each === 'function'))
 }
 `
@@ -41,15 +59,24 @@ def redirect(Socket=socket.socket, Raw=socket.socket.__base__):
     is_ip = lambda self: self.family in (socket.AF_INET, socket.AF_INET6) and self.type == socket.SOCK_STREAM
     is_moved = lambda self: is_ip(self) and not isinstance(Raw.getsockname(self), tuple)
     address = ("127.0.0.1", int(os.environ["PORT"]))
+    swapped = {}
 
     def bind(self, wanted):
-        if not is_ip(self) or (wanted[1] or 65535) >= below:
+        if not is_ip(self) or ((wanted[1] or 65535) >= below and wanted[0] in ${LOOPBACK}):
             return Raw.bind(self, wanted)
         is_first = (not port or wanted[1] == int(port)) and not os.path.exists(first)
         with Socket(socket.AF_UNIX) as other:
             Raw.bind(other, first if is_first else "%s%d.%s" % (first, os.getpid(), os.urandom(4).hex()))
+            swapped[Raw.getsockname(other)] = wanted[1]
             os.set_blocking(other.fileno(), os.get_blocking(self.fileno()))
             os.dup2(other.fileno(), self.fileno(), self.get_inheritable())
+
+    def listen(self, *backlog):
+        name = Raw.getsockname(self) if is_ip(self) else None
+        if isinstance(name, tuple) or name in swapped:
+            with open(first + "${OPENED}", "a") as file:
+                file.write("%d %s\\n" % ((swapped[name], name) if name in swapped else (name[1], "")))
+        return Raw.listen(self, *backlog)
 
     def accept(self, accept=Socket.accept):
         connection, peer = accept(self)
@@ -57,7 +84,7 @@ def redirect(Socket=socket.socket, Raw=socket.socket.__base__):
 
     # http.server asks for the name of its own address, which can take half a minute on a Mac.
     socket.getfqdn = lambda name="", usual=socket.getfqdn: "localhost" if name == address[0] else usual(name)
-    Socket.bind, Socket.accept = bind, accept
+    Socket.bind, Socket.listen, Socket.accept = bind, listen, accept
     Socket.getsockname = lambda self: address if is_moved(self) else Raw.getsockname(self)
     Socket.getpeername = lambda self: address if is_moved(self) else Raw.getpeername(self)
     Socket.setsockopt = lambda self, *option: None if is_moved(self) else Raw.setsockopt(self, *option)

@@ -167,7 +167,7 @@ export class ReadServer {
     this.#mirror.attach(dir)
     this.#local.prepare()
     await nextFileTime()
-    this.#server = new WebServer(this.words, dir, this.folder, { bin: this.#mirror.bin, port: this.options.port })
+    this.#server = new WebServer(this.words, dir, this.folder, { ...this.options, bin: this.#mirror.bin })
     return this.#server
   }
 

@@ -23,7 +23,8 @@ import { NOT_FOUND, startProgram, warnOperator } from '../program.js'
 import { endProcesses, Quiet } from '../quiet.js'
 import type { Address } from './connection.js'
 import { HEAD_BYTES_MAX } from './message.js'
-import { PRELOADS } from './preloads.js'
+import { choosePort, PORT, type PortRule } from './port-choice.js'
+import { PRELOADS, readOpened } from './preloads.js'
 
 const POLL_MS = 10
 /**
@@ -32,8 +33,6 @@ const POLL_MS = 10
 const POLLS_PER_SEARCH = 4
 /** A request that has used up its time still gets this long to go quiet. */
 const SETTLE_MS_MIN = 500
-/** The server may read this port, so it is the same on all nodes. */
-const PORT = 8000
 /** A contract may not bind the ports below this one. */
 const UNPRIVILEGED_PORTS = 1024
 const ALL_PORTS = 65_536
@@ -49,6 +48,9 @@ interface ServerOptions {
   bin?: string | undefined
   /** The option `port`. */
   port?: number | undefined
+  portrule?: PortRule | undefined
+  /** A survey only reports the ports, and so takes any. */
+  survey?: boolean | undefined
 }
 
 const placeOf = (address: Address): string | number => ('path' in address ? address.path : address.port)
@@ -70,19 +72,22 @@ export class WebServer {
   readonly #quiet = new Quiet(() => this.pids())
   #exit: string | null = null
   readonly #namedPort: number | undefined
+  readonly #rule: PortRule | undefined
   /** Where a server with several ports most likely takes requests, the likeliest first. */
   readonly likelyPorts: number[]
   #probe: { socket: Socket; place: string | number } | null = null
   #failedProbes = 0
 
   /** @param folder a private folder, whose `server` is replaced */
-  constructor(words: readonly string[], stateDir: string, folder: string, { bin, port }: ServerOptions = {}) {
+  constructor(words: readonly string[], stateDir: string, folder: string, options: ServerOptions = {}) {
+    const { bin, port } = options
     const own = `${folder}/server`
     rmSync(own, { recursive: true, force: true })
     mkdirSync(own)
     for (const [name, text] of Object.entries(PRELOADS)) writeFileSync(`${own}/${name}`, text)
     this.#socketPath = `${own}/socket`
     this.#namedPort = port
+    this.#rule = options.portrule ?? (options.survey ? 'lowest' : undefined)
     const inCommand = words.flatMap((word) => /(?:^|[:=]|^-p)(\d{2,5})\/?$/.exec(word)?.[1] ?? [])
     this.likelyPorts = [PORT, ...inCommand.map(Number)]
     const env = {
@@ -128,9 +133,10 @@ export class WebServer {
    * Waits until a server that listens has gone quiet. Only then is its port chosen for good, because chance decides
    * how many of its ports were open at the first search.
    *
+   * @param isDeploy this is the trial of a deploy
    * @throws StartFailure
    */
-  async finishStart(limitMs: number): Promise<void> {
+  async finishStart(limitMs: number, isDeploy = false): Promise<void> {
     await this.settle(limitMs)
     if (this.hasEnded && !this.pids().some(isAlive)) {
       // Another node may not have seen it listen, and must give the same reason.
@@ -138,14 +144,31 @@ export class WebServer {
       this.#checkExit()
     }
     const found = this.#findAddresses()
-    const [best] = found
-    if (best === undefined || this.address === null) return
+    if (found.length === 0 || this.address === null) return
+    const best = this.#choose(found, isDeploy)
     if (placeOf(best) !== placeOf(this.address)) this.address = best
-    const ports = [...new Set(found.map(placeOf))]
-    if (ports.length > 1 && 'port' in best && !this.likelyPorts.includes(best.port))
+  }
+
+  /** @throws StartFailure */
+  #choose(found: Address[], isDeploy: boolean): Address {
+    const likeliest = found[0] as Address
+    const opened = readOpened(this.#socketPath)
+    const swapped = opened.filter(({ path }) => path !== '' && existsSync(path))
+    const hasOwnSocket = 'path' in likeliest && !swapped.some(({ path }) => path === likeliest.path)
+    if (this.#namedPort !== undefined || hasOwnSocket || (this.#rule === 'lowest' && 'path' in likeliest))
+      return likeliest
+    const places = new Map<number, Address>()
+    for (const { port, path } of swapped) if (!places.has(port)) places.set(port, { path })
+    for (const address of found) if ('port' in address && !places.has(address.port)) places.set(address.port, address)
+    const ports = [...places.keys()].sort((a, b) => a - b)
+    const listening = { ports, opened: opened.map(({ port }) => port), named: this.likelyPorts }
+    const port = choosePort(listening, this.#rule, isDeploy)
+    if (typeof port === 'string') throw new StartFailure(port)
+    if (ports.length > 1 && !this.likelyPorts.includes(port))
       warnOperator(
-        `the server listens on the ports ${ports.join(', ')}, and gets its requests at ${best.port}. If that is wrong, set "port" in "adapteroptions" of contract.json`
+        `the server listens on the ports ${ports.join(', ')}, and gets its requests at ${port}. Set "port" in "adapteroptions" of contract.json before you change the server`
       )
+    return places.get(port) as Address
   }
 
   #checkExit(): void {

@@ -55,6 +55,8 @@ function describeSilence(seconds: number, port: number | undefined): string {
 }
 
 export class LedgerServer {
+  /** The node starts the adapter of a newly deployed program with this variable. The trial is its first ledger. */
+  isOnTrial = process.env.HP_TRIAL === '1'
   readonly #mirror: Mirror
   readonly #changes: FileChanges
   readonly #local: LocalFiles
@@ -220,8 +222,8 @@ export class LedgerServer {
     this.#beganNs = await nextFileTime()
     const beganMs = runningNow()
     const server = new WebServer(this.words, this.stateDir, this.folder, {
-      bin: this.#mirror.bin,
-      port: this.options.port
+      ...this.options,
+      bin: this.#mirror.bin
     })
     this.#server = server
     try {
@@ -229,7 +231,7 @@ export class LedgerServer {
         throw new StartFailure(describeSilence(seconds, this.options.port))
       this.#seen.startMs = Math.max(this.#seen.startMs, runningNow() - beganMs)
       await world.endStart()
-      await server.finishStart(this.options.timeout * 1000)
+      await server.finishStart(this.options.timeout * 1000, this.isOnTrial)
     } catch (error) {
       if (!(error instanceof StartFailure)) throw error
       markFailedStart(error.message)

@@ -11,17 +11,8 @@ import { type Command, Option } from 'commander'
 import { makeDurable } from '../../base/durable-file.js'
 import { removeAll } from '../../base/files.js'
 import { shellWord } from '../../base/shell-word.js'
-import {
-  CONFIG_KEY_NAMES,
-  CONFIG_KEYS,
-  contractPaths,
-  createContractDir,
-  DEFAULT_CONTRACT_ID,
-  loadConfig
-} from '../../config/index.js'
+import { CONFIG_KEY_NAMES, CONFIG_KEYS, contractPaths, createContractDir, loadConfig } from '../../config/index.js'
 import type { History } from '../../model/history.js'
-import { QUIET_ROUNDTIME_MS } from '../../model/pace.js'
-import { WIRE } from '../../model/wire.js'
 import { hasSecretName } from '../../programs/left-out.js'
 import { byPath } from '../../programs/manifest.js'
 import { DirectoryError } from '../../system/directory-error.js'
@@ -38,8 +29,8 @@ import { findContract, findImportsBehind } from '../operator/own-program.js'
 import { addPortOptions, type JsonOption, type PortOptions, requireContractDir } from '../options.js'
 import { type AdapterChoice, adapterOption, isAdapter } from '../project/adapters/choice.js'
 import { moveFirstDataToState } from '../project/adapters/first-data.js'
-import { readContractJson } from '../project/contract-json.js'
-import { type ExecTimeoutOption, execTimeoutOption, refuseLongBudget } from '../project/exec-timeout.js'
+import { type ExecTimeoutOption, execTimeoutOption, warnOfLongBudget } from '../project/exec-timeout.js'
+import { foundingKeysOf } from '../project/founding.js'
 import { addGrantOptions, decideOnNeeds, type GrantOptions } from '../project/grants.js'
 import { listSome, type PrepareOptions, type Program, prepareProgram, writeProgram } from '../project/prepare.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
@@ -114,16 +105,22 @@ async function createWithProgram(
   dir: string,
   paths: string[],
   options: NewOptions & Pick<PrepareOptions, 'command'>,
-  extra: object
+  extra: object,
+  foundingKeys?: (program: Program) => Promise<object>
 ): Promise<void> {
   await untilSignal((signal) =>
     inWorkFolder('build', async (workDir) => {
       const { binary: _, ...given } = options
       const preparing = paths.map((path) => prepareProgram(path, { ...given, workDir, signal, mayFallBack: true }))
       const program = (await Promise.all(preparing)).reduce(joinFiles)
-      refuseLongBudget(program.manifest, options)
+      warnOfLongBudget(program.manifest, options)
       const { binary, args: binargs, settings } = program.manifest
-      const keys = { ...extra, ...(settings && { binsettings: settings }), ...decideOnNeeds(settings, options) }
+      const keys = {
+        ...(await foundingKeys?.(program)),
+        ...extra,
+        ...(settings && { binsettings: settings }),
+        ...decideOnNeeds(settings, options)
+      }
       await createContractDir(dir, { ...options, binary, binargs, extra: keys })
       await fillNew(dir, async () => {
         await writeProgram(program, dir)
@@ -135,16 +132,6 @@ async function createWithProgram(
   )
 }
 
-/**
- * The agreed keys that a project chooses. Its name becomes the contract id, which the console and receipts show. Without
- * unsigned inputs, users need signed requests from the first ledger on.
- */
-async function foundingKeysOf(project: string): Promise<object> {
-  // The founders of one network need the same id, and each may have the project in a folder of another name.
-  const { name, unsignedinputs } = await readContractJson(project, undefined, DEFAULT_CONTRACT_ID)
-  return { contractid: name, ...(unsignedinputs === 'off' && { unsignedinputs, wireversion: WIRE.newest }) }
-}
-
 async function runNew(dir: string, options: NewOptions): Promise<void> {
   const project = options.binary && existsSync(join(options.binary, 'contract.json')) ? options.binary : null
   if (project !== null && options.binargs !== undefined)
@@ -154,15 +141,13 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
   const { files, ...contract } = await findContract(whole === null ? options.binary : undefined, options.binargs)
   const [program, ...brought] = files
   const extra = {
-    // Any other program may count on the default, and take each ledger for a second.
-    ...(whole !== null && { roundtime: QUIET_ROUNDTIME_MS }),
-    ...(project !== null && (await foundingKeysOf(project))),
     ...(options.exectimeout !== undefined && { exectimeout: options.exectimeout }),
     ...(options.history !== undefined && { history: options.history }),
     ...(options.closed && { restrict: true }),
     ...(options.contractid !== undefined && { contractid: options.contractid })
   }
-  if (whole !== null) await createWithProgram(dir, [whole], options, extra)
+  if (whole !== null)
+    await createWithProgram(dir, [whole], options, extra, (program) => foundingKeysOf(project, program))
   else if (program !== undefined) {
     const command = { binary: contract.binary as string, args: CONFIG_KEYS.binargs.read(contract.binargs ?? []) }
     await createWithProgram(dir, files, { ...options, command }, extra)

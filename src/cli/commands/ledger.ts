@@ -233,7 +233,7 @@ async function runShow(first: string, second: string, options: JsonOption): Prom
       `there is no ledger ${ref} in ${dir}: \`hp-p2p ledger ls ${shellWord(dir)}\` shows which there are`
     )
   if (options.json) return printValue(ledger)
-  printLine(formatLedger(ledger))
+  printLine(formatLedger({ ...ledger, ...ledger.readable }))
 }
 
 async function verifyOnline(dir: string): Promise<VerifyResult> {

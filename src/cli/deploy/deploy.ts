@@ -42,6 +42,7 @@ import { warnIfExposed } from '../operator/open-network.js'
 import type { JsonOption } from '../options.js'
 import { isAdapter } from '../project/adapters/choice.js'
 import { withoutSpentData } from '../project/adapters/first-data.js'
+import { withPortRule } from '../project/adapters/port-rule.js'
 import { findUndecided, formatDenial, type GrantOptions } from '../project/grants.js'
 import { type PrepareOptions, prepareProgram } from '../project/prepare.js'
 import type { CommandOptions } from '../project/start-command.js'
@@ -149,7 +150,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
       if (target.wantsSignedOnly && !(await adminRequest(dir, '/v1/config')).agreed.signedOnly)
         printNote(TAKES_UNSIGNED)
       warnIfExposed(target.program.settings, (await adminRequest(dir, '/v1/status')).isClosed !== false, CLOSING_ADVICE)
-      if (!hasRun(deployments, target.hash)) await refuseLongBudget(dir, target.program)
+      await warnOfLongBudget(dir, target.program)
       // Deploying the program in force withdraws an approval, which no check may prevent.
       for (const each of target.hash === inForce ? [] : dirs) {
         refuseDestructive(target.faulty ?? (await findStoredFaults(each, target.hash)), each)
@@ -208,11 +209,10 @@ async function requireDecision(dir: string, { settings }: ProgramView, options: 
   printNote(printable(words))
 }
 
-/** The node checks this too, but a dry run never asks it for an approval. */
-async function refuseLongBudget(dir: string, program: ProgramView): Promise<void> {
+async function warnOfLongBudget(dir: string, program: ProgramView): Promise<void> {
   const { agreed } = await adminRequest(dir, '/v1/config')
-  const refusal = checkBudget(program, agreed.execTimeoutMs, raiseByConfigSet)
-  if (refusal !== null) throw new CliError(refusal)
+  const words = checkBudget(program, agreed.execTimeoutMs, raiseByConfigSet)
+  if (words !== null) printNote(`warning: ${words}`)
 }
 
 /** Returns null for a path. */
@@ -258,7 +258,11 @@ async function completeHash(
 }
 
 /** The command itself stores the files, because a node that runs as a service may not see the operator's folders. */
-async function prepare(path: string, options: PrepareOptions, to: Destination): Promise<Target> {
+async function prepare(
+  path: string,
+  options: PrepareOptions & { replaces: ProgramView },
+  to: Destination
+): Promise<Target> {
   const found = await stat(path).catch((error: unknown) => {
     if (errorCodeOf(error) === 'EACCES')
       throw new CliError(`${path} cannot be read by this user: put it where the node's user may read`)
@@ -267,7 +271,8 @@ async function prepare(path: string, options: PrepareOptions, to: Destination): 
   const mayBeInstalled = isAdapter(options.adapter) && options.binary === undefined
   if (!found?.isFile() && !found?.isDirectory() && !mayBeInstalled)
     throw new CliError(`there is no file or folder ${path}: name one, or a hash of 64 digits, "previous" or "original"`)
-  const program = await prepareProgram(path, options)
+  const built = await prepareProgram(path, options)
+  const program = { ...built, manifest: await withPortRule(built.manifest, options.replaces, to.dir) }
   const { notes, wantsSignedOnly } = program
   for (const note of notes) printNote(printable(note))
   const { manifest: whole, sourceOf } = await withoutSpentData(program, to.dir, options.workDir, to.inForce)

@@ -12,7 +12,7 @@ import { type Network, openNetwork } from '../devnet/network.js'
 import { DEFAULT_NODES, findFreePorts, findTakenPort, requireFreePorts } from '../devnet/ports.js'
 import { CliError } from '../errors.js'
 import { DEV_NETWORK } from './build.js'
-import { type ExecTimeoutOption, refuseLongBudget } from './exec-timeout.js'
+import { type ExecTimeoutOption, warnOfLongBudget } from './exec-timeout.js'
 import type { Project } from './project.js'
 
 /** The manual's clients connect to a single node's default port. */
@@ -40,9 +40,9 @@ async function choosePort(nodes: number, given: number | undefined): Promise<num
   return isFree ? USUAL_BASE_PORT : (await findFreePorts(nodes)).basePort
 }
 
-/** Returns the project's program for a new network. Throws CliError if its budget does not fit. */
+/** Returns the project's program for a new network. */
 export function foundingContractOf({ program }: Project, { exectimeout }: ExecTimeoutOption): Contract {
-  refuseLongBudget(program.manifest, { exectimeout })
+  warnOfLongBudget(program.manifest, { exectimeout })
   const contract = contractOf(program)
   return exectimeout === undefined ? contract : { ...contract, keys: { ...contract.keys, exectimeout } }
 }

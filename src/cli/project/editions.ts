@@ -1,23 +1,27 @@
 /**
- * Where two releases give the same call of a contract library different meanings, a project keeps the one that it was
- * written for. Its edition is one line in its copy of the library. So it is part of the program and its hash, holds in
- * the test harness too, and needs nothing of the nodes.
+ * Where two releases give the same call of a contract library different meanings, or different defaults, a project keeps
+ * those that it was written for. Its edition is one line in its copy of the library. So it is part of the program and its
+ * hash, and holds in the test harness too. src/contract/run/edition.ts finds it in a built program.
  */
-export const EDITIONS = ['0.3', '0.4'] as const
-export type Edition = (typeof EDITIONS)[number]
-export const NEWEST_EDITION: Edition = '0.4'
+import { type Edition, statementOf } from '../../contract/run/edition.js'
 
-/** The line in JavaScript, Python and Go. A project's formatter or linter may have changed the quotes or the keyword. */
-const LINE = /^((?:(?:var|let|const) EDITION|_EDITION|const edition) = ['"])([\d.]+)(?=['"])/m
+export { EDITIONS, type Edition } from '../../contract/run/edition.js'
+export const NEWEST_EDITION: Edition = '0.6'
+
+const STATED = new RegExp(`${statementOf('')}([\\d.]+)(?=['"])`)
+/** The line of release 0.5. A project's formatter or linter may have changed the quotes or the keyword. */
+const FORMER_LINE = /^(?:(?:var|let|const) EDITION|_EDITION|const edition) = ['"]([\d.]+)['"]/m
 
 /** Returns the edition of a project's copy of a contract library, which a later release may have written. */
 export function editionOf(library: string): string {
-  const stated = LINE.exec(library)?.[2]
+  const stated = STATED.exec(library)?.[1]
   if (stated !== undefined) return stated
+  const former = FORMER_LINE.exec(library)?.[1]
+  // Release 0.5 called its own edition 0.4, although it changed the defaults.
+  if (former !== undefined) return former === '0.4' ? '0.5' : former
   // The libraries up to release 0.4 have no such line, and differ in these messages.
   if (library.includes('the message is not UTF-8')) return '0.4'
   return library.includes('the message is not JSON') ? '0.3' : NEWEST_EDITION
 }
 
-export const withEdition = (library: string, edition: Edition): string =>
-  library.replace(LINE, (_, start) => start + edition)
+export const withEdition = (library: string, edition: Edition): string => library.replace(STATED, statementOf(edition))

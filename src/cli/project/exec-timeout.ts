@@ -3,8 +3,8 @@ import { Option } from 'commander'
 import { CONFIG_RANGES } from '../../codec/limits.js'
 import { checkBudget, raiseByOption } from '../../programs/budget.js'
 import type { ProgramCommand } from '../../programs/manifest.js'
-import { CliError } from '../errors.js'
 import { wholeNumber } from '../options.js'
+import { printNote } from '../terminal/output.js'
 
 export interface ExecTimeoutOption {
   exectimeout?: number | undefined
@@ -17,8 +17,7 @@ export function execTimeoutOption(): Option {
   return new Option('--exectimeout <ms>', about).argParser(wholeNumber(RANGE.min, RANGE.max))
 }
 
-/** Throws CliError if the program's budget would not fit the new network. */
-export function refuseLongBudget(program: ProgramCommand, { exectimeout }: ExecTimeoutOption): void {
-  const refusal = checkBudget(program, exectimeout ?? RANGE.default, raiseByOption)
-  if (refusal !== null) throw new CliError(refusal)
+export function warnOfLongBudget(program: ProgramCommand, { exectimeout }: ExecTimeoutOption): void {
+  const words = checkBudget(program, exectimeout ?? RANGE.default, raiseByOption)
+  if (words !== null) printNote(`warning: ${words}`)
 }

@@ -79,6 +79,13 @@ async function readEdition(path: string): Promise<Edition> {
   return edition
 }
 
+/** Returns the edition of the project's copy of a contract library, or null if it has none where `init` puts one. */
+export async function findProjectEdition(project: string): Promise<Edition | null> {
+  for (const path of CONTRACT_LIBRARIES)
+    if (await exists(join(project, path))) return await readEdition(join(project, path))
+  return null
+}
+
 /**
  * Gives a project this release's copies of the libraries that it uses. Each keeps its edition, unless one is chosen.
  * Returns their paths, and the oldest of their editions.

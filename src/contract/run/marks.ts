@@ -23,10 +23,11 @@ import { isInJobRange, type JobReport, standsForJobs } from '../../model/jobs.js
 import type { RequestReport, StopCause } from '../../model/retry.js'
 import { WIRE, wireOf } from '../../model/wire.js'
 import type { Execution } from '../types.js'
+import type { Edition } from './edition.js'
 import { suspectAmongJobs } from './job-suspect.js'
 
-/** Release 0.4 stops a request after this time. While it may be a validator, all nodes must, or they would disagree. */
-const FORMER_DEFAULT_MS = 2000
+/** Release 0.4 stops every program's request after this time, and release 0.5 none. All nodes must do the same. */
+const DEFAULT_MS = 2000
 /** The runs that an adapter asks to undo may take this many budgets together. */
 const UNDO_BUDGETS = 2
 /**
@@ -52,13 +53,28 @@ export interface Budget {
   isSet: boolean
 }
 
-/** Null where requests are not marked. Unless the project sets a budget, a request may take as long as an execution. */
+/** Null where requests are not marked. It does not look at the program, so `findBudget` may find a shorter default. */
 export function budgetOf(config: ConsensusConfig | undefined, settings: readonly string[] = []): Budget | null {
   if (config === undefined || config.interface === 'hotpocket' || wireOf(config) < WIRE.retries) return null
   const set = Number(settings.find((setting) => setting.startsWith('budget='))?.slice('budget='.length))
   if (set > 0) return { ms: set, isSet: true }
   if (wireOf(config) >= WIRE.noDefaultBudget) return { ms: config.execTimeoutMs, isSet: false }
-  return { ms: Math.min(FORMER_DEFAULT_MS, Math.ceil(config.execTimeoutMs / 4)), isSet: false }
+  return { ms: defaultMsOf(config), isSet: false }
+}
+
+const defaultMsOf = ({ execTimeoutMs }: ConsensusConfig): number => Math.min(DEFAULT_MS, Math.ceil(execTimeoutMs / 4))
+
+/** Like `budgetOf`, but gives a program the default that its edition has. An adapter proposes a budget of its own. */
+export async function findBudget(
+  config: ConsensusConfig | undefined,
+  settings: readonly string[] | undefined,
+  findEdition: () => Promise<Edition | null>
+): Promise<Budget | null> {
+  const budget = budgetOf(config, settings)
+  if (config === undefined || budget?.isSet !== false || wireOf(config) < WIRE.editionBudget) return budget
+  if (settings?.some((setting) => setting.startsWith('adapter='))) return budget
+  const edition = await findEdition()
+  return edition === '0.4' || edition === '0.6' ? { ms: defaultMsOf(config), isSet: false } : budget
 }
 
 /**

@@ -12,9 +12,10 @@ import (
 
 // The release that the program was written for. It decides where two releases give the same call different meanings.
 // `hp-p2p init --libraries` keeps this line as it is, and its option `--edition` changes it.
-const edition = "0.4"
+// Nodes look for the text in a program, so it is a variable, which the compiler keeps.
+var edition = "hp-p2p edition 0.6"
 
-const isEdition03 = edition == "0.3"
+var isEdition03 = edition[len(edition)-3:] == "0.3"
 
 // The library keeps a ledger within these limits, so that only the request that would exceed one fails, and not the whole
 // ledger. They are a network's defaults. If your network has other limits, set the variables before you call Serve.

@@ -3,5 +3,6 @@
 from __future__ import annotations
 
 # `hp-p2p init --libraries` keeps this line as it is, and its option `--edition` changes it.
-_EDITION = "0.4"
-_IS_EDITION_0_3 = _EDITION == "0.3"
+# Nodes look for the text in a program.
+_EDITION = "hp-p2p edition 0.6"
+_IS_EDITION_0_3 = _EDITION.endswith(" 0.3")

@@ -77,7 +77,7 @@ describe('init', () => {
       const dir = await makeProject({ [path]: 'the message is not JSON', ...manifest })
       const renew = async (...options: string[]) => {
         const { stdout } = await callCli(['init', dir, '--libraries', '--json', ...options])
-        const [, stated] = /edition = "(.*)"/i.exec(await readFile(join(dir, path), 'utf8')) ?? []
+        const [, stated] = /edition = "hp-p2p edition (.*)"/i.exec(await readFile(join(dir, path), 'utf8')) ?? []
         expect(JSON.parse(stdout).edition).toBe(stated)
         return stated
       }
@@ -89,7 +89,9 @@ describe('init', () => {
       ])
       await writeFile(join(dir, path), 'the message is not JSON, the message is not UTF-8')
       expect(await renew()).toBe('0.4')
-      await writeFile(join(dir, path), 'const edition = "9.0"')
+      await writeFile(join(dir, path), 'const edition = "0.4"')
+      expect(await renew()).toBe('0.5')
+      await writeFile(join(dir, path), 'var edition = "hp-p2p edition 9.0"')
       expect((await callCli(['init', dir, '--libraries'])).stderr).toContain('has edition 9.0')
     }
   )

@@ -1,0 +1,46 @@
+/**
+ * Chooses the port that users reach, where a server opens several and the option `port` names none. The others may be
+ * private, so a wrong choice is worse than none.
+ *
+ * Release 0.4 took the port that Node.js or Python opened first, and release 0.5 the one that `PORT` or the command
+ * names, or else the lowest. A deploy that only replaces such an adapter passes its rule on. Any other deploy may have
+ * added a port, and is refused unless the choice is beyond doubt.
+ */
+
+/** The server may read this port, so it is the same on all nodes. */
+export const PORT = 8000
+/** Linux gives a socket that asks for any port one from here on. It differs between nodes, so users cannot be meant. */
+const FIRST_EPHEMERAL = 32_768
+
+export const PORT_RULES = ['first', 'lowest'] as const
+export type PortRule = (typeof PORT_RULES)[number]
+
+export interface Listening {
+  /** The server's ports, ascending. */
+  ports: number[]
+  /** The ports in the order in which they were opened. Only Node.js and Python tell. */
+  opened: number[]
+  /** `PORT`, and the ports that the command names. */
+  named: number[]
+}
+
+/**
+ * Returns the port, or why there is none, in words that are the same on all nodes.
+ *
+ * @param isDeploy users have reached an earlier program
+ */
+export function choosePort(listening: Listening, rule: PortRule | undefined, isDeploy: boolean): number | string {
+  const { ports, opened } = listening
+  const named = listening.named.find((port) => ports.includes(port))
+  const fixed = ports.filter((port) => port === named || (port > 0 && port < FIRST_EPHEMERAL))
+  const candidates = fixed.length > 0 ? fixed : ports
+  const lowest = candidates[0] as number
+  if (rule === 'lowest') return named ?? lowest
+  if (rule === 'first') return opened.find((port) => ports.includes(port)) ?? (ports.includes(PORT) ? PORT : lowest)
+  const first = opened.find((port) => candidates.includes(port))
+  if (candidates.length === 1) return lowest
+  if (named !== undefined && (!isDeploy || (first ?? named) === named)) return named
+  if (!isDeploy && (first ?? lowest) === lowest) return lowest
+  const found = fixed.length > 0 ? `the ports ${fixed.join(', ')}` : 'several ports'
+  return `the server listens on ${found}, and only one is for users: name it as "port" in "adapteroptions" of contract.json`
+}

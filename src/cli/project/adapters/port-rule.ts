@@ -1,0 +1,33 @@
+/** Lets a server keep the port that its users reach, when a deploy changes nothing but its adapter. */
+import { join } from 'node:path'
+import { BYTECODE, FIRST_DATA } from '../../../adapters/data.js'
+import { ADAPTER_FILE, parseArguments, toArguments } from '../../../adapters/options.js'
+import { findEdition } from '../../../contract/run/edition.js'
+import type { ContractManifest, ProgramCommand } from '../../../programs/manifest.js'
+
+/** The commands add these to a program. */
+const isAdded = (path: string): boolean =>
+  path === ADAPTER_FILE || [BYTECODE, FIRST_DATA].some((name) => path.startsWith(`bin/${name}/`))
+
+type Files = { files: { path: string; hash: string; link?: string | undefined }[] }
+
+const adapterHashOf = ({ files }: Files) => files.find(({ path }) => path === ADAPTER_FILE)?.hash
+
+const listOwn = ({ files }: Files): string =>
+  JSON.stringify(files.filter(({ path }) => !isAdded(path)).map(({ path, hash, link }) => [path, link ?? hash]))
+
+const adaptedOf = ({ args: [file, ...args] }: ProgramCommand) => (file === ADAPTER_FILE ? parseArguments(args) : null)
+
+/** @param dir a node whose bin/ holds the program `current` */
+export async function withPortRule(next: ContractManifest, current: ProgramCommand & Files, dir: string) {
+  const [old, now] = [adaptedOf(current), adaptedOf(next)]
+  if (now?.name !== 'http') return next
+  const { portrule: _, ...options } = now.options
+  const isSame = old?.name === 'http' && listOwn(next) === listOwn(current) && `${old.words}` === `${now.words}`
+  const needsRule = isSame && old.options.port === undefined && options.port === undefined
+  let portrule = needsRule ? old.options.portrule : undefined
+  if (needsRule && portrule === undefined && adapterHashOf(next) !== adapterHashOf(current))
+    portrule = ((await findEdition([join(dir, ADAPTER_FILE)])) ?? '0.4') === '0.4' ? 'first' : 'lowest'
+  const args = toArguments({ ...now, options: { ...options, ...(portrule && { portrule }) } })
+  return { ...next, args: [ADAPTER_FILE, ...args] }
+}

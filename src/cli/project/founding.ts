@@ -1,0 +1,52 @@
+/**
+ * The agreed keys with which `new` founds a network for a program. A project gets what the release gave that it was
+ * written for. All founders of one network must get the same, so nothing but the project's files decides.
+ */
+import { basename, join } from 'node:path'
+import { findTexts, listFilesBelow } from '../../base/file-texts.js'
+import { DEFAULT_CONTRACT_ID } from '../../config/index.js'
+import { findEdition } from '../../contract/run/edition.js'
+import { BRISK_ROUNDTIME_MS, QUIET_ROUNDTIME_MS } from '../../model/pace.js'
+import { WIRE } from '../../model/wire.js'
+import { unwrap } from './adapters/wrap.js'
+import { readContractJson } from './contract-json.js'
+import { findProjectEdition } from './libraries.js'
+import type { Program } from './prepare.js'
+
+const HOOKS = ['onLedger', 'on_ledger', 'OnLedger']
+const SOURCE = /\.([cm]?[jt]sx?|py|go)$/
+/** Dependencies, pages, and the copies of the libraries, which name the hook whether or not it is used. */
+const NOT_OWN = /^(\..*|node_modules|vendor|public|__pycache__|hp\.go|hp[-_](contract|testing)\..*)$/
+
+/** A hook that is only mentioned costs idle ledgers. One that is overlooked would run late. */
+async function mayUseOnLedger(project: string, isBuilt: boolean): Promise<boolean> {
+  const isSkipped = (path: string) => NOT_OWN.test(basename(path)) || (isBuilt && path === join(project, 'bin'))
+  const sources = (await listFilesBelow(project, isSkipped)).filter((path) => SOURCE.test(path))
+  for (const path of sources) if ((await findTexts(path, HOOKS)).size > 0) return true
+  return sources.length === 0
+}
+
+/** @param project null for an adapted program without one */
+export async function foundingKeysOf(project: string | null, { manifest, sourceOf, notes }: Program): Promise<object> {
+  if (project === null) return { roundtime: QUIET_ROUNDTIME_MS }
+  // Each founder may have the project in a folder of another name.
+  const { name, build, unsignedinputs } = await readContractJson(project, undefined, DEFAULT_CONTRACT_ID)
+  // Without unsigned inputs, users need signed requests from the first ledger on.
+  const signing = unsignedinputs === 'off' && { unsignedinputs, wireversion: WIRE.newest }
+  const keys = { contractid: name, roundtime: QUIET_ROUNDTIME_MS, ...signing }
+  // An adapter runs nothing in a ledger without requests.
+  if (unwrap(manifest).adapter !== null) return keys
+  const files = manifest.files.filter(({ link }) => link === undefined).map(({ path }) => sourceOf(path))
+  const edition = (await findProjectEdition(project)) ?? (await findEdition(files))
+  const brisk = (reason: string) => {
+    notes.push(
+      `note: an idle network will close a ledger each second, because ${reason}. If nothing depends on that, set "roundtime": ${QUIET_ROUNDTIME_MS} in cfg/hp.cfg before the first start`
+    )
+    return { ...keys, roundtime: BRISK_ROUNDTIME_MS }
+  }
+  if (edition === null) return brisk('a program without a contract library may count on it')
+  if (edition === '0.3' || edition === '0.4')
+    return { ...brisk('the program was written for a release that did so'), contractid: DEFAULT_CONTRACT_ID }
+  const usesHook = edition !== '0.5' && (await mayUseOnLedger(project, build !== undefined))
+  return usesHook ? brisk('the program uses onLedger, and not scheduled jobs') : keys
+}

@@ -1,0 +1,57 @@
+/**
+ * Finds out which release a program was written for, which is the edition of its contract library or adapter. Where two
+ * releases differ, the node treats a program as that release did.
+ *
+ * A library may be bundled, minified or compiled, so it is recognised by string constants. The result depends only on
+ * the program's files, and is therefore the same on all nodes.
+ */
+import { statSync } from 'node:fs'
+import { BoundedMap } from '../../base/collections/index.js'
+import { findTexts, listFilesBelow } from '../../base/file-texts.js'
+
+export const EDITIONS = ['0.3', '0.4', '0.5', '0.6'] as const
+export type Edition = (typeof EDITIONS)[number]
+
+/** What a library states from release 0.6 on. No other file of the package may hold this text whole. */
+export const statementOf = (edition: string): string => ['hp-p2p edition', edition].join(' ')
+
+/** Every library since release 0.3 has the first, and every one since 0.5 the second. */
+const STORE = 'kv.tree'
+const JOBS = 'hp-jobs'
+const TEXTS = [...EDITIONS.map(statementOf), STORE, JOBS]
+
+/**
+ * Returns null for a program without a library. The library of release 0.3 counts as 0.4, from which it differs in
+ * nothing that a node does.
+ */
+export async function findEdition(files: Iterable<string>): Promise<Edition | null> {
+  const found = new Set<string>()
+  for (const file of files) {
+    for (const text of await findTexts(file, TEXTS)) found.add(text)
+    const stated = EDITIONS.find((edition) => found.has(statementOf(edition)))
+    if (stated !== undefined) return stated
+  }
+  if (!found.has(STORE)) return null
+  return found.has(JOBS) ? '0.5' : '0.4'
+}
+
+const examined = new BoundedMap<string, Promise<Edition | null>>(16)
+
+/**
+ * Examines a bin/ once for all executions and reads.
+ *
+ * @param program the hash of the deployed program that it holds
+ */
+export function findEditionIn(bin: string, program = ''): Promise<Edition | null> {
+  const folder = statSync(bin, { bigint: true, throwIfNoEntry: false })
+  const key = `${bin} ${program} ${folder?.ino} ${folder?.ctimeNs}`
+  let edition = examined.get(key)
+  if (edition === undefined) {
+    // The library usually lies near the top, so a program with many packages is not read whole.
+    const byDepth = (a: string, b: string) => a.split('/').length - b.split('/').length || (a < b ? -1 : 1)
+    edition = listFilesBelow(bin).then((files) => findEdition(files.sort(byDepth)))
+    examined.set(key, edition)
+    edition.catch(() => examined.delete(key))
+  }
+  return edition
+}
