@@ -53,8 +53,8 @@ export function describeCoverage({ ledgers, jobs }: CheckReport): string[] {
   const sum = (name: 'sent' | 'refused') => counted.reduce((total, each) => total + each[name], 0)
   const refusals = counted.flatMap(({ about, sent, refused, reason }) => {
     if (refused === 0) return []
-    const which = sent === 1 ? about : `${refused} of the ${sent} requests of ${about}`
-    return `not checked: the code behind the refusal of ${which} (${reason})`
+    const which = sent === 1 ? 'the refusal' : formatCount(refused, 'refusal')
+    return `not checked: the code behind ${which} of ${about} (${reason})`
   })
   return [
     counted.length === 0
