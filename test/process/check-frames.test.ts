@@ -57,6 +57,15 @@ describe('check says what it has reached', { timeout: 300_000 }, () => {
     expect(code).toBe(0)
   })
 
+  it('reaches a yearly job behind one of every minute', async () => {
+    const program = `serve((_, ledger) => {
+      ledger.schedule('tick', { every: 60 })
+      ledger.schedule('yearly', { at: ledger.time + 365 * 86400 })
+    }, { jobs: { tick() {}, yearly() { throw new Error('reached') } } })`
+    const { code, stdout } = await checkProgram(program, '--input', 'a')
+    expect([code, stdout]).toEqual([1, expect.stringMatching(/^ledger 6 \(job .*yearly.*\) failed: .*reached/s)])
+  })
+
   it('finds a job that is not deterministic', async () => {
     const { code, stdout } = await checkProgram(
       withJob("(_, { state }) => state.set('at', Date.now())"),

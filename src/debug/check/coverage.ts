@@ -8,7 +8,7 @@ import { escapeText } from '../../compare/compare.js'
 import type { UserOutput } from '../../model/index.js'
 import { isReservedKey } from '../../model/reserved-keys.js'
 import { responseOf } from './browser.js'
-import type { CheckReport } from './check.js'
+import type { JobsReport } from './jobs.js'
 
 const LISTED_MAX = 8
 
@@ -18,6 +18,12 @@ export interface Answers {
   refused: number
   /** The contract's words for the first refusal. */
   reason: string | null
+}
+
+/** The part of a check's report that says what it has reached. */
+interface Reached {
+  ledgers: { about: string; answers?: Answers }[]
+  jobs?: JobsReport
 }
 
 export function countRefusals(sent: number, outputs: readonly UserOutput[], isWeb: boolean): Answers {
@@ -33,7 +39,7 @@ export function countRefusals(sent: number, outputs: readonly UserOutput[], isWe
 }
 
 /** True if no request in any ledger got past a refusal. */
-export function isAllRefused({ ledgers }: CheckReport): boolean {
+export function isAllRefused({ ledgers }: Reached): boolean {
   const counted = ledgers.flatMap(({ answers }) => answers ?? [])
   return counted.length > 0 && counted.every(({ sent, refused }) => refused >= sent)
 }
@@ -48,7 +54,7 @@ function cut(lines: string[]): string[] {
   return rest > 0 ? [...lines.slice(0, LISTED_MAX), `not checked: ${rest} more of this kind`] : lines
 }
 
-export function describeCoverage({ ledgers, jobs }: CheckReport): string[] {
+export function describeCoverage({ ledgers, jobs }: Reached): string[] {
   const counted = ledgers.flatMap(({ about, answers }) => (answers === undefined ? [] : { about, ...answers }))
   const sum = (name: 'sent' | 'refused') => counted.reduce((total, each) => total + each[name], 0)
   const refusals = counted.flatMap(({ about, sent, refused, reason }) => {

@@ -1,16 +1,15 @@
 /**
  * Makes `hp-p2p check` run the jobs that a contract has scheduled. They are due long after the check's own ledgers, so it
  * reads the schedule from the state after each ledger, and adds idle ledgers at the jobs' times.
+ *
+ * Missed runs come first, so a job of every minute would keep a yearly one waiting for hundreds of ledgers. A job that
+ * has filled a ledger has been checked enough, and is taken out of the schedule.
  */
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import { DAY_MS } from '../../base/duration.js'
-import { KeyFiles } from '../../sdk/node/key-files.js'
-import { Store } from '../../sdk/node/state.js'
-import { Tree } from '../../sdk/node/tree.js'
+import { Jobs } from '../../sdk/node/jobs.js'
 import { idleStepAfter, type Step } from './scenario.js'
 
-/** Missed runs come first, and a ledger runs 1,000. This many get a job of every minute through a month. */
+/** This allows for dozens of functions, and ends the check of a schedule that never empties. */
 const LEDGERS_MAX = 60
 /** The tracer's clock ends in the year 2262. */
 const HORIZON_MS = 100 * 365 * DAY_MS
@@ -21,14 +20,16 @@ export interface JobsReport {
   unchecked: { name: string; why: string }[]
 }
 
-/** Returns each job's next time in ms. protocols/key-value.md has the format. */
+/** Returns each job's next time in ms. */
 function readSchedule(stateDir: string): Map<string, number> {
-  const dir = join(stateDir, 'hp-jobs')
-  if (!existsSync(dir)) return new Map()
-  const store = new Store(new Tree(dir), true, () => {}, { keyFiles: new KeyFiles([]) })
-  return new Map(
-    store.keys('job/').map((key) => [key.slice('job/'.length), 1000 * store.get<[number, number, number]>(key)[2]])
-  )
+  return new Map(Array.from(new Jobs(0, true, {}, stateDir).list(), ({ name, due }) => [name, 1000 * due]))
+}
+
+function unschedule(names: string[], timeMs: number, stateDir: string): void {
+  const jobs = new Jobs(Math.floor(timeMs / 1000), false, {}, stateDir)
+  for (const name of names) jobs.unschedule(name)
+  jobs.endRequest(true)
+  jobs.save()
 }
 
 /** A job's function is named by the part before the slash. */
@@ -79,7 +80,10 @@ export class JobTracker {
     const next = waiting.find(({ name }) => !known.has(functionOf(name))) ?? waiting.at(-1)
     if (next === undefined || this.#ledgers === LEDGERS_MAX) return null
     this.#ledgers++
-    return idleStepAfter(last, next.dueMs)
+    const step = idleStepAfter(last, next.dueMs)
+    const isChecked = (name: string) => this.#ran.has(name) || (!this.#wanted.has(name) && known.has(functionOf(name)))
+    const behind = this.dueAt(last).filter(isChecked)
+    return behind.length === 0 ? step : { ...step, prepare: (dir) => unschedule(behind, step.timeMs, dir) }
   }
 
   /** @param isCutShort the check has ended early, at a failure or a difference */
@@ -87,7 +91,7 @@ export class JobTracker {
     const explain = (dueMs: number | undefined): string => {
       if (dueMs === undefined) return 'it was unscheduled before its time'
       if (isCutShort) return 'the check ended before its time'
-      return this.#isTooFar(dueMs) ? 'its time is over a century away' : 'too many runs of other jobs come before it'
+      return this.#isTooFar(dueMs) ? 'its time is over a century away' : 'too many other jobs come before it'
     }
     const unrun = [...this.#wanted].filter((name) => !this.#ran.has(name))
     return { ran: [...this.#ran], unchecked: unrun.map((name) => ({ name, why: explain(this.#schedule.get(name)) })) }

@@ -109,6 +109,10 @@ export class Lab {
       onBegin?.(first)
       for (const step of steps) {
         this.#step = step
+        for (const { state } of step.prepare === undefined ? [] : nodes) {
+          step.prepare?.(state.stateDir)
+          await state.commit((await state.scan()).root)
+        }
         const execution = { unl: config.unl, config, ...step }
         const pending = participants.map((participant) => this.#execute(participant, execution))
         // No directory may be removed while the other contract still runs.

@@ -13,6 +13,8 @@ const LEDGER_MS = 1000
 export interface Step extends Omit<Execution, 'unl' | 'config'>, Partial<Pick<Execution, 'unl' | 'config'>> {
   /** What the ledger holds, in words. */
   about: string
+  /** Changes the state before the ledger runs. */
+  prepare?: (stateDir: string) => void
 }
 
 /** Keys are fixed, so that a check is reproducible. */
