@@ -69,8 +69,8 @@ export async function createNode(
   const { options, limits, peers, scores, nat, members, dialGate } = parts
   const { host, wsPort, tcpPort } = options.listen
   const listen: string[] = []
-  // On `::`, libp2p accepts only IPv6.
-  for (const each of host === '::' ? [host, '0.0.0.0'] : [host]) {
+  // On `::`, libp2p accepts only IPv6. IPv4 comes first, because lists of addresses get cut off.
+  for (const each of host === '::' ? ['0.0.0.0', host] : [host]) {
     if (wsPort !== null) listen.push(listenAddress(each, wsPort, 'ws'))
     if (tcpPort !== null) listen.push(listenAddress(each, tcpPort, 'tcp'))
   }
