@@ -12,7 +12,7 @@ import { findTexts, listFilesBelow } from '../../base/file-texts.js'
 export const EDITIONS = ['0.3', '0.4', '0.5', '0.6'] as const
 export type Edition = (typeof EDITIONS)[number]
 
-/** What a library states from release 0.6 on. No other file of the package may hold this text whole. */
+/** What a library states from release 0.6 on. It is joined here, so that this file does not state an edition. */
 export const statementOf = (edition: string): string => ['hp-p2p edition', edition].join(' ')
 
 /** Every library since release 0.3 has the first, and every one since 0.5 the second. */
@@ -25,14 +25,16 @@ const TEXTS = [...EDITIONS.map(statementOf), STORE, JOBS]
  * nothing that a node does.
  */
 export async function findEdition(files: Iterable<string>): Promise<Edition | null> {
-  const found = new Set<string>()
+  let found: Edition | null = null
   for (const file of files) {
-    for (const text of await findTexts(file, TEXTS)) found.add(text)
-    const stated = EDITIONS.find((edition) => found.has(statementOf(edition)))
+    const texts = await findTexts(file, TEXTS)
+    // The client library shares some code with the contract's, and may be part of the program's page.
+    if (!texts.has(STORE)) continue
+    const stated = EDITIONS.find((edition) => texts.has(statementOf(edition)))
     if (stated !== undefined) return stated
+    found = found === '0.5' || texts.has(JOBS) ? '0.5' : '0.4'
   }
-  if (!found.has(STORE)) return null
-  return found.has(JOBS) ? '0.5' : '0.4'
+  return found
 }
 
 const examined = new BoundedMap<string, Promise<Edition | null>>(16)

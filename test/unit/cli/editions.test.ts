@@ -45,8 +45,9 @@ it.each([
   expect(await found({ 'bin/hp-contract.mjs': library, 'bin/main.mjs': main })).toEqual(expected)
 })
 
-it('a project without a library gets idle ledgers, and no budget', async () => {
-  expect(await found({})).toEqual([30_000, 1000, 'shop'])
+it('a project without a library gets idle ledgers, and no budget, also with the client library in its page', async () => {
+  const client = readFileSync(join(PACKAGE_DIR, 'dist/program/hp-client.js'), 'utf8')
+  expect(await found({ 'public/hp-client.js': client })).toEqual([30_000, 1000, 'shop'])
 })
 
 it('an edition outlasts a minifier', async () => {
