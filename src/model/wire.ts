@@ -5,48 +5,95 @@
 
 import type { ConsensusConfig } from './index.js'
 
+/**
+ * Rules of history decide what a ledger holds and how it runs. Stored ledgers must replay by the rules of their time,
+ * so these stay for ever.
+ */
+const RULES_OF_HISTORY = {
+  /** Ledgers may hold inputs that their users have signed. */
+  signedInputs: 4,
+  /** The config may name a deployed program. */
+  programs: 4,
+  /** The config names the wire version, and approvals raise it. */
+  upgrades: 4,
+  /** A ledger may close on unanimous votes, without a second vote. */
+  unanimity: 5,
+  /** Unanimous closing applies at more numbers of validators than 3f + 1. */
+  unanimityAtAllSizes: 6,
+  /** A proposal may name the validators that are slow. */
+  slowValidators: 6,
+  /** A manifest may have links, settings and more files. */
+  largePrograms: 6,
+  /** A result keeps its state although the validators' outputs differ. */
+  separateOutputs: 6,
+  /** `minroundtime` follows a `roundtime` that patch.cfg changes. */
+  steadyPace: 6,
+  /** A HotPocket contract may end itself with SIGKILL. */
+  ownSigkill: 6,
+  /** Python gets the variables that make its runs repeatable. */
+  pythonVariables: 6,
+  /** A ledger may replace the validators without a quorum. */
+  recovery: 6,
+  /** A result may hold events. */
+  events: 6,
+  /** Ledgers may hold batches of signed requests. */
+  requestBatches: 6,
+  /** Requests have budgets, and those of a failed execution run again. */
+  retries: 7,
+  /** A proposal carries other validators' signed approvals. */
+  approvalLists: 7,
+  /** A deploy is undone if its first execution fails. */
+  trials: 7,
+  /** Proposals have a salt, from which the ledger's secret follows. */
+  secrets: 7,
+  /** The order of users depends on the proposals. */
+  unforeseenOrder: 7,
+  /** The config may hold `strictAnswers`. */
+  strictAnswers: 7,
+  /** A batch may stand for an `Idempotency-Key`. */
+  idempotentBatches: 7,
+  /** A manifest may hold the setting `frames`. */
+  declaredFrames: 7,
+  /** An adapted web server restarts once a day. */
+  dailyRestarts: 8,
+  /** An event may name the users who get it. */
+  privateEvents: 8,
+  /** A group of retried requests has a longer deadline. */
+  patientGroups: 8,
+  /** A contract is told that an idle ledger before this one has failed. */
+  idleFailures: 8,
+  /** Adapted programs get the second edition of the agreed world. */
+  logicalClock: 8,
+  /** A program without a `budget` has none. */
+  noDefaultBudget: 8,
+  /** A program without a `budget` has the default of its library's edition. */
+  editionBudget: 9
+} as const
+
+/** Rules of service only keep a node from sending what an older one cannot read. No stored ledger depends on them. */
+const RULES_OF_SERVICE = {
+  /** Validators announce their results without waiting for the next ledger. */
+  attestations: 3,
+  /** A peer tells its list of guests. */
+  guests: 7,
+  /** An invitation names the validators. */
+  fullInvitations: 7,
+  /** A validator passes an adapted server a stand-in for the user's address. */
+  standIns: 8,
+  /** An adapted server's large response is fetched in parts. */
+  responseParts: 8,
+  /** A joining node may ask for the ledgers from a time on. */
+  startByTime: 8
+} as const
+
 /** The range of wire versions whose rules this release follows, and the version that brought each feature. */
 export const WIRE = {
   oldest: 2,
   newest: 9,
   /** A peer must support this version, that of release 0.3, even while an older one is in force. */
   oldestPeer: 6,
-  attestations: 3,
-  signedInputs: 4,
-  programs: 4,
-  upgrades: 4,
-  unanimity: 5,
-  slowValidators: 6,
-  largePrograms: 6,
-  unanimityAtAllSizes: 6,
-  separateOutputs: 6,
-  steadyPace: 6,
-  ownSigkill: 6,
-  pythonVariables: 6,
-  recovery: 6,
-  events: 6,
-  requestBatches: 6,
-  retries: 7,
-  approvalLists: 7,
-  trials: 7,
-  secrets: 7,
-  guests: 7,
-  fullInvitations: 7,
-  unforeseenOrder: 7,
-  strictAnswers: 7,
-  idempotentBatches: 7,
-  declaredFrames: 7,
-  standIns: 8,
-  responseParts: 8,
-  dailyRestarts: 8,
-  privateEvents: 8,
-  patientGroups: 8,
-  startByTime: 8,
-  idleFailures: 8,
-  logicalClock: 8,
-  noDefaultBudget: 8,
-  /** A program without a `budget` has the default of its library's edition. */
-  editionBudget: 9
+  ...RULES_OF_HISTORY,
+  ...RULES_OF_SERVICE
 } as const
 
 /** A network whose validators are all connected raises its version within this many ledgers of its genesis. */
