@@ -92,7 +92,8 @@ async function runAccept(dir: string, accepted: Hash[], options: RecoverOptions)
   if (options.json) return printValue({ dir, ...report })
   printLine(formatFields([['accepted', report.recoveries]]))
   const { awaited, discardedSeq } = report
-  if (discardedSeq !== null) printLine(`The ledgers up to ${discardedSeq} are set aside, and will be fetched again.`)
+  if (discardedSeq !== null)
+    printLine(`The ledgers up to ${discardedSeq} are set aside. The node fetches those that its peers still keep.`)
   const fetches = awaited.length === 0 ? '' : '; it fetches the recovery from its peers'
   printLine(`Next: \`hp-p2p run ${shellWord(dir)}\`${fetches}.`)
 }
