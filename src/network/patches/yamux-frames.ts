@@ -1,8 +1,13 @@
 /**
- * Replaces the frame decoder of the stream multiplexer yamux, so that a peer cannot exhaust this node's memory.
+ * Replaces the frame decoder of the stream multiplexer yamux, so that a peer cannot exhaust this node's memory or time.
  *
  * Fault: the decoder of @libp2p/yamux buffers a frame of up to 4 GiB, and keeps each of its pieces apart.
  * Repair: `Splitter` replaces the decoder, and a frame beyond the largest window aborts the connection.
+ *
+ * Fault: it bounds only the streams that are open. A peer who resets each one at once opens 170,000 in one turn of the event
+ * loop, which takes half a minute. Pings have no bound either.
+ * Repair: more than `OPENINGS_PER_TURN` of both abort the connection.
+ *
  * Test: yamux.test.ts.
  */
 
@@ -15,6 +20,10 @@ const LIBRARY = '@libp2p/yamux'
 const HEADER_BYTES = 12
 const VERSION = 0
 const TYPE_DATA = 0
+/** The flag SYN, which opens a stream or asks for a pong. */
+const FLAG_OPEN = 1
+/** A peer may have 400 streams open, and opens more only after an answer or a timeout. */
+const OPENINGS_PER_TURN = 1024
 const MAX_WINDOW_BYTES = 16 * 1024 * 1024
 
 interface Header {
@@ -59,7 +68,15 @@ function parseFrame(frame: Uint8Array): { header: Header; data: Uint8Array } {
 
 export function boundFrames(muxer: StreamMuxer): void {
   const demuxer = internalsOf<Demuxer>(LIBRARY, muxer, ['onData', 'handleFrame'])
-  const splitter = new Splitter(FRAMES, (frame) => demuxer.handleFrame(parseFrame(frame)))
+  let openings = 0
+  const splitter = new Splitter(FRAMES, (bytes) => {
+    const frame = parseFrame(bytes)
+    if (frame.header.flag & FLAG_OPEN) {
+      if (openings === 0) setImmediate(() => (openings = 0))
+      if (++openings > OPENINGS_PER_TURN) throw new Error('the peer opens too many streams at once')
+    }
+    demuxer.handleFrame(frame)
+  })
   // The library aborts the connection when this throws.
   demuxer.onData = (chunk) => splitter.push(flatten(chunk))
 }

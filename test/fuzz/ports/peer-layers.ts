@@ -79,6 +79,16 @@ async function enter(caller: Caller): Promise<Yamux> {
   return yamux
 }
 
+/** Hello takes the stream 1. */
+const YAMUX_FRAMES = [
+  yamuxFrame(TYPE.ping, FLAG.open, 0, 7),
+  yamuxFrame(TYPE.window, FLAG.open, 3, 1024),
+  yamuxFrame(TYPE.data, FLAG.none, 3, prefixed(Buffer.from(`${MULTISTREAM}\n`))),
+  yamuxFrame(TYPE.data, FLAG.open | FLAG.finish, 5, prefixed(Buffer.from(`${MULTISTREAM}\n`))),
+  yamuxFrame(TYPE.window, FLAG.open | FLAG.reset, 7, 0),
+  yamuxFrame(TYPE.window, FLAG.none, 3, 1)
+].map((bytes) => message(bytes, 'bytes'))
+
 const TRANSPORT_LAYERS: Layer[] = [
   {
     name: 'peer tcp',
@@ -132,19 +142,11 @@ const TRANSPORT_LAYERS: Layer[] = [
   {
     name: 'yamux',
     answer: MULTISTREAM,
-    async open(caller) {
-      const frames = [
-        yamuxFrame(TYPE.ping, FLAG.open, 0, 7),
-        yamuxFrame(TYPE.window, FLAG.open, 1, 1024),
-        yamuxFrame(TYPE.data, FLAG.none, 1, prefixed(Buffer.from(`${MULTISTREAM}\n`))),
-        yamuxFrame(TYPE.data, FLAG.open | FLAG.finish, 3, prefixed(Buffer.from(`${MULTISTREAM}\n`))),
-        yamuxFrame(TYPE.window, FLAG.open | FLAG.reset, 5, 0)
-      ]
-      return {
-        pipe: await agree(await encrypt(caller), YAMUX),
-        messages: frames.map((bytes) => message(bytes, 'bytes'))
-      }
-    }
+    open: async (caller) => ({ pipe: await agree(await encrypt(caller), YAMUX), messages: YAMUX_FRAMES })
+  },
+  {
+    name: 'yamux after hello',
+    open: async (caller) => ({ pipe: (await enter(caller)).below, messages: YAMUX_FRAMES })
   },
   {
     name: 'protocol choice',

@@ -22,7 +22,7 @@ export class Yamux {
   readonly #streams = new Map<number, { pipe: Pipe; window: number }>()
   readonly #events = new EventEmitter()
 
-  constructor(private readonly below: Pipe) {
+  constructor(readonly below: Pipe) {
     pump(
       () => this.#readFrame(),
       () => {

@@ -71,6 +71,30 @@ it('frames arrive in order, wherever the connection cuts them', () => {
   }
 })
 
+describe('streams that are opened and reset at once', () => {
+  const RST = 8
+  const burst = (count: number): Buffer => Buffer.concat(Array(count).fill(dataHeader(0, SYN | RST)))
+
+  it('have no bound in the library', () => {
+    const { connection, muxer } = acceptStream(yamux)
+    muxer.addEventListener('stream', () => {})
+    connection.feed(burst(1100))
+    expect(muxer.status).toBe('open')
+  })
+
+  it('end the connection only if there are too many in one turn of the event loop', async () => {
+    const { connection, muxer } = acceptStream()
+    muxer.addEventListener('stream', () => {})
+    for (let turn = 0; turn < 3; turn++) {
+      connection.feed(burst(500))
+      await new Promise(setImmediate)
+    }
+    expect(muxer.status).toBe('open')
+    connection.feed(burst(1100))
+    expect(muxer.status).not.toBe('open')
+  })
+})
+
 /** The window after ten frames of one byte. */
 function windowAfterSmallFrames(create: CreateYamux): number {
   vi.useFakeTimers()
