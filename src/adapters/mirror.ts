@@ -160,7 +160,7 @@ export class Mirror {
       this.#kept.set(folder, [...new Set([...named, ...kept.filter((name) => found.includes(name)), ...files])])
     }
     // A folder that the program has removed must not wait for the next start, which each node makes at its own time.
-    for (const path of this.#data) provideFolder(path, this.#stateDir)
+    for (const path of this.#stateDir === '' ? [] : this.#data) provideFolder(path, this.#stateDir)
     return null
   }
 
