@@ -2,6 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { QuorumClient } from '../../../src/client/node.js'
 import { encodeFrame, isFrame, splitFrames } from '../../../src/codec/frames.js'
+import { BEHIND_JOBS } from '../../../src/model/jobs.js'
 import { STOP_REASONS } from '../../../src/model/stop.js'
 import { usersOf } from '../../../src/replication/execution/ledger-requests.js'
 import type { Answered, Outcome, Submission } from '../../../src/users/requests/types.js'
@@ -106,6 +107,14 @@ describe('requests that a ledger had no time for', () => {
     const results = await Promise.all(['a', 'pay'].map((text) => client.request(text).catch(({ code }) => code)))
     expect(paper.executed).toEqual([['a', 'pay']])
     expect(results).toEqual(['A', 'no_effect'])
+  })
+
+  it('fail without effect if scheduled jobs had to run first', async () => {
+    const answers = [{ kind: 'error' as const, payload: Buffer.from(BEHIND_JOBS) }]
+    const client = await connect([
+      await new PaperNodes().start(() => ({ status: 'answered', seq: 1, answers, notRunFrom: 0 }))
+    ])
+    await expect(client.request('bid')).rejects.toMatchObject({ code: 'no_effect', message: BEHIND_JOBS })
   })
 
   it('fail without effect if a later request may have run', async () => {

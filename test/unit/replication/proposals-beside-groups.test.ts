@@ -2,12 +2,14 @@ import { describe, expect, it } from 'vitest'
 import type { NodeConfig } from '../../../src/config/index.js'
 import { closeLedger, nextTip } from '../../../src/consensus/close-ledger.js'
 import type { ExecutionResult, Ledger, LedgerInput } from '../../../src/model/index.js'
+import { CLOCK_KEY } from '../../../src/model/jobs.js'
 import { runningGroupOf, workOf } from '../../../src/model/retry.js'
 import { WIRE } from '../../../src/model/wire.js'
 import { ConfigDates } from '../../../src/replication/driver/config-dates.js'
 import { ForwardBook } from '../../../src/replication/driver/forward-book.js'
 import { UserProofs } from '../../../src/replication/driver/user-proofs.js'
 import { ForwardInbox } from '../../../src/replication/forwarding/inbox.js'
+import { JobClock } from '../../../src/replication/inputs/job-clock.js'
 import { ProposalSource, type ProposalSourceOptions } from '../../../src/replication/inputs/proposal-source.js'
 import { UserInputs } from '../../../src/replication/inputs/user-inputs.js'
 import { makeConfig, makeProposal, RESULT } from '../consensus/helpers.js'
@@ -42,7 +44,13 @@ class Validator {
     onInputs: () => {},
     onBadForward: () => {}
   })
+  readonly jobClock = new JobClock({
+    driver: { mayVote: true, inputsWaiting() {} },
+    hasSchedule: false,
+    signal: AbortSignal.abort()
+  })
   readonly #source = new ProposalSource({
+    jobClock: this.jobClock,
     signer: { publicKey: SELF },
     users: this.#users,
     chain: this.#chain,
@@ -79,6 +87,14 @@ class Validator {
     return this.#ledgers.slice(-count).flatMap(({ inputs, retry }) => (retry === undefined ? [] : inputs.map(textOf)))
   }
 
+  /** Lets the last execution say when the next job is due, and returns the senders in the next proposal. */
+  proposeWithJobAt(nextMs: number): string[] {
+    const ledger = this.#ledgers.at(-1) as Ledger
+    this.jobClock.executed({ ledger, result: RESULT, isSkipped: false, jobs: { ran: 0, nextMs } })
+    const { inputs, forwards = [] } = this.#source.compose(this.#tip.seq + 1)
+    return [...inputs, ...forwards.flatMap(({ inputs }) => inputs)].map(({ user }) => user)
+  }
+
   #execute(): ExecutionResult {
     const last = this.#ledgers.at(-1)
     const bad = last && !runningGroupOf(last)?.stops.length && workOf(last).find((input) => textOf(input) === 'hang')
@@ -93,6 +109,16 @@ function flood(validator: Validator): TestUser[] {
   validator.close(1)
   return attackers
 }
+
+it('a due job gets a tick, and own and forwarded inputs wait for it', async () => {
+  const validator = new Validator()
+  validator.close(1)
+  validator.send('own')
+  await validator.forward(makeSigner(), 'forwarded')
+  expect(validator.proposeWithJobAt(0)).toEqual([CLOCK_KEY])
+  const senders = validator.proposeWithJobAt(Date.now() + 3_600_000)
+  expect([senders.length, senders.includes(CLOCK_KEY)]).toEqual([2, false])
+})
 
 describe('while groups wait', () => {
   it('their users, whose inputs no ledger takes, do not fill the proposals', () => {

@@ -3,6 +3,7 @@ import { openBatch } from '../../../../src/codec/index.js'
 import { decodeRequestBatch } from '../../../../src/codec/request-batch.js'
 import { createKeyPair, Signer, toHex, verifySignature } from '../../../../src/crypto/index.js'
 import type { AnswerKind } from '../../../../src/model/index.js'
+import { BEHIND_JOBS } from '../../../../src/model/jobs.js'
 import { ReadError } from '../../../../src/users/index.js'
 import type { Outcome, Submission } from '../../../../src/users/requests/types.js'
 import { NETWORK_ID, RawUser } from '../helpers.js'
@@ -124,6 +125,10 @@ describe('an unsigned request', () => {
     const reason = 'why'
     const cases: [Outcome, string][] = [
       [{ status: 'answered', seq: 1, answers: [{ kind: 'error', payload: Buffer.of() }] }, '422 contract_error none'],
+      [
+        { status: 'answered', seq: 1, answers: [{ kind: 'error', payload: Buffer.from(BEHIND_JOBS) }] },
+        '409 busy none'
+      ],
       [{ status: 'not_executed', code: 'expired', reason }, '410 expired none'],
       [{ status: 'not_executed', code: 'failed', reason, seq: 3 }, '409 failed none'],
       [{ status: 'refused', code: 'busy', reason }, '503 busy refused'],
