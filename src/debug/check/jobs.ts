@@ -20,16 +20,10 @@ export interface JobsReport {
   unchecked: { name: string; why: string }[]
 }
 
-/** Returns each job's next time in ms. */
+/** Returns each job's next time in ms, sorted by name. */
 function readSchedule(stateDir: string): Map<string, number> {
-  return new Map(Array.from(new Jobs(0, true, {}, stateDir).list(), ({ name, due }) => [name, 1000 * due]))
-}
-
-function unschedule(names: string[], timeMs: number, stateDir: string): void {
-  const jobs = new Jobs(Math.floor(timeMs / 1000), false, {}, stateDir)
-  for (const name of names) jobs.unschedule(name)
-  jobs.endRequest(true)
-  jobs.save()
+  const jobs = [...new Jobs(0, true, {}, stateDir).list()].sort((a, b) => (a.name < b.name ? -1 : 1))
+  return new Map(jobs.map(({ name, due }) => [name, 1000 * due]))
 }
 
 /** A job's function is named by the part before the slash. */

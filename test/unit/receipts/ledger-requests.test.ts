@@ -13,6 +13,7 @@ import { AnswersRecord } from '../../../src/codec/receipts/answers-record.js'
 import { compareResults } from '../../../src/compare/compare.js'
 import { LocalResult } from '../../../src/compare/result.js'
 import type { Ledger, UserOutput } from '../../../src/model/index.js'
+import { BEHIND_JOBS } from '../../../src/model/jobs.js'
 import { ANSWERS_KEY, EVENTS_KEY } from '../../../src/model/reserved-keys.js'
 import { recordAnswers, usersOf } from '../../../src/replication/execution/ledger-requests.js'
 import { RequestFrames } from '../../../src/replication/execution/request-frames.js'
@@ -91,6 +92,17 @@ describe('the record of answers', () => {
     ])
     expect(answersOf(ran)).toEqual(['text A\nB', null, 'error NO', 'text '])
     expect([restOf(ran, ALICE), restOf(ran, BOB)]).toEqual(['a line\n', ''])
+  })
+
+  it('calls a batch not run only if all its requests had to wait for scheduled jobs', () => {
+    const network = new PaperNetwork()
+    const refuse = ({ hash }: Ledger): UserOutput[] => {
+      const frameOf = (number: number) =>
+        encodeFrame({ id: idOf(number, hash), kind: 'error', payload: utf8(BEHIND_JOBS) })
+      return [{ user: ALICE, content: Buffer.concat([0, 1, 2].map(frameOf)) }]
+    }
+    const { answers } = network.run([network.batch(ALICE, ['a', 'b']), network.batch(ALICE, ['c', 'd'])], {}, refuse)
+    expect([...answers.batches.values()].map((place) => answers.notRunFrom(place))).toEqual([0, undefined])
   })
 
   it('cuts an answer out of the output also where a later request has none', () => {
