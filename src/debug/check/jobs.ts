@@ -20,10 +20,16 @@ export interface JobsReport {
   unchecked: { name: string; why: string }[]
 }
 
-/** Returns each job's next time in ms, sorted by name. */
+/** Returns each job's next time in ms. */
 function readSchedule(stateDir: string): Map<string, number> {
-  const jobs = [...new Jobs(0, true, {}, stateDir).list()].sort((a, b) => (a.name < b.name ? -1 : 1))
-  return new Map(jobs.map(({ name, due }) => [name, 1000 * due]))
+  return new Map(Array.from(new Jobs(0, true, {}, stateDir).list(), ({ name, due }) => [name, 1000 * due]))
+}
+
+function unschedule(names: string[], timeMs: number, stateDir: string): void {
+  const jobs = new Jobs(Math.floor(timeMs / 1000), false, {}, stateDir)
+  for (const name of names) jobs.unschedule(name)
+  jobs.endRequest(true)
+  jobs.save()
 }
 
 /** A job's function is named by the part before the slash. */
