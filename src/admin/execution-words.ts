@@ -9,7 +9,7 @@ const REJECTED: Record<Exclude<Agreement, 'agreed'>, string> = {
 
 export function describeExecution({ status, reason, agreement }: ExecutionStatus): string {
   const own = reason === null ? status : `${status} (${reason})`
-  if (agreement === undefined) return `${own} on this node`
+  if (agreement === undefined) return status === 'ok' ? 'ok on this node' : own
   if (agreement === 'agreed') return `${own} and agreed`
   return status === 'ok' ? REJECTED[agreement] : `${own}, and ${REJECTED[agreement]}`
 }

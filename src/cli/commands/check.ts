@@ -248,7 +248,7 @@ export function addCheckCommand(program: Command): void {
     .option('--json', 'print JSON')
     .addHelpText(
       'after',
-      "\nInputs are sent as framed requests, as clients send them. A contract that does not answer a frame gets plain lines.\nThe jobs that the contract schedules run too. It ends with exit code 1 if results differ, or if the contract fails or refuses every input.\n\nExamples:\n  hp-p2p check ./count.py --input 'add 2' --input get\n  hp-p2p check . --user admin.key --input 'open' --user alice --input 'order 7'"
+      "\nInputs are sent as framed requests, as clients send them. A contract that does not answer a frame gets plain lines.\nThe jobs that the contract schedules run too. It ends with exit code 1 if results differ, or if the contract fails or refuses every input.\n\nExample:\n  hp-p2p check ./count.py --input 'add 2' --input get\n  hp-p2p check . --user admin.key --input 'open' --user alice --input 'order 7'"
     )
     .action(runCheck)
 }
