@@ -112,7 +112,7 @@ export interface BatchIntakeOptions {
 /** The parts that are built after the intake. */
 export interface BatchPartners {
   /** Its tip is ahead of the store while a ledger is being written. */
-  driver: { readonly tip: { taken: DedupLog } }
+  driver: { readonly tip: { taken: DedupLog; timeMs: number } }
   proofs: { isAuthentic(input: BatchInput): boolean }
 }
 
@@ -221,7 +221,7 @@ export class BatchIntake {
 
   #checkAdmission(input: BatchInput, origin: string, isOneTime: boolean): OfferResult | null {
     const { networkId, pending, isSupported, inputBytes } = this.#options
-    const { taken } = this.#partners.driver.tip
+    const { taken, timeMs } = this.#partners.driver.tip
     const { length } = input.content
     if (!isSupported()) return refuse('not_updated', NOT_UPDATED)
     if (input.batch.claim !== undefined && this.#options.idempotentAfterMs() === Number.POSITIVE_INFINITY)
@@ -229,7 +229,8 @@ export class BatchIntake {
     if (isOneTime && this.#mustBeIdempotent(input)) return refuse('not_updated', UPDATED)
     if (pending.isClosed) return refuse('stopping', 'the node is stopping: send the batch to another node')
     if (length > inputBytes()) return refuse('too_large', `a batch may have at most ${inputBytes()} bytes`)
-    if (!knowsLiveBatches({ taken, timeMs: this.#last.timeMs })) {
+    // While the first ledger after a halt is being stored, the log has already forgotten what has expired by its time.
+    if (!knowsLiveBatches({ taken, timeMs: input.batch.expiryMs > timeMs ? timeMs : this.#last.timeMs })) {
       return refuse('catching_up', 'this node is still catching up: try again, or ask another node')
     }
     const { nowMs } = this

@@ -143,6 +143,15 @@ describe('the intake', () => {
     ])
   })
 
+  it('takes a new batch, but no forgotten one, while the first ledger after a halt is being stored', () => {
+    const [node, old, later] = [new Entrance(), sign(), NOW + 86_400_000]
+    node.close(NOW, old)
+    vi.setSystemTime(later)
+    node.tip = nextTip(node.tip, closeLedger(node.tip, [makeProposal(CONFIG.unl[0]!, { timeMs: later })], CONFIG))
+    expect(node.offer(old)).toMatchObject({ code: 'catching_up' })
+    expect(node.offer(sign({ expiryMs: later + 1000 })).status).toBe('queued')
+  })
+
   it('keeps a batch over the old ledger that ends a standstill, but not while its own clock is ahead', () => {
     const node = new Entrance()
     node.offer(sign())

@@ -47,7 +47,10 @@ describe('shares', () => {
       onQueued: () => {},
       log: pino({ level: 'silent' })
     })
-    intake.connect({ driver: { tip: { taken: dedupLogAt(undefined) } }, proofs: { isAuthentic: () => true } })
+    intake.connect({
+      driver: { tip: { taken: dedupLogAt(undefined), timeMs: 0 } },
+      proofs: { isAuthentic: () => true }
+    })
     for (const { user, content, signature, origin, isOneTime } of node.submitted)
       expect(intake.offer(user, content, signature, origin, isOneTime).status).toBe('queued')
     const selected = pending.select(1e6, []).inputs.map(({ user }) => user)
