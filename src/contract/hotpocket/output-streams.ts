@@ -1,3 +1,4 @@
+import { toError } from '../../base/thrown.js'
 import type { PublicKey, UserOutput } from '../../model/index.js'
 import type { Libc } from '../../system/libc.js'
 import type { ContractLimits } from '../limits.js'
@@ -42,6 +43,8 @@ export class OutputStreams {
   #totalBytes = 0
   #messages = 0
   #timer: NodeJS.Timeout | undefined
+  /** Why a poll has failed. Thrown in the timer, that would only be logged, and the outputs would have a hole. */
+  #error: Error | null = null
 
   constructor(libc: StreamCalls, limits: ContractLimits) {
     this.#libc = libc
@@ -59,7 +62,14 @@ export class OutputStreams {
 
   start(waitMs = IDLE_POLL_MS): void {
     if (this.#open.size === 0) return
-    this.#timer = setTimeout(() => this.start(this.#poll() ? BUSY_POLL_MS : IDLE_POLL_MS), waitMs)
+    this.#timer = setTimeout(() => {
+      try {
+        this.start(this.#poll() ? BUSY_POLL_MS : IDLE_POLL_MS)
+      } catch (error) {
+        this.#error = toError(error)
+        this.close()
+      }
+    }, waitMs)
   }
 
   /** The reason if all outputs together exceed their limit. */
@@ -76,9 +86,10 @@ export class OutputStreams {
 
   /**
    * Reads what the contract left in the sockets when it exited. The output limits end this loop even if an escaped
-   * process keeps writing.
+   * process keeps writing. Throws the error of a failed poll.
    */
   drain(): void {
+    if (this.#error !== null) throw this.#error
     for (const fd of this.#open.keys()) while (this.#read(fd));
     this.close()
   }

@@ -1,3 +1,4 @@
+import { toError } from '../../base/thrown.js'
 import type { MessageSocket, Sent } from '../../system/libc.js'
 
 /** Polling is fast while messages arrive and then slows down, so a silent contract costs almost nothing. */
@@ -30,6 +31,8 @@ export class MessageChannel {
   #timer: NodeJS.Timeout | null = null
   #idlePolls = 0
   #isClosed = false
+  /** Why a poll has failed. Thrown in the timer, that would only be logged, and a message would be missing. */
+  #error: Error | null = null
 
   constructor(socket: MessageSocket, messageBytes: number) {
     this.#socket = socket
@@ -59,8 +62,9 @@ export class MessageChannel {
     this.#schedule()
   }
 
-  /** Reads the messages that the contract left in the socket when it exited. */
+  /** Reads the messages that the contract left in the socket when it exited. Throws the error of a failed poll. */
   drain(): void {
+    if (this.#error !== null) throw this.#error
     // The loop is bounded, because an escaped process may keep writing.
     for (let left = DRAIN_MAX; left > 0 && this.#take(); left--);
   }
@@ -77,7 +81,12 @@ export class MessageChannel {
     const waitMs = this.#idlePolls < BUSY_POLLS ? BUSY_POLL_MS : IDLE_POLL_MS
     this.#timer = setTimeout(() => {
       this.#idlePolls++
-      for (let count = 0; count < BATCH && this.#take(); count++) this.#idlePolls = 0
+      try {
+        for (let count = 0; count < BATCH && this.#take(); count++) this.#idlePolls = 0
+      } catch (error) {
+        this.#error = toError(error)
+        this.close()
+      }
       if (this.#events !== null) this.#schedule()
     }, waitMs)
   }

@@ -10,6 +10,7 @@
 import { Writable } from 'node:stream'
 import { isDeepStrictEqual } from 'node:util'
 import { setActiveTimeout } from '../../base/active-clock.js'
+import { toError } from '../../base/thrown.js'
 import type { WrittenFile } from '../../system/file-writes.js'
 import { checkExit, specOf } from '../fdlist/run.js'
 import type { Exit } from '../process/start.js'
@@ -175,9 +176,11 @@ function asExecution(
         if (process.isDebugger) process.toContract.destroy()
         else resolve(DONE)
       } catch (error) {
-        if (!(error instanceof FrameFault)) throw error
         process.onData = null
-        supervisor.kill(error.message)
+        if (error instanceof FrameFault) return supervisor.kill(error.message)
+        // This fault is the node's, and must not become a result. Thrown in a socket's callback, it would only be logged.
+        process.kill()
+        resolve(toError(error))
       }
     }
   })
