@@ -16,6 +16,11 @@ import type { Relays } from './reach/relays.js'
 import type { HelloInfo, PeerStatus, ReachabilityInfo } from './types.js'
 
 const MAX_OWN_ADDRESSES = 16
+/**
+ * Peers pass on only the first eight addresses, and a machine with IPv6 or containers may have more than that by itself. Behind
+ * a NAT none of them works, so mapped ports and relays follow after this many.
+ */
+const LEADING_ADDRESSES = 4
 
 export interface SelfInfoParts extends Context {
   endpoint: Endpoint
@@ -46,7 +51,7 @@ export class SelfInfo {
     const { options, endpoint, portMapper, relays } = this.#parts
     const relayed = relays.addresses()
     const webrtc = options.webrtc ? relayed.slice(0, 2).map((transport) => `${transport}/webrtc`) : []
-    const all = [...endpoint.listening(), ...portMapper.addresses(), ...relayed, ...webrtc]
+    const all = endpoint.listening().toSpliced(LEADING_ADDRESSES, 0, ...portMapper.addresses(), ...relayed, ...webrtc)
     const full = all.map((address) => (address.endsWith(this.#suffix) ? address : address + this.#suffix))
     return [...new Set(full)].slice(0, MAX_OWN_ADDRESSES)
   }

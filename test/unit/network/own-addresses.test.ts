@@ -2,6 +2,7 @@ import os from 'node:os'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { createKeyPair } from '../../../src/crypto/index.js'
 import { publicFirst } from '../../../src/network/addresses/addresses.js'
+import { SelfInfo, type SelfInfoParts } from '../../../src/network/self-info.js'
 import { startNode } from './helpers.js'
 
 it('a node names the public address of its machine first, without any peer to confirm it', async () => {
@@ -18,4 +19,19 @@ it('many addresses of IPv6 crowd out neither IPv4 nor a port', () => {
   expect(publicFirst(at('ip6/::1', 'ip6/2001:db8::1', 'ip6/2001:db8::2', 'ip4/100.64.0.1', 'ip4/203.0.113.7'))).toEqual(
     at('ip4/203.0.113.7', 'ip6/2001:db8::1', 'ip6/::1', 'ip4/100.64.0.1')
   )
+})
+
+it('the addresses of many interfaces do not crowd out the relays', () => {
+  const listening = Array.from({ length: 20 }, (_, index) => `/ip6/fd00::${index + 1}/tcp/1/ws`)
+  const relayed = [1, 2, 3, 4].map((host) => `/ip4/203.0.113.${host}/tcp/1/ws/p2p/relay/p2p-circuit`)
+  const info = new SelfInfo({
+    self: createKeyPair().publicKey,
+    options: {},
+    events: { on: () => {} },
+    endpoint: { listening: () => listening },
+    portMapper: { addresses: () => [] },
+    relays: { addresses: () => relayed }
+  } as unknown as SelfInfoParts)
+  const passedOn = info.addresses().slice(0, 8)
+  expect(passedOn.map((address) => address.replace(/\/p2p\/\w+$/, ''))).toEqual([...listening.slice(0, 4), ...relayed])
 })
