@@ -18,6 +18,8 @@ export class TrustedProxies {
       if (prefix === undefined) this.#networks.addAddress(address, familyOf(address))
       else this.#networks.addSubnet(address, Number(prefix), familyOf(address))
     }
+    // A proxy that is pointed at `localhost` comes from either address, if the node listens on both families.
+    if (this.has('127.0.0.1')) this.#networks.addAddress('::1', 'ipv6')
   }
 
   has(address: string): boolean {

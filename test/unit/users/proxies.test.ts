@@ -23,6 +23,11 @@ describe('the address of a client', () => {
   ])('%s', (_, remote, header, client) => {
     expect(proxies.findClient(remote, header)).toBe(client)
   })
+
+  it('is also named by a proxy on this machine that has reached localhost over IPv6', () => {
+    expect(new TrustedProxies(['127.0.0.1']).findClient('::1', '203.0.113.7')).toBe('203.0.113.7')
+    expect(proxies.findClient('::1', '203.0.113.7')).toBe('::1')
+  })
 })
 
 it.each(['proxy.example.org', '10.0.0.0/33', '10.0.0.0/', '::/129', '0.0.0.0/0', 7])(
