@@ -106,6 +106,11 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
     printNote(
       `That works only within ${scope}. For a node elsewhere, invite again with --address <public host>:<port>.`
     )
+  const outer = addresses.filter((address) => scopeOf(address) === 'everywhere')
+  if (scope === 'everywhere' && options.address === undefined && outer.every((address) => address.startsWith('/ip6/')))
+    printNote(
+      'From elsewhere, that works only over IPv6. For a node without it, invite again with --address <public host>:<port>.'
+    )
   if (validators === undefined) printNote(`The network's id is ${fullNetworkId ?? networkId}`)
   if (!isForObserver)
     printNote(
