@@ -5,8 +5,11 @@ import { join } from 'node:path'
 
 /** A log, or one of its rotated files, which are numbered from the newest on. */
 const LOG_NAME = /^(.+\.log)(?:\.([1-9]\d{0,5}))?$/
-/** A log that another program has rotated, such as logrotate's node.log-20260101 or node.log.1.gz. */
-const FOREIGN_NAME = /^.+\.log[-._].+$/
+/**
+ * A log that another program has rotated, such as logrotate's node.log-20260101 or node.log.1.gz. Other endings may be
+ * an operator's own files, such as node.log.conf.
+ */
+const FOREIGN_NAME = /\.log(?:[-._](?:\d[\d:TZ]*|old|bak|backup|gz|bz2|xz|zst|lz4|zip|Z))+$/
 /** The logs of reads are in log/reads/<runner>. */
 const DEPTH_MAX = 2
 

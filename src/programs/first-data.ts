@@ -6,9 +6,10 @@
  * A link in the code may lead into that content, and no program may have a link to nothing. An empty stand-in therefore
  * stays at such a place. The adapter never uses it, because the state has the path or lists it as provided.
  */
-import { lstat, readdir, realpath, rm, rmdir, truncate, writeFile } from 'node:fs/promises'
+import { lstat, readdir, realpath, rm, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { FIRST_DATA, FOLDER_MARK } from '../adapters/data.js'
+import { replaceFile } from '../base/durable-file.js'
 import { ifThere } from '../base/files.js'
 import type { ContractFile } from './manifest.js'
 
@@ -48,7 +49,9 @@ export async function removeFirstContent(givenBin: string, inner: readonly strin
   for (const { entry, place } of await listEntries(bin)) {
     if (entry.isSymbolicLink() && !isSpent(place)) targets.add(await realpath(place).catch(() => null))
   }
-  for (const { place } of files) await (targets.has(place) ? truncate(place) : rm(place))
+  // Truncating would also empty a hard link in the operator's copy of the directory.
+  for (const { place } of files)
+    await (targets.has(place) ? replaceFile(place, '', { concurrent: true, mode: 0o644 }) : rm(place))
   const folders = entries.filter(({ entry }) => entry.isDirectory()).map(({ place }) => place)
   for (const folder of [top, ...folders].sort().reverse()) {
     if ((await readdir(folder)).length > 0) continue

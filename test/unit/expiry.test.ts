@@ -37,14 +37,16 @@ it('removes the logs that logrotate has rotated, before any line in them is too 
     'node.log.1.gz',
     'reads/1/contract.stdout.log.2026-01-03'
   ]
-  const dir = writeTree(await makeTempDir(), Object.fromEntries([...rotated, 'notes.logic'].map((name) => [name, 'x'])))
+  const others = ['audit.log-analysis.md', 'node.log.conf', 'node.log.offset', 'notes.logic']
+  const names = [...rotated, 'node.log.gz', 'node.log.old', 'node.log.1-2026010100.backup', ...others]
+  const dir = writeTree(await makeTempDir(), Object.fromEntries(names.map((name) => [name, 'x'])))
   const before = list(dir)
   later(4 * HOUR_MS)
   expireLogs(dir, 10 * HOUR_MS)
   expect(list(dir)).toEqual(before)
   later(2 * HOUR_MS)
   expireLogs(dir, 10 * HOUR_MS)
-  expect(list(dir)).toEqual(['notes.logic', 'reads', 'reads/1'])
+  expect(list(dir)).toEqual([...others, 'reads', 'reads/1'])
 })
 
 it('lets no later recovery displace the ledgers that an earlier one has abandoned', async () => {

@@ -1,13 +1,17 @@
 /**
- * Erases first data from the original program of a node that limits its history to a time. Releases up to 0.5 left it
- * there, although the adapter needs it only until the state lists the path as provided.
+ * Erases first data from the programs of a node that limits its history to a time. Releases up to 0.5 left it there,
+ * although the adapter needs it only until the state lists the path as provided.
  */
 import { join } from 'node:path'
 import { FIRST_DATA, RECORD } from '../../adapters/data.js'
+import type { Deployment } from '../../admin/index.js'
 import { exists } from '../../base/files.js'
-import { findOriginalRoot } from '../../config/index.js'
+import { contractPaths, isDeployed } from '../../config/index.js'
+import type { Hash } from '../../model/index.js'
 import { removeFirstContent } from '../../programs/first-data.js'
 import type { StateStore } from '../../state/index.js'
+import { selectOutlived } from './history.js'
+import type { ProgramStore } from './store.js'
 
 /** The adapter writes far less, but the program itself could enlarge the file. */
 const RECORD_BYTES_MAX = 1024 * 1024
@@ -28,6 +32,36 @@ async function listProvided(state: Pick<StateStore, 'pin'>): Promise<string[]> {
 
 /** @returns true if anything was removed */
 export async function eraseOriginalData(dir: string, state: Pick<StateStore, 'pin'>): Promise<boolean> {
-  const bin = join(await findOriginalRoot(dir), 'bin')
-  return (await exists(join(bin, FIRST_DATA))) && (await removeFirstContent(bin, await listProvided(state)))
+  const { bin, originalProgram } = contractPaths(dir)
+  // The saved copy stays when the network returns to the original, as after a failed trial.
+  const places = [join(originalProgram, 'bin'), ...((await isDeployed(dir)) ? [] : [bin])]
+  let hasRemoved = false
+  for (const place of places) {
+    if ((await exists(join(place, FIRST_DATA))) && (await removeFirstContent(place, await listProvided(state))))
+      hasRemoved = true
+  }
+  return hasRemoved
+}
+
+/** What decides which stored programs a node still needs. */
+export interface ProgramUse {
+  deployments: Deployment[]
+  approved: Hash | undefined
+  /** The oldest kept ledger, and its time. */
+  oldest: number
+  oldestMs: number
+  tipMs: number
+}
+
+/** Removes the stored programs that hold first data and are older than the history. @returns their hashes */
+export async function eraseStoredData(store: ProgramStore, use: ProgramUse): Promise<Hash[]> {
+  const outlived = selectOutlived(use.deployments, use.oldest)
+  const removed: Hash[] = []
+  for (const hash of await store.list()) {
+    const wasDeployed = use.deployments.some((each) => each.hash === hash)
+    if (hash === use.approved || (wasDeployed && !outlived.includes(hash))) continue
+    // One that never found its quorum has no ledger, so its age is that of its last use.
+    if (await store.removeIfHoldsData(hash, wasDeployed ? use.tipMs : use.oldestMs)) removed.push(hash)
+  }
+  return removed
 }

@@ -5,7 +5,7 @@
 
 import type { Logger } from 'pino'
 import type { NodeConfig } from '../../config/index.js'
-import type { LedgerStore } from '../../ledger/index.js'
+import { type LedgerStore, orNull } from '../../ledger/index.js'
 import type { Hash } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import { commandOf } from '../../programs/published.js'
@@ -13,8 +13,8 @@ import type { PeerChoice } from '../../replication/fetch/peer-choice.js'
 import type { StateStore } from '../../state/index.js'
 import { serveSettings } from '../join/settings.js'
 import { FaultWatch } from './fault-watch.js'
-import { eraseOriginalData } from './first-data.js'
-import { readDeployments, selectKept, selectOutlived } from './history.js'
+import { eraseOriginalData, eraseStoredData } from './first-data.js'
+import { readDeployments, selectKept } from './history.js'
 import { Programs } from './programs.js'
 import { ProgramStore } from './store.js'
 import { ProgramFetcher, servePrograms } from './transfer.js'
@@ -50,12 +50,11 @@ export async function openPrograms(parts: DeployParts): Promise<Programs> {
     // The first ledgers cannot be executed without the first data.
     if (ledgers.oldest() === 1) return
     if (await eraseOriginalData(config.dir, state)) log.info('the first data is erased from the original program')
-    const approved = approvals.program
-    const agreedMs = ledgers.tipLink().header.timeMs
-    for (const hash of selectOutlived(await readDeployments(ledgers), ledgers.oldest())) {
-      if (hash !== approved && (await store.removeIfHoldsData(hash, agreedMs)))
-        log.info(`the former program ${hash} is erased, because it holds first data`)
-    }
+    const oldest = ledgers.oldest()
+    const oldestMs = (await orNull((await ledgers.rangeOf(oldest)).header(oldest)))?.timeMs ?? 0
+    const use = { approved: approvals.program, oldest, oldestMs, tipMs: ledgers.tipLink().header.timeMs }
+    for (const hash of await eraseStoredData(store, { ...use, deployments: await readDeployments(ledgers) }))
+      log.info(`the unused program ${hash} is erased, because it holds first data`)
   }
   const faults = new FaultWatch(config.dir, log)
   faults.rescan()

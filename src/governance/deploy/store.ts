@@ -35,6 +35,7 @@ import {
 import { commandOf } from '../../programs/published.js'
 
 const DRAFT = 'draft-'
+const HASH_NAME = /^[0-9a-f]{64}$/
 /** A draft of this age was left by a killed process. */
 const DRAFT_MAX_MS = 24 * 3_600_000
 /** This many unneeded programs are kept, because the operator may be about to approve one of them. */
@@ -57,6 +58,10 @@ export class ProgramStore {
   /** The folder with a program's manifest and its bin/. */
   rootOf(hash: Hash): string {
     return join(this.#folder, hash)
+  }
+
+  async list(): Promise<Hash[]> {
+    return (await listIfThere(this.#folder)).filter((name) => HASH_NAME.test(name))
   }
 
   /** Returns null if the manifest is missing or damaged. */
@@ -155,7 +160,7 @@ export class ProgramStore {
       const path = join(this.#folder, name)
       const timeMs = (await statOrNull(path))?.mtimeMs ?? Date.now()
       if (name.startsWith(DRAFT) && timeMs < Date.now() - DRAFT_MAX_MS) await removeAll(path)
-      else if (/^[0-9a-f]{64}$/.test(name) && !needed.has(name)) spare.push({ path, timeMs })
+      else if (HASH_NAME.test(name) && !needed.has(name)) spare.push({ path, timeMs })
     }
     for (const { path, timeMs } of spare.sort((a, b) => b.timeMs - a.timeMs).slice(SPARE_MAX)) {
       if (timeMs < agreedMs - UNUSED_MIN_MS) await removeAll(path)

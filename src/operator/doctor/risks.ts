@@ -5,7 +5,7 @@
  */
 
 import type { DoctorCheck } from '../../admin/index.js'
-import { describeSpan, isDuration, toDuration } from '../../base/duration.js'
+import { DAY_MS, describeSpan, durationMs, toDuration } from '../../base/duration.js'
 import { abbreviate } from '../../base/format.js'
 import type { History } from '../../model/history.js'
 import type { PeerInfo } from '../../network/index.js'
@@ -24,6 +24,22 @@ export function examineCertificate(chain: Buffer | string | undefined): DoctorCh
 
 type Keeper = Pick<PeerInfo, 'publicKey' | 'inUnl' | 'connected' | 'fullHistory' | 'historyMs'>
 
+/** For a node that limits its history to a time: warns of the nodes that keep what it erases. */
+function examineErasure(ownMs: number, others: Keeper[]): DoctorCheck[] {
+  // A validator that has joined later lacks the first ledgers, and may keep all others.
+  const unlimited = others.filter(({ fullHistory, inUnl, historyMs }) => fullHistory || (inUnl && historyMs === 0))
+  if (unlimited.length > 0) {
+    const found = `this node erases old data, but it stays on ${unlimited.map(({ publicKey }) => abbreviate(publicKey)).join(', ')}`
+    const advice = 'deleted data is gone only if every operator sets `history` in hp.cfg to a time'
+    return [check('history', 'warning', found, advice)]
+  }
+  // Times such as 30d and 1mo are meant alike.
+  const longer = others.find(({ inUnl, historyMs = 0 }) => inUnl && historyMs > 1.1 * ownMs)
+  if (longer?.historyMs === undefined) return []
+  const found = `this node erases data after ${describeSpan(ownMs)}, but the validator ${abbreviate(longer.publicKey)} only after ${describeSpan(longer.historyMs)}`
+  return [check('history', 'warning', found, 'agree with its operator on one `history` in hp.cfg')]
+}
+
 /**
  * Warns if fewer than two nodes keep the full history. It reports nothing if that is unknown, because an absent
  * validator or a peer of an older release may keep it.
@@ -34,18 +50,19 @@ type Keeper = Pick<PeerInfo, 'publicKey' | 'inUnl' | 'connected' | 'fullHistory'
 export function examineHistory(isOwnFull: boolean, peers: Keeper[], history: History = 'full'): DoctorCheck[] {
   const others = peers.filter(({ connected, inUnl }) => connected || inUnl)
   const keepers = others.filter(({ fullHistory }) => fullHistory).map(({ publicKey }) => abbreviate(publicKey))
-  if (isDuration(history)) {
-    // A validator that has joined later lacks the first ledgers, and may keep all others.
-    const unlimited = others.filter(({ fullHistory, inUnl, historyMs }) => fullHistory || (inUnl && historyMs === 0))
-    const found = `this node erases old data, but it stays on ${unlimited.map(({ publicKey }) => abbreviate(publicKey)).join(', ')}`
-    const advice = 'deleted data is gone only if every operator sets `history` in hp.cfg to a time'
-    return unlimited.length === 0 ? [] : [check('history', 'warning', found, advice)]
-  }
+  const ownMs = durationMs(history)
+  if (ownMs !== null) return examineErasure(ownMs, others)
   for (const { publicKey, inUnl, historyMs = 0 } of others) {
     const limit = inUnl ? toDuration(historyMs) : null
     if (limit === null) continue
-    const found = `the validator ${abbreviate(publicKey)} erases data after ${describeSpan(historyMs)}, but this node has no such limit`
-    return [check('history', 'warning', found, `unless it is meant as an archive, set "history": "${limit}" in hp.cfg`)]
+    const last = isOwnFull && keepers.length === 0 ? ', and may have the last copy of old ledgers' : ''
+    const found = `the validator ${abbreviate(publicKey)} erases data after ${describeSpan(historyMs)}, but this node has no such limit${last}`
+    // Nothing proves that time, and pruning cannot be undone. Minutes are often meant as months.
+    const advice =
+      historyMs < DAY_MS
+        ? 'ask its operator whether so short a `history` is meant'
+        : `if the operators have agreed on that, and this node is no archive, set "history": "${limit}" in hp.cfg`
+    return [check('history', 'warning', found, advice)]
   }
   if (others.length === 0 || others.some(({ fullHistory }) => fullHistory === null)) return []
   if (isOwnFull) keepers.push('this node')

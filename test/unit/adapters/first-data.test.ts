@@ -5,7 +5,7 @@ import { provideData } from '../../../src/adapters/data.js'
 import { moveFirstDataToState, withoutSpentData } from '../../../src/cli/project/adapters/first-data.js'
 import { prepareProgram, writeBin, writeProgram } from '../../../src/cli/project/prepare.js'
 import { ORIGINAL_PROGRAM } from '../../../src/consensus/approvals.js'
-import { eraseOriginalData } from '../../../src/governance/deploy/first-data.js'
+import { eraseOriginalData, eraseStoredData } from '../../../src/governance/deploy/first-data.js'
 import { selectOutlived } from '../../../src/governance/deploy/history.js'
 import { ProgramStore } from '../../../src/governance/deploy/store.js'
 import { holdsFirstData } from '../../../src/programs/first-data.js'
@@ -93,6 +93,39 @@ it('an original program loses its first data once the committed state has it', a
   await state.commit((await state.scan()).root)
   expect([await eraseOriginalData(dir, state), await eraseOriginalData(dir, state)]).toEqual([true, false])
   expect(hasName(join(dir, 'bin'))).toBe(false)
+})
+
+it('the saved copy of the original loses it too, after the network has returned from a deploy', async () => {
+  const { dir, start } = await makeOldNode()
+  start()
+  const state = await StateStore.open({ stateDir: join(dir, 'state'), metaDir: join(dir, 'meta'), log })
+  onTestFinished(() => state.close())
+  await state.commit((await state.scan()).root)
+  const store = new ProgramStore(dir)
+  const program = await prepare()
+  await store.add(program.manifest, (root) => writeBin(program, root))
+  await store.install(manifestHash(program.manifest), program.manifest)
+  await store.uninstall()
+  // As in a copy of the directory by `cp -al` or rsnapshot.
+  fs.linkSync(join(dir, 'bin/hp-first-data/db'), join(dir, 'kept'))
+  expect(await eraseOriginalData(dir, state)).toBe(true)
+  expect([hasName(join(dir, 'bin')), hasName(join(dir, 'hist/programs/original'))]).toEqual([false, false])
+  expect(['bin/to-db', 'kept'].map((path) => fs.readFileSync(join(dir, path), 'utf8'))).toEqual(['', NAME])
+})
+
+it('a program that never came into force loses its first data when it is older than the history', async () => {
+  const store = new ProgramStore(await makeTempDir())
+  const program = await prepare()
+  const hash = manifestHash(program.manifest)
+  await store.add(program.manifest, (root) => writeBin(program, root))
+  const deployments = [{ hash: ORIGINAL_PROGRAM, seq: 0 }]
+  const tipMs = Date.now() + 30 * 86_400_000
+  const old = { deployments, approved: undefined, oldest: 9, oldestMs: tipMs - 86_400_000, tipMs }
+  const inForce = [...deployments, { hash, seq: 5 }]
+  for (const other of [{ oldestMs: Date.now() }, { approved: hash }, { deployments: inForce }])
+    expect(await eraseStoredData(store, { ...old, ...other })).toEqual([])
+  expect(await eraseStoredData(store, old)).toEqual([hash])
+  expect(fs.existsSync(store.rootOf(hash))).toBe(false)
 })
 
 it('a deployed program is erased only for its first data, and when no ledger or approval needs it', async () => {

@@ -104,6 +104,23 @@ describe('the warning about the history', () => {
     expect(examineHistory(true, [peer(true), { ...erasing, inUnl: false }])).toEqual([])
   })
 
+  it("lets no validator's slip or lie talk an archive into erasing", () => {
+    const [warning] = examineHistory(true, [{ ...peer(false), historyMs: 360_000 }])
+    expect(warning?.advice).toMatch(/^ask its operator/)
+    expect(warning?.advice).not.toContain('6min')
+    const erasing = { ...peer(false), historyMs: 30 * 86_400_000 }
+    expect(examineHistory(true, [erasing])[0]?.found).toContain('may have the last copy')
+    expect(examineHistory(true, [erasing, peer(true)])[0]?.found).not.toContain('last copy')
+  })
+
+  it('names a validator whose time is much longer', () => {
+    const keeping = (days: number) => [{ ...peer(false), historyMs: days * 86_400_000 }]
+    expect(examineHistory(false, keeping(186), '6min')).toMatchObject([
+      { found: expect.stringMatching(/after 6 minutes.*abab.* 186 days/) }
+    ])
+    expect(examineHistory(false, keeping(31), '30d')).toEqual([])
+  })
+
   it('counts no node that lacks old ledgers or will delete them', () => {
     expect(keepsFullHistory({ history: 'full' }, { first: () => 1 })).toBe(true)
     expect(keepsFullHistory({ history: 'full' }, { first: () => 2 })).toBe(false)
