@@ -13,27 +13,22 @@ import { orNull } from './errors.js'
 const DUE_MAX = 64
 
 /**
- * True if the store must keep all ledgers until its operator has said what `m` means.
+ * True if the store must keep all ledgers until its operator has said what `m` means. Each range without a gap is
+ * judged by itself, because the days for which a node was away hold no ledgers to lose.
  *
- * @param oldest the range with the oldest ledger
  * @param alwaysKept the number of the newest ledgers that no history prunes
  */
-export async function isInDoubt(
-  history: History,
-  store: KeptLedgers,
-  oldest: KeptLedgers,
-  alwaysKept: number
-): Promise<boolean> {
+export async function isInDoubt(history: History, range: KeptLedgers, alwaysKept: number): Promise<boolean> {
   const spanMs = durationMs(history)
-  const first = oldest.first()
-  if (spanMs === null || !isBareM(history) || first > store.tip().seq) return false
+  const first = range.first()
+  if (spanMs === null || !isBareM(history) || first > range.tip().seq) return false
   // A damaged ledger may be of any age.
-  const firstMs = (await orNull(oldest.header(first)))?.timeMs ?? 0
+  const firstMs = (await orNull(range.header(first)))?.timeMs ?? 0
   if (Date.now() - firstMs < spanMs + DAY_MS) return false
   if (first === 1) return true
   // The store has pruned before. If that was by these minutes, little was due when its last ledger closed.
-  const { seq, timeMs } = store.tipLink().header
-  const keepFrom = Math.min(await store.firstSince(timeMs - spanMs), seq - alwaysKept + 1)
+  const { seq, timeMs } = range.tipLink().header
+  const keepFrom = Math.min(await range.firstSince(timeMs - spanMs), seq - alwaysKept + 1)
   if (keepFrom - first <= DUE_MAX) return false
-  return ((await orNull(store.header(keepFrom)))?.timeMs ?? timeMs) - firstMs >= DAY_MS
+  return ((await orNull(range.header(keepFrom)))?.timeMs ?? timeMs) - firstMs >= DAY_MS
 }

@@ -113,8 +113,7 @@ export class LedgerStore extends LedgerReader {
       if (repaired !== null) {
         options.log.warn(repaired, 'The ledger files were damaged: ledgers were dropped and must be fetched again')
       }
-      if (store.chain !== null && (await isInDoubt(store.#history, store, await store.rangeOf(0), KEPT_FOR_OTHERS)))
-        store.#history = 'full'
+      if (store.chain !== null && (await store.#isHistoryInDoubt())) store.#history = 'full'
       const kept = () => ({ first: store.chain === null ? 1 : store.oldest(), last: store.chain?.tip.header.seq ?? 0 })
       store.#reclaimer = new Reclaimer(db, kept, options.log)
       if (format < STORAGE_FORMAT) db.addToNextWrite(FORMAT_MARK)
@@ -128,6 +127,13 @@ export class LedgerStore extends LedgerReader {
   /** What the store keeps. That is 'full' while it is in doubt whether the option means minutes (minutes.ts). */
   get history(): History {
     return this.#history
+  }
+
+  async #isHistoryInDoubt(): Promise<boolean> {
+    for (const { last } of [...this.earlier(), { last: Number.POSITIVE_INFINITY }]) {
+      if (await isInDoubt(this.#history, await this.rangeOf(last), KEPT_FOR_OTHERS)) return true
+    }
+    return false
   }
 
   /** The ledgers that are kept before gaps, oldest first. */

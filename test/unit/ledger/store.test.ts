@@ -302,6 +302,21 @@ describe('LedgerStore', () => {
       const store = await change([...timesMs], before, '6m')
       expect([store.first(), store.history]).toEqual([250 - KEPT_FOR_OTHERS + 1, '6m'])
     })
+
+    it.each([
+      ['6m', '6m', 45_000],
+      ['12d', 'full', HOUR_MS]
+    ] as const)(
+      'judges the ledgers before a gap by their own span: after %s, it keeps %s',
+      async (before, kept, ms) => {
+        const store = await change(every(ms, 300, Date.now() - 48 * HOUR_MS), before, before)
+        const { header, hash } = store.tipLink()
+        const base = makeLedger({ header: { ...header, seq: 4000 }, hash }, { timeMs: Date.now() })
+        await store.skipTo({ milestones: [], base: encodeLinkRecord(base, certify(base), GENESIS.config.unl) })
+        await store.close()
+        expect((await open({ history: '6m' })).history).toBe(kept)
+      }
+    )
   })
 
   it('keeps the ledgers before a gap for as long as its history says', async () => {
