@@ -1,7 +1,8 @@
 /** npm run histories: random work under faults, checked against a model, see docs/development/faults.md. */
 import { randomInt } from 'node:crypto'
 import { loadBuild, OWN_BUILD } from '../test/chaos/build.js'
-import { HISTORY_FAULTS, runHistory } from '../test/chaos/histories/run.js'
+import { runHistory } from '../test/chaos/histories/run.js'
+import { HISTORY_FAULTS, OPERATIONS } from '../test/chaos/histories/scenario.js'
 import { describeFindings, Totals } from '../test/chaos/histories/totals.js'
 import { lackOf, VARIANTS, type Variant } from '../test/chaos/histories/variants.js'
 import { parseOptions, readCount, refuse } from './options.js'
@@ -15,6 +16,9 @@ const USAGE = `usage: npm run histories -- [options]
                    ${NAMES.join(' ')}
   --kinds A,B      these faults only
                    ${HISTORY_FAULTS.join(' ')}
+  --operations A,B what the operators do, or "none" (default: all)
+                   ${OPERATIONS.join(' ')}
+  --validators N   1 or 4 (default: the seed decides)
   --users N        (default: 6)
   --pause MS       the mean pause between a user's steps; 500 is a modest load (default: 100)
   --overload       the users offer more slow requests than the network can run
@@ -29,6 +33,8 @@ const { values } = parseOptions(USAGE, {
     seed: { type: 'string', default: String(randomInt(1, 100_000_000)) },
     variants: { type: 'string' },
     kinds: { type: 'string' },
+    operations: { type: 'string' },
+    validators: { type: 'string' },
     users: { type: 'string', default: '6' },
     pause: { type: 'string', default: '100' },
     overload: { type: 'boolean', default: false },
@@ -54,21 +60,27 @@ function chooseVariants(): Variant[] {
 const kinds = values.kinds
   ?.split(',')
   .map((name) => HISTORY_FAULTS.find((kind) => kind === name) ?? refuse(`--kinds takes ${HISTORY_FAULTS.join()}`))
+const operations = (values.operations?.split(',') ?? OPERATIONS)
+  .filter((name) => name !== 'none')
+  .map((name) => OPERATIONS.find((each) => each === name) ?? refuse(`--operations takes ${OPERATIONS.join()} or none`))
+const { validators } = values
+if (validators !== undefined && validators !== '1' && validators !== '4') refuse('--validators takes 1 or 4')
 const settings = {
+  operations,
   seconds: readCount(values.seconds, 'seconds'),
   users: readCount(values.users, 'users', 1),
   pauseMs: readCount(values.pause, 'pause'),
   hasOverload: values.overload,
   build: values.copy === undefined ? OWN_BUILD : await loadBuild(values.copy).catch(({ message }) => refuse(message)),
   packages: values.packages,
-  override: kinds === undefined ? {} : { kinds },
+  override: { ...(kinds && { kinds }), ...(validators !== undefined && { validators: Number(validators) }) },
   onLine: values.verbose ? (line: string) => console.log(line) : undefined
 }
 const firstSeed = readCount(values.seed, 'seed', 1)
 const beginMs = performance.now()
 const endMs = beginMs + readCount(values.minutes, 'minutes') * 60_000
 const variants = chooseVariants()
-const sameOptions = (['seconds', 'kinds', 'users', 'pause', 'copy', 'packages'] as const)
+const sameOptions = (['seconds', 'kinds', 'operations', 'validators', 'users', 'pause', 'copy', 'packages'] as const)
   .flatMap((name) => (values[name] === undefined ? [] : [`--${name} ${values[name]}`]))
   .concat(values.overload ? '--overload' : [])
   .join(' ')
@@ -83,9 +95,9 @@ do {
   runs++
   try {
     const outcome = await runHistory({ ...settings, seed, variant })
-    const { history, findings, error, keptIn } = outcome
+    const { histories, findings, error, keptIn } = outcome
     totals.add(variant.name, outcome)
-    const took = `${history.calls.length} calls in ${((performance.now() - startMs) / 1000).toFixed(0)} s`
+    const took = `${histories.flatMap(({ calls }) => calls).length} calls in ${((performance.now() - startMs) / 1000).toFixed(0)} s`
     console.log(`${name}: ${took}, ${keptIn === null ? 'one order explains them' : 'FAILED'}`)
     if (keptIn === null) continue
     for (const line of [...describeFindings(findings), ...(error ? [error.message] : [])]) console.log(`  ${line}`)

@@ -46,6 +46,8 @@ export interface Manifest {
   roundtimeMs: number
   /** No seed draws it. */
   execTimeoutMs?: number
+  /** The key `history` of each node. Only the checker of histories draws it. */
+  histories?: string[]
   contract: 'book' | 'echo'
   sandbox: 'off' | 'auto'
   transport: 'ws' | 'tcp'
@@ -144,7 +146,7 @@ export function drawRound(manifest: Manifest, round: number, forced?: FaultKind)
   const random = new Random(manifest.seed * 4096 + round + 1)
   const { validators, observers, quorum } = manifest
   const spare = validators - quorum
-  const isBeyond = forced === undefined && random.chance(0.2)
+  const isBeyond = spare === 0 || (forced === undefined && random.chance(0.2))
   const hurt = isBeyond ? random.between(spare + 1, validators) : random.between(1, spare)
   const order = random.shuffle(Array.from({ length: validators }, (_, index) => index))
   const victims = order.slice(0, hurt)

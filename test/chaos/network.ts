@@ -105,6 +105,7 @@ export class ChaosNetwork {
           roundtime: manifest.roundtimeMs,
           threshold: manifest.threshold,
           ...(manifest.execTimeoutMs !== undefined && { exectimeout: manifest.execTimeoutMs }),
+          ...(manifest.histories !== undefined && { history: manifest.histories[index] }),
           sandbox: manifest.sandbox,
           pubmaxcpm: 0,
           ...(project !== undefined && { wireversion: build.wireVersion, reads: 'on', ...contract.keys })
@@ -118,19 +119,23 @@ export class ChaosNetwork {
         peerport,
         tcpport: peerport
       })
-      if (this.hasSmallDisk(index)) {
-        // As with a log that is kept elsewhere.
-        await mkdir(join(home, 'log'), { recursive: true })
-        symlinkSync(join(dir, `node${index}.log`), node.logPath)
-      }
       node.main = build.main
       this.nodes.push(node)
+      await this.placeLog(index)
       this.setClock(index, manifest.clocks[index] ?? { offsetMs: 0, rate: 0 })
       const file = encodeURIComponent(this.#clockFile(index))
       node.nodeFlags = [...FLAGS, '--import', `${CLOCK.href}?file=${file}`]
     }
     await rm(join(dir, 'build'), { recursive: true, force: true })
     await mkdir(join(dir, 'versions'))
+  }
+
+  /** Keeps a node's log outside its directory, if it would fill a small disk or expire with a short history. */
+  async placeLog(index: number): Promise<void> {
+    if (!this.hasSmallDisk(index) && this.manifest.histories === undefined) return
+    const node = this.node(index)
+    await mkdir(join(node.dir, 'log'), { recursive: true })
+    symlinkSync(join(this.dir, `node${index}.log`), node.logPath)
   }
 
   node(index: number): NodeProcess {

@@ -11,14 +11,32 @@ it('one order explains what users of a database see during a kill and a partitio
   ...NEEDS_LINUX,
   timeout: 600_000
 }, async () => {
-  const { history, findings, error, faults, keptIn } = await runHistory({
+  const { histories, findings, error, faults, keptIn } = await runHistory({
     ...{ seed: 12, variant, users: 3, pauseMs: 100, seconds: 0 },
     script: ['kill', 'partition'],
-    override: { observers: 0, roundtimeMs: 500, sandbox: 'off', holdMaxMs: 3000 }
+    operations: [],
+    override: { validators: 4, observers: 0, roundtimeMs: 45_000, sandbox: 'off', holdMaxMs: 3000, ballastBytes: [] }
   })
   expect(describeFindings(findings), `the evidence is in ${keptIn}`).toEqual([])
   expect(error, `the evidence is in ${keptIn}`).toBeNull()
   expect([...faults.keys()]).toEqual(['kill', 'partition'])
-  expect(history.order.length).toBeGreaterThan(0)
-  expect(history.finals).toHaveLength(4)
+  expect(histories[0]?.order.length).toBeGreaterThan(0)
+  expect(histories[0]?.finals).toHaveLength(4)
+})
+
+const server = VARIANTS.find(({ name }) => name === 'web-server') as Variant
+
+it('a web server that draws random numbers goes on from backups that were made under load', {
+  ...skipFor(lackOf(server)),
+  ...NEEDS_LINUX,
+  timeout: 600_000
+}, async () => {
+  const { histories, findings, error, keptIn } = await runHistory({
+    ...{ seed: 3, variant: server, users: 2, pauseMs: 20, seconds: 0 },
+    operations: ['restore'],
+    override: { validators: 1, roundtimeMs: 45_000 }
+  })
+  expect(describeFindings(findings), `the evidence is in ${keptIn}`).toEqual([])
+  expect(error, `the evidence is in ${keptIn}`).toBeNull()
+  expect(histories.map(({ finals }) => finals.length)).toEqual([2, 2])
 })

@@ -3,11 +3,12 @@ import type { Caller, Reply } from './callers.js'
 import type { Outcome } from './history.js'
 
 export interface Dialect {
+  hasJobs: boolean
   spell(message: string, isRead: boolean): string
   understand(outcome: Outcome): Outcome
 }
 
-export const PLAIN: Dialect = { spell: (message) => message, understand: (outcome) => outcome }
+export const PLAIN: Dialect = { hasJobs: true, spell: (message) => message, understand: (outcome) => outcome }
 
 /** The register's own statuses, and those of the table "When a request fails" of docs/adapters.md. */
 const KIND_OF_STATUS: Record<string, Outcome['kind']> = {
@@ -19,6 +20,7 @@ const KIND_OF_STATUS: Record<string, Outcome['kind']> = {
 }
 
 export const WEB: Dialect = {
+  hasJobs: false,
   spell: (message, isRead) =>
     isRead ? `GET /?${encodeURIComponent(message)}` : `POST / HTTP/1.1\ncontent-type: text/plain\n\n${message}`,
   understand(outcome) {

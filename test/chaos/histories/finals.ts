@@ -16,7 +16,7 @@ export async function askFinals(
   watch: Watch,
   patienceMs: number,
   dialect: Dialect
-): Promise<Pick<History, 'finals' | 'order'>> {
+): Promise<Omit<History, 'calls'>> {
   /** These messages change nothing, so they are sent again until the contract has replied. */
   const ask = async (node: NodeProcess, path: string, message: string): Promise<string> => {
     const endMs = performance.now() + patienceMs
@@ -32,10 +32,10 @@ export async function askFinals(
       await delay(500)
     }
   }
-  const askLog = async (node: NodeProcess, path: string): Promise<string[]> => {
+  const askLog = async (node: NodeProcess, path: string, verb = 'order'): Promise<string[]> => {
     const log: string[] = []
     for (;;) {
-      const page = await ask(node, path, `order final ${log.length} ${PAGE}`)
+      const page = await ask(node, path, `${verb} final ${log.length} ${PAGE}`)
       const ids = page === '-' ? [] : page.split(' ')
       log.push(...ids)
       if (ids.length < PAGE) return log
@@ -50,5 +50,7 @@ export async function askFinals(
     finals.push({ node: `node ${index}`, command: LOOK_AT_ALL, answer, log: await askLog(node, 'read') })
   }
   // The order comes last, so that it holds every write that anybody has seen.
-  return { finals, order: await askLog(nodes[0] as NodeProcess, 'request') }
+  const first = nodes[0] as NodeProcess
+  const events = dialect.hasJobs && { events: await askLog(first, 'request', 'events') }
+  return { finals, ...events, order: await askLog(first, 'request') }
 }

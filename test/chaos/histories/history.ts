@@ -45,4 +45,6 @@ export interface History {
   finals: FinalState[]
   /** The ids of the writes that took effect, as the contract lists them at the very end. It is only a claim. */
   order: string[]
+  /** The register's log of events, if it has one. */
+  events?: string[]
 }

@@ -5,6 +5,7 @@
  * order on its own register, and compares every answer. A wrong proposal can thus fail a history, but never pass one.
  */
 import type { Call, History } from './history.js'
+import { checkJobs } from './job-model.js'
 import { type Command, ENDINGS, positionOf, Register, type ReplyKind, type Write } from './register.js'
 
 export type Rule =
@@ -17,6 +18,10 @@ export type Rule =
   | 'client order'
   | 'stale read'
   | 'final state'
+  | 'late job'
+  | 'job order'
+  | 'wrong job'
+  | 'lost history'
 
 export interface Finding {
   rule: Rule
@@ -32,7 +37,22 @@ export function checkHistory(history: History): Finding[] {
   model.checkVolleys()
   model.checkReads()
   model.checkFinals()
-  return model.findings
+  return [...model.findings, ...checkJobs(history)]
+}
+
+/**
+ * Returns the calls as a restored network must honour them. A backup holds the requests that its node had answered
+ * before it began. Any other request may be lost, may be held, or may run anew.
+ */
+export function survivingCalls(calls: Call[], backups: { node: number; startMs: number }[]): Call[] {
+  const isHeld = ({ node, endMs }: Call): boolean =>
+    backups.some((backup) => node?.startsWith(`node ${backup.node} `) && endMs < backup.startMs)
+  return calls
+    .filter(({ isRead }) => !isRead)
+    .map((call): Call => {
+      if (isHeld(call) && hasReply(call)) return { ...call, volley: undefined }
+      return { ...call, volley: undefined, outcome: { kind: 'unknown', text: 'restored' } }
+    })
 }
 
 function show({ user, isRead, command, startMs, endMs, outcome, node }: Call): string {

@@ -2,9 +2,12 @@
  * What the register must do. Its contracts are in test/fixtures/register. It has numbered cells of text, and a log of
  * the ids of the writes that have taken effect. The length of that log is the register's position.
  *
- * - `write ID FIRST COUNT STEP SIZE ENDING PADDING` fills COUNT cells with SIZE bytes each, or deletes them if SIZE is 0.
+ * - `write ID FIRST COUNT STEP SIZE ENDING JOB DELAY PADDING` fills COUNT cells with SIZE bytes each, or deletes them if SIZE is 0.
+ *   Unless JOB is `-`, it schedules the job `JOB/ID` for DELAY seconds after the ledger's time.
  * - `look ID FIRST COUNT` lists a range of cells.
  * - `order ID FIRST COUNT` answers with that part of the log, or with `-` if it is empty.
+ * - `events ID FIRST COUNT` does the same for the log of events. That has `write:ID:TIME` for each write, and
+ *   `job:ID:DUE:TIME` for each run of a job, where TIME is the ledger's. A web server has neither jobs nor this log.
  *
  * A write or a look answers with the position before it, and a digest. The digest covers the whole message, the cells
  * that it found, and the digest of the last write. So it fits only one order of all earlier writes.
@@ -34,6 +37,16 @@ export const ENDINGS = {
   differ: { weight: 0.5, reply: 'none' }
 } as const satisfies Record<string, { weight: number; reply: ReplyKind }>
 
+/** For each kind of job, the time of its next run after the one that was due at `due`. A `throw` job never succeeds. */
+export const JOBS = {
+  once: { weight: 10, next: () => null },
+  /** It schedules itself, at most six times. */
+  chain: { weight: 4, next: (due: number) => (due % 7 === 0 ? null : due + 2) },
+  every: { weight: 0.5, next: (due: number) => due + 60 },
+  throw: { weight: 0.5, next: () => null }
+} as const satisfies Record<string, { weight: number; next: (due: number) => number | null }>
+
+export type JobKind = keyof typeof JOBS
 export type ReplyKind = 'answer' | 'refusal' | 'failure' | 'none'
 export type Ending = keyof typeof ENDINGS
 
@@ -49,6 +62,7 @@ export interface Write extends Omit<Look, 'verb'> {
   step: number
   size: number
   ending: Ending
+  job?: { kind: JobKind; delayS: number }
   /** Bytes that only make the message longer. */
   padding: number
 }
@@ -58,7 +72,8 @@ export type Command = Look | Write
 export function messageOf(command: Command): string {
   const start = `${command.verb} ${command.id} ${command.first} ${command.count}`
   if (command.verb === 'look') return start
-  return `${start} ${command.step} ${command.size} ${command.ending} ${''.padEnd(command.padding, command.id)}.`
+  const { step, size, ending, job, padding, id } = command
+  return `${start} ${step} ${size} ${ending} ${job?.kind ?? '-'} ${job?.delayS ?? 0} ${''.padEnd(padding, id)}.`
 }
 
 /** The position that an answer names, or null if the text is no answer of the register. */

@@ -1,29 +1,32 @@
 import { cp, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { AdminError, adminRequest } from '../../../src/admin/index.js'
+import { KEPT_MIN } from '../../../src/ledger/index.js'
 import { waitUntil } from '../../helpers/wait.js'
 import { Random } from '../../sim/random.js'
 import { type Build, OWN_BUILD } from '../build.js'
 import { Faults } from '../faults.js'
-import { drawManifest, drawRound, FAULT_KINDS, type FaultKind, type Manifest, SILENCING } from '../manifest.js'
+import { drawRound, type FaultKind, type FaultPlan, type Manifest, SILENCING } from '../manifest.js'
 import { ChaosNetwork } from '../network.js'
 import { Timeline } from '../timeline.js'
 import { Watch } from '../watch.js'
 import { type Caller, HttpCaller, httpUrlOf, LibraryCaller } from './callers.js'
 import { type Dialect, PLAIN, speaking, WEB } from './dialects.js'
 import { askFinals } from './finals.js'
-import type { History } from './history.js'
-import { checkHistory, type Finding } from './model.js'
+import type { Call, History } from './history.js'
+import { checkHistory, type Finding, survivingCalls } from './model.js'
+import { Operators } from './operators.js'
+import { drawNetwork, drawOperations, OPERATIONS, type Operation, type RoundOperations } from './scenario.js'
 import { type Variant, writeRegister } from './variants.js'
 import { OVERLOAD, Workload } from './workload.js'
-
-/** The small disks have no room for large requests, and a node of another version serves no users of this network. */
-export const HISTORY_FAULTS = FAULT_KINDS.filter((kind) => kind !== 'disk-full' && kind !== 'version')
 
 /** `npm run chaos` judges how fast a network heals. Here only a network that stands still for good may fail. */
 const PATIENCE_MS = 600_000
 /** Before and after each round of faults, so many requests and so many reads are answered for each user. */
 const CALM_ANSWERS = 2
+/** If all nodes lack the agreed state for so long, none has it to give. */
+const DIVERGED_MS = 60_000
 
 export interface HistoryOptions {
   seed: number
@@ -37,6 +40,8 @@ export interface HistoryOptions {
   hasOverload?: boolean
   /** The first fault of each round. With a script, `seconds` does not count. */
   script?: FaultKind[]
+  /** What the operators do, where the seed asks for it. The default is everything. */
+  operations?: readonly Operation[]
   override?: Partial<Manifest>
   build?: Build
   /** A folder node_modules with better-sqlite3. */
@@ -45,10 +50,12 @@ export interface HistoryOptions {
 }
 
 export interface HistoryOutcome {
-  history: History
+  /** The history up to the restore, and the one of the restored network. */
+  histories: History[]
   findings: Finding[]
   /** Why the run has not reached its end: a node has crashed, the chain has forked, or the network has not healed. */
   error: Error | null
+  /** Counts the faults and the operations. */
   faults: Map<string, number>
   moves: number
   /** Where the evidence of a failure is: the history, findings, timeline, project, and the nodes' directories. */
@@ -62,30 +69,28 @@ export async function runHistory(options: HistoryOptions): Promise<HistoryOutcom
   try {
     const project = join(workDir, 'register')
     await writeRegister(project, variant, build, options.packages)
-    const manifest = drawManifest(seed, {
-      ...{ validators: 4, threshold: 67, hasWildClocks: false, smallDisks: [], kinds: HISTORY_FAULTS },
+    const manifest = drawNetwork(seed, {
       // A program gets the agreed clock and bytes only in a sandbox.
       ...(variant.store === 'server' && { sandbox: 'auto' as const }),
       ...(options.hasOverload && { execTimeoutMs: OVERLOAD.execTimeoutMs }),
-      ...{ freezeMaxMs: 15_000, ...options.override }
+      ...options.override
     })
     const network = await ChaosNetwork.create(manifest, project, build)
-    const run = new HistoryRun(options, network, build)
+    const run = new HistoryRun(options, network, build, project)
     let isKept = true
     try {
       const error = await run.play().catch((caught: Error) => caught)
-      const { history, faults, moves, isWhole } = run
-      const findings = isWhole ? checkHistory(history) : []
+      const { histories, findings, faults, moves } = run
       isKept = error !== undefined || findings.length > 0
       if (isKept) {
         const keep = (name: string, text: string) => writeFile(join(network.dir, name), `${text}\n`)
-        await keep('history.json', JSON.stringify(history).replaceAll('{"user"', '\n{"user"'))
+        await keep('history.json', JSON.stringify(histories).replaceAll('{"user"', '\n{"user"'))
         await keep('findings.txt', findings.map(({ rule, words }) => `${rule}: ${words}`).join('\n'))
         await keep('timeline.txt', [...run.timeline.lines, error?.stack ?? ''].join('\n'))
         await cp(project, join(network.dir, 'project'), { recursive: true })
       }
       return {
-        history,
+        histories,
         findings,
         error: error ?? null,
         faults: faults.counts,
@@ -103,51 +108,139 @@ export async function runHistory(options: HistoryOptions): Promise<HistoryOutcom
 
 class HistoryRun {
   readonly timeline: Timeline
-  readonly watch: Watch
   readonly faults: Faults
-  history: History = { calls: [], finals: [], order: [] }
-  /** The history has its final states, so the model can judge it. */
-  isWhole = false
+  readonly histories: History[] = []
+  readonly findings: Finding[] = []
+  watch: Watch
   moves = 0
+  readonly #operators: Operators
+  readonly #indexes: number[]
+  /** The calls of the users who work now. */
+  #calls: Call[] = []
   /** Calls are timed like the lines of the timeline. */
   readonly #startMs = performance.now()
+  readonly #now = (): number => performance.now() - this.#startMs
 
   constructor(
     private readonly options: HistoryOptions,
     private readonly network: ChaosNetwork,
-    private readonly build: Build
+    private readonly build: Build,
+    project: string
   ) {
     this.timeline = new Timeline(options.onLine)
     this.watch = new Watch(network, this.timeline)
     this.faults = new Faults(network, this.watch, this.timeline, () => false)
+    this.#operators = new Operators(network, project, this.timeline, this.#now, PATIENCE_MS)
+    this.#indexes = network.nodes.map((_, index) => index)
   }
 
   async play(): Promise<undefined> {
-    const { network, watch, options } = this
-    const { validators, observers, roundtimeMs, sandbox } = network.manifest
+    const { network, options } = this
+    const { validators, observers, roundtimeMs, sandbox, histories } = network.manifest
     this.timeline.tell(
-      `${options.variant.name}, ${validators} validators, ${observers} observers, roundtime ${roundtimeMs} ms, sandbox ${sandbox}`
+      `${options.variant.name}, ${validators} validators, ${observers} observers, roundtime ${roundtimeMs} ms, sandbox ${sandbox}, history ${histories}`
     )
     for (const node of network.nodes) node.stopTimeoutMs = PATIENCE_MS
-    await Promise.all(network.nodes.map((node) => node.start()))
-    watch.start()
-    await watch.untilInStep(1, PATIENCE_MS)
+    await this.#startNodes()
+    await this.watch.untilInStep(1, PATIENCE_MS)
+    await this.#serve([], async () => {
+      await this.#rounds()
+      if (this.#does('restore')) await this.#backUpAll()
+    })
+    if (!this.#does('restore')) return
+    // A node that was behind has said so, and its backup promises nothing about its answers.
+    const backups = [...this.#operators.backups.values()].filter(({ seq, tip }) => seq === tip)
+    const held = survivingCalls(this.#calls, backups)
+    await this.#restore()
+    await this.#serve(held, () => this.#untilServed())
+  }
+
+  #does(operation: Operation): boolean {
+    return (this.options.operations ?? OPERATIONS).includes(operation)
+  }
+
+  #count(operation: Operation): void {
+    this.faults.counts.set(operation, (this.faults.counts.get(operation) ?? 0) + 1)
+  }
+
+  async #startNodes(): Promise<void> {
+    await Promise.all(this.network.nodes.map((node) => node.start()))
+    this.watch.start()
+  }
+
+  /**
+   * New users work until `work` has ended. Then their history is checked, and the nodes are stopped.
+   *
+   * @param before the calls of earlier users
+   */
+  async #serve(before: Call[], work: () => Promise<void>): Promise<void> {
+    const { network, watch, options } = this
     const dialect: Dialect = options.variant.store === 'server' ? WEB : PLAIN
     const callers: Caller[] = []
-    const now = (): number => performance.now() - this.#startMs
-    const workload = new Workload(callers, options.seed, options.pauseMs, now, options.hasOverload)
-    this.history.calls = workload.calls
+    const first = this.histories.length * options.users
+    const isLone = network.manifest.validators === 1
+    const workload = new Workload(
+      callers,
+      options.seed + first,
+      options.pauseMs,
+      this.#now,
+      options.hasOverload,
+      isLone
+    )
+    const history: History = { calls: workload.calls, finals: [], order: [] }
+    this.histories.push(history)
+    this.#calls = workload.calls
     try {
-      for (let index = 0; index < options.users; index++) callers.push(speaking(dialect, await this.#connect(index)))
-      await workload.during(() => this.#rounds())
+      for (let index = first; index < first + options.users; index++) {
+        callers.push(speaking(dialect, await this.#connect(index)))
+      }
+      await workload.during(work)
     } finally {
-      this.moves = workload.moves
+      this.moves += workload.moves
       await Promise.all(callers.map((caller) => caller.close()))
     }
-    await watch.untilInStep(watch.newest + 1, PATIENCE_MS)
-    Object.assign(this.history, await askFinals(network.nodes, watch, PATIENCE_MS, dialect))
-    this.isWhole = true
+    await watch.untilInStep(watch.newest, PATIENCE_MS)
+    Object.assign(history, await askFinals(network.nodes, watch, PATIENCE_MS, dialect))
+    this.findings.push(...checkHistory({ ...history, calls: [...before, ...history.calls] }))
     await watch.stopNodes()
+    this.findings.push(...(await this.#operators.checkArchive()))
+  }
+
+  /** Some nodes keep an older backup, since operators do not all make theirs at once. */
+  async #backUpAll(): Promise<void> {
+    const random = new Random(this.options.seed)
+    for (const node of random.shuffle(this.#indexes)) {
+      if (this.#operators.backups.has(node) && random.chance(0.5)) continue
+      await waitUntil(`a backup of node ${node}`, () => this.#backUp(node), { timeoutMs: PATIENCE_MS })
+    }
+    await this.#untilServed()
+  }
+
+  async #backUp(node: number): Promise<boolean> {
+    const isMade = await this.#operators.backUp(node)
+    if (isMade) this.#count('backup')
+    return isMade
+  }
+
+  /** Follows "Restore the whole network" of docs/recovery.md. Each start gets a new watch, as the chain has gone back. */
+  async #restore(): Promise<void> {
+    const newest = await this.#operators.restoreAll()
+    this.#count('restore')
+    this.watch = new Watch(this.network, this.timeline)
+    await this.#startNodes()
+    await this.#untilHealed(newest)
+    await this.watch.stopNodes()
+    await this.#operators.forgetVotes()
+    this.watch = new Watch(this.network, this.timeline)
+    await this.#startNodes()
+    let hopeMs = performance.now()
+    const goesOn = (): boolean => {
+      if (this.#indexes.some((node) => this.watch.status(node)?.sync !== 'diverged')) hopeMs = performance.now()
+      if (performance.now() > hopeMs + DIVERGED_MS) this.watch.fail('no restored node has the agreed state')
+      return this.watch.newest > newest
+    }
+    await this.watch.until('a ledger of the restored network', goesOn, PATIENCE_MS)
+    this.timeline.tell(`the restored network goes on from ledger ${newest}`)
   }
 
   /** The users take turns: the client, HTTP, and the client that verifies receipts. Every other HTTP user keeps a session. */
@@ -176,27 +269,87 @@ class HistoryRun {
     const { script, seconds } = this.options
     await this.#untilServed()
     if (this.options.hasOverload) await this.#untilBusy()
-    const endMs = performance.now() + seconds * 1000
+    let endMs = performance.now() + seconds * 1000
     for (let round = 0; script === undefined ? performance.now() < endMs : round < script.length; round++) {
       const { faults } = drawRound(network.manifest, round, script?.[round])
+      const operations = drawOperations(network.manifest, round)
+      const isAnySilent = (): boolean => this.#indexes.some((index) => watch.isSilent(index))
+      if (this.#does('absence') && operations.absent !== null && !isAnySilent()) {
+        const startMs = performance.now()
+        await this.#stayAway(operations.absent)
+        endMs += performance.now() - startMs
+      }
       // Two silent validators of four would wait for their operators. The round is left out, since silence lasts a minute.
-      const isAnySilent = network.nodes.some((_, index) => watch.isSilent(index))
-      if (isAnySilent && faults.some(({ kind }) => SILENCING.includes(kind))) {
+      if (isAnySilent() && faults.some(({ kind }) => SILENCING.includes(kind))) {
         await this.#untilServed()
         continue
       }
-      for (const result of await Promise.allSettled(faults.map((fault) => this.faults.run(fault)))) {
-        if (result.status === 'rejected') throw result.reason
-      }
+      await this.#runRound(faults, operations)
       await this.#untilHealed(watch.newest + 1)
-      this.timeline.tell(`healed at ledger ${watch.newest}, after ${this.history.calls.length} calls`)
+      this.timeline.tell(`healed at ledger ${watch.newest}, after ${this.#calls.length} calls`)
       await this.#untilServed()
     }
   }
 
+  /** An operation waits for the faults only if they hurt the nodes that it needs. */
+  async #runRound(faults: FaultPlan[], { backups, deploys }: RoundOperations): Promise<void> {
+    const { network } = this
+    for (const { node, kind } of faults) if (kind === 'ledgers-damaged') this.#operators.forgetArchive(node)
+    const running = faults.map((fault) => this.faults.run(fault))
+    const healed = Promise.allSettled(running).then(() => this.#untilHealed(this.watch.newest + 1))
+    const isSound = (node: number): boolean => faults.every((fault) => fault.node !== node)
+    const backUp = async (node: number): Promise<void> => {
+      if (!isSound(node)) await healed
+      await this.#backUp(node)
+    }
+    const deploy = async (): Promise<void> => {
+      const validators = this.#indexes.filter((node) => network.isValidator(node))
+      const sound = validators.filter((node) => isSound(node) && !this.watch.isSilent(node))
+      const hasQuorum = sound.length >= network.manifest.quorum
+      if (!hasQuorum) await healed
+      await this.#operators.deploy(hasQuorum ? sound : validators)
+      this.#count('deploy')
+    }
+    const operations = [
+      ...(this.#does('backup') ? backups.map(backUp) : []),
+      ...(this.#does('deploy') && deploys ? [deploy()] : [])
+    ]
+    for (const result of await Promise.allSettled([...running, healed, ...operations])) {
+      if (result.status === 'rejected') throw result.reason
+    }
+  }
+
+  /** Stops a node until all others with a limited history have pruned far beyond its last ledger. */
+  async #stayAway(index: number): Promise<void> {
+    const { network, watch } = this
+    const node = network.node(index)
+    this.timeline.tell(`node ${index}: stays away for longer than the history`)
+    await this.#operators.noteArchive(index, watch.tip(index))
+    watch.expectDown(index)
+    await node.stop()
+    // A shorter gap is still fetched.
+    const seq = watch.newest + 2 * KEPT_MIN
+    await watch.until(`ledger ${seq}`, () => watch.newest > seq, PATIENCE_MS)
+    for (const [other, { dir }] of network.nodes.entries()) {
+      if (other === index || network.manifest.histories?.[other] === 'full') continue
+      const isPruned = async (): Promise<boolean> => {
+        watch.check()
+        const found = await adminRequest(dir, `/v1/ledgers/${seq}`).catch((error: unknown) => error)
+        return watch.tip(other) > seq && found instanceof AdminError && found.code === 'not-found'
+      }
+      await waitUntil(`node ${other} to prune ledger ${seq}`, isPruned, { timeoutMs: PATIENCE_MS, everyMs: 1000 })
+    }
+    await node.start()
+    watch.expectBack(index, null)
+    this.timeline.tell(`node ${index}: returns at ledger ${watch.newest}`)
+    await this.#untilHealed(watch.newest + 1)
+    this.findings.push(...(await this.#operators.checkArchive()))
+    this.#count('absence')
+  }
+
   /** A history without answers fits any model. So the users get some between the faults, however slow the machine is. */
   #untilServed(): Promise<void> {
-    const { calls } = this.history
+    const calls = this.#calls
     const [from, wanted] = [calls.length, CALM_ANSWERS * this.options.users]
     const isServed = (): boolean => {
       const answered = calls.slice(from).filter(({ outcome }) => outcome.kind === 'answered')
@@ -208,7 +361,7 @@ class HistoryRun {
 
   /** A run in which no node has refused a request would say nothing about overload. */
   #untilBusy(): Promise<void> {
-    const isBusy = () => this.history.calls.some(({ isRead, outcome }) => !isRead && outcome.text === 'busy')
+    const isBusy = () => this.#calls.some(({ isRead, outcome }) => !isRead && outcome.text === 'busy')
     return this.watch.until('a request that is refused as busy', isBusy, PATIENCE_MS)
   }
 

@@ -33,28 +33,32 @@ export class Totals {
   readonly #reads = new Map<string, number>()
   readonly #faults = new Map<string, number>()
   #writes = 0
+  #jobs = 0
   #moves = 0
 
-  add(variant: string, { history, faults, moves }: HistoryOutcome): void {
+  add(variant: string, { histories, faults, moves }: HistoryOutcome): void {
     add(this.#runs, variant)
-    for (const call of history.calls) add(call.isRead ? this.#reads : this.#requests, labelOf(call))
+    for (const call of histories.flatMap(({ calls }) => calls)) {
+      add(call.isRead ? this.#reads : this.#requests, labelOf(call))
+    }
     for (const [kind, count] of faults) add(this.#faults, kind, count)
-    this.#writes += history.order.length
+    this.#writes += histories[0]?.order.length ?? 0
+    this.#jobs += histories[0]?.events?.filter((event) => event.startsWith('job:')).length ?? 0
     this.#moves += moves
   }
 
   summary(): string {
     const [runs, requests, reads, faults] = [this.#runs, this.#requests, this.#reads, this.#faults].map(sum)
-    return `${runs} runs of ${this.#runs.size} variants, ${requests} requests, ${reads} reads, ${faults} faults`
+    return `${runs} runs of ${this.#runs.size} variants, ${requests} requests, ${reads} reads, ${faults} faults and operations`
   }
 
   details(): string {
     return [
       `runs: ${list(this.#runs)}`,
-      `faults: ${list(this.#faults)}`,
+      `faults and operations: ${list(this.#faults)}`,
       `requests: ${list(this.#requests)}`,
       `reads: ${list(this.#reads)}`,
-      `${this.#writes} writes took effect, and users moved ${this.#moves} times`
+      `${this.#writes} writes and ${this.#jobs} runs of jobs took effect, and users moved ${this.#moves} times`
     ].join('\n')
   }
 }

@@ -2,7 +2,17 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { Random } from '../../sim/random.js'
 import type { Caller, Reply } from './callers.js'
 import type { Call } from './history.js'
-import { CELLS, type Command, ENDINGS, type Ending, type Look, messageOf, type Write } from './register.js'
+import {
+  CELLS,
+  type Command,
+  ENDINGS,
+  type Ending,
+  JOBS,
+  type JobKind,
+  type Look,
+  messageOf,
+  type Write
+} from './register.js'
 
 /** Each user does several things at a time. One lane makes no requests, so it goes on while the others wait. */
 const LANES = [{ requests: 1 }, { requests: 1 }, { requests: 0 }]
@@ -58,7 +68,11 @@ function drawWrite(random: Random, id: string): Write {
     [1, random.between(0, MESSAGE_BYTES)],
     [1, MESSAGE_BYTES + random.between(-400, 100)]
   ])
-  return { verb: 'write', id, ...cells, step: random.pick([1, 1, 7, 64, 1021]), size, ending, padding }
+  const step = random.pick([1, 1, 7, 64, 1021])
+  const kinds = (Object.keys(JOBS) as JobKind[]).map((kind): [number, JobKind | null] => [JOBS[kind].weight, kind])
+  const kind = weighted(random, [[85, null], ...kinds])
+  const job = kind === null ? {} : { job: { kind, delayS: random.between(1, 20) } }
+  return { verb: 'write', id, ...cells, step, size, ending, ...job, padding }
 }
 
 /** Users who do random work, and note each call. The seed fixes what each of them tries, but not when. */
@@ -73,7 +87,9 @@ export class Workload {
     private readonly seed: number,
     private readonly pauseMs: number,
     private readonly now: () => number,
-    private readonly hasOverload = false
+    private readonly hasOverload = false,
+    /** A lone validator agrees with itself, so no write can make its ledger void. */
+    private readonly isLone = false
   ) {}
 
   /** The users work while `work` runs. All their calls have ended afterwards. */
@@ -105,7 +121,7 @@ export class Workload {
       const most = Math.min(OVERLOAD.volley.most, 1 + 3 * step)
       await weighted(random, [
         [volleys, () => this.#volley(caller, id, random.between(Math.ceil(most / 2), most), random)],
-        [55 * requests, () => this.#request(caller, drawWrite(random, id), random)],
+        [55 * requests, () => this.#request(caller, this.#drawWrite(random, id), random)],
         [8 * requests, () => this.#request(caller, drawLook(random, id), random)],
         [25, () => this.#read(caller, drawLook(random, id))],
         [1, () => this.#read(caller, { ...drawWrite(random, id), ending: 'answer', padding: 0 })],
@@ -115,6 +131,11 @@ export class Workload {
       // Half of the steps follow at once, as they do in a program.
       if (random.chance(0.5)) await delay(random.between(0, 4 * this.pauseMs))
     }
+  }
+
+  #drawWrite(random: Random, id: string): Write {
+    const write = drawWrite(random, id)
+    return this.isLone && write.ending === 'differ' ? { ...write, ending: 'exit' } : write
   }
 
   #move(caller: Caller, random: Random): void {

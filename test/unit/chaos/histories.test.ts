@@ -1,8 +1,16 @@
 import { describe, expect, it } from 'vitest'
 import { STOP_REASONS } from '../../../src/model/stop.js'
 import type { Call, History, Outcome } from '../../chaos/histories/history.js'
-import { checkHistory, type Rule } from '../../chaos/histories/model.js'
-import { CELLS, type Command, type Ending, type Look, Register, type Write } from '../../chaos/histories/register.js'
+import { checkHistory, type Rule, survivingCalls } from '../../chaos/histories/model.js'
+import {
+  CELLS,
+  type Command,
+  type Ending,
+  type JobKind,
+  type Look,
+  Register,
+  type Write
+} from '../../chaos/histories/register.js'
 
 const write = (id: string, ending: Ending = 'answer'): Write => ({
   ...{ verb: 'write', id, first: 0, count: 3, step: 1 },
@@ -209,4 +217,45 @@ describe('the model rejects', () => {
     for (const wrong of wrongs) expect(rulesOf({ ...history, finals: [right, wrong] })).toEqual(['final state'])
     expect(rulesOf({ ...history, finals: [] })).toEqual(['final state'])
   })
+})
+
+describe('the model of jobs', () => {
+  const scheduling = (id: string, kind: JobKind, delayS: number): Write => ({ ...write(id), job: { kind, delayS } })
+  const writes = [scheduling('a', 'chain', 3), scheduling('b', 'once', 4), scheduling('c', 'throw', 1), write('d')]
+  /** The first three writes run at time 100, so `a` is due at 103 and 105, and `b` at 104. */
+  const rulesAfter = (...events: string[]): Rule[] => {
+    const calls = writes.map((each) => request(each, [0, 1], 'unknown'))
+    return rulesOf({ ...historyOf(calls, writes), events: ['write:a:100', 'write:b:100', 'write:c:100', ...events] })
+  }
+
+  it('accepts missed runs in their order, and a request beside a job that fails', () => {
+    expect(rulesAfter('job:a:103:200', 'job:b:104:200', 'job:a:105:201', 'write:d:201')).toEqual([])
+    expect(rulesAfter('write:d:102')).toEqual([])
+  })
+
+  it('rejects a request before a job that is due, also if that has scheduled itself', () => {
+    expect(rulesAfter('write:d:103')).toEqual(['late job'])
+    expect(rulesAfter('job:a:103:200', 'job:b:104:200', 'write:d:200')).toEqual(['late job'])
+  })
+
+  it('rejects runs out of their order', () => {
+    expect(rulesAfter('job:a:103:200', 'job:a:105:200', 'job:b:104:200')).toEqual(['job order'])
+  })
+
+  it('rejects a run that is early, repeated or failed', () => {
+    expect(rulesAfter('job:a:103:102')).toEqual(['wrong job'])
+    expect(rulesAfter('job:a:103:103', 'job:a:103:103')).toEqual(['wrong job'])
+    expect(rulesAfter('job:c:101:101')).toEqual(['wrong job'])
+  })
+})
+
+it('a restored network may lose only what no node had answered before its backup', () => {
+  const [first, second] = [{ node: 'node 0 (pid 7)' }, { node: 'node 1 (pid 8)' }]
+  const calls = [request(a, [0, 1], [], first), request(b, [2, 3], [a], second), request(c, [4, 6], [a, b], first)]
+  const held = survivingCalls(calls, [{ node: 0, startMs: 5 }])
+  expect([[a, b, c], [a], [b]].map((writes) => broken(held, writes).includes('lost write'))).toEqual([
+    false,
+    false,
+    true
+  ])
 })
