@@ -164,7 +164,7 @@ function describeLater(first: number, last: number, isRestored: boolean): string
   const later = `the backup holds ${first === last ? `ledger ${last}` : `ledgers ${first} to ${last}`} beyond its state`
   return isRestored
     ? `${later}, which the node must execute again: if \`hp-p2p status\` then stays at diverged, restore without --replay`
-    : `${later}, which are left out, and which the node fetches if a peer has them; if none does, and the program always repeats its results, restore with --replay to get their writes back`
+    : `${later}: that is left out, and the node fetches it if a peer has it. If none does, and the program always repeats its results, restore with --replay to get those writes back`
 }
 
 class Restore {

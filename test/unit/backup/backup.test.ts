@@ -299,7 +299,7 @@ describe('a backup', () => {
     expect(made.notes).toContainEqual(expect.stringContaining('has only reached ledger 6'))
     expect(await restoreBackup(fileOf('backup'), fileOf('restored'))).toMatchObject({
       ...{ seq: 6, tip: 6, stateRoot, hasOpenInputs: true },
-      notes: [expect.stringMatching(/ledgers 7 to 9 beyond its state, which are left out.*--replay/)]
+      notes: [expect.stringMatching(/ledgers 7 to 9 beyond its state: that is left out.*--replay/)]
     })
     expect(await restoreBackup(fileOf('backup'), fileOf('whole'), { replay: true })).toMatchObject({ seq: 6, tip: 9 })
     // Release 0.5 restores every ledger of a file, so going back to it relies on this.
