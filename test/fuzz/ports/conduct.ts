@@ -8,7 +8,7 @@ import type { Caller, Message, Talk } from './layer.js'
 /** A write that makes no progress for this long, although the node rests, has met its backpressure. */
 const STUCK_MS = 500
 const WORK_MAX_MS = 20_000
-const PIECES = [1000, 16_000, 60_000, 1_000_000]
+const PIECES = [4000, 16_000, 60_000, 1_000_000]
 
 export interface Play extends Talk {
   caller: Caller
@@ -35,7 +35,7 @@ export async function send({ pipe, caller }: Pick<Play, 'pipe' | 'caller'>, byte
 
 /** Most floods never read, since the replies that pile up are what a node must bound. */
 async function flood(play: Play, piece: Uint8Array, what: string): Promise<string> {
-  const isDeaf = play.random.chance(0.8)
+  const isDeaf = play.random.chance(0.9)
   if (isDeaf) play.caller.socket?.pause()
   let sent = 0
   // Small pieces cost the fuzzer more than the node, so their number is bounded too.

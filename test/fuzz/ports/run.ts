@@ -108,7 +108,7 @@ async function play(
 ): Promise<{ left: Promise<Call>; isMissed: boolean }> {
   const cameMs = Date.now()
   const how = random.pick(['close', 'close', 'reset', 'half-close'] as const)
-  const staysLong = kind !== 'mutate' && kind !== 'crowd' && random.chance(0.8)
+  const staysLong = kind !== 'mutate' && kind !== 'crowd' && random.chance(0.9)
   const stayMs = staysLong ? effort.stayMs : random.pick(BRIEF_STAYS_MS)
   let did: string | null = null
   try {
@@ -156,9 +156,11 @@ async function playRound(subject: Subject, spots: Spot[], kind: Kind, effort: Ef
   const busy = keepBusy(subject, over.signal)
   const calls: Promise<Call>[] = []
   let missedInARow = 0
+  subject.restless = 0
+  // A node that lets nobody in any more, or never rests, is judged at once.
+  const isLost = (): boolean => !subject.node.isRunning || missedInARow >= 4 || subject.restless >= 3
   const work = async (): Promise<void> => {
-    // A node that lets nobody in any more is judged at once.
-    for (let next = deck.pop(); next !== undefined && subject.node.isRunning && missedInARow < 4; next = deck.pop()) {
+    for (let next = deck.pop(); next !== undefined && !isLost(); next = deck.pop()) {
       const { left, isMissed } = await play(new Caller(subject, next.number), next.spot, kind, effort, next.random)
       calls.push(left)
       missedInARow = isMissed ? missedInARow + 1 / AT_ONCE[kind] : 0

@@ -29,6 +29,9 @@ export interface Measures {
 }
 
 export class Subject {
+  /** How often in a row `whenIdle` has waited in vain. */
+  restless = 0
+
   private constructor(
     readonly node: NodeProcess,
     readonly ports: Record<PortName, number>,
@@ -78,16 +81,19 @@ export class Subject {
       return (Number(running) + Number(waiting)) / 1e6
     }
     const isRunnable = (): boolean => readFileSync(`/proc/${this.node.pid}/stat`, 'latin1').includes(') R ')
+    const before = this.restless
+    this.restless = 0
     for (const endMs = Date.now() + patienceMs; Date.now() < endMs; ) {
       try {
-        const before = busyMs()
+        const beforeMs = busyMs()
         await delay(MOMENT_MS)
-        if (busyMs() - before < MOMENT_MS / 2 && !isRunnable()) return
+        if (busyMs() - beforeMs < MOMENT_MS / 2 && !isRunnable()) return
       } catch {
         // The node has ended, or the kernel keeps no such figures.
         return
       }
     }
+    this.restless = before + 1
   }
 
   /** Returns null if the node has ended, or its event loop does not turn within `patienceMs`. */
