@@ -28,14 +28,23 @@ const NO_SPACE_WORDS = /no space left on device/i
 const QUOTA_WORDS = /quota exceeded/i
 const CAUSES_MAX = 8
 
+/** `String` throws for an object without a prototype, and the handler of last resort must not throw. */
+function textOf(thrown: unknown): string {
+  try {
+    return String(thrown)
+  } catch {
+    return 'a value without a text'
+  }
+}
+
 export function messageOf(thrown: unknown): string {
-  if (!(thrown instanceof Error)) return String(thrown)
+  if (!(thrown instanceof Error)) return textOf(thrown)
   const name = recoverName(thrown)
   return name === undefined ? thrown.message : thrown.message.replace(NAMELESS, name)
 }
 
 export function toError(thrown: unknown): Error {
-  return thrown instanceof Error ? thrown : new Error(String(thrown))
+  return thrown instanceof Error ? thrown : new Error(textOf(thrown))
 }
 
 /** Returns the code of an error, for example `ENOENT`. Use it instead of `error.code`, which misses some system errors. */

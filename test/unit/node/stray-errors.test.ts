@@ -51,3 +51,9 @@ it.each([
   errors.report(thrown)
   expect(await hasStopped()).toBe(true)
 })
+
+it('a thrown value without a text is survived too', async () => {
+  const { errors, hasStopped } = createRig()
+  errors.report(Object.create(null))
+  expect([await hasStopped(), errors.count]).toEqual([false, 1])
+})
