@@ -2,6 +2,7 @@
 // node's start, and V8's code for a single script can be cached (src/cli/start/compiled.cts).
 // The package's exports are bundled into dist/library, so that an install runs the tested versions of all libraries.
 // Only the `dependencies` of package.json, and the optional WebRTC, may stay outside.
+import { createHash } from 'node:crypto'
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -166,6 +167,36 @@ const client = await bundleForBrowsers('src/client/index.ts', 'hp-client.js', 'T
 // Node.js runs this file too.
 const sealing = await bundleForBrowsers('src/client/seal.ts', 'hp-seal.js', 'The hp-p2p library for sealing')
 
-const bundled = findBundled(metafile, library.metafile, query.metafile, page.metafile, client, sealing)
+/** The auditor's page is one file. Its policy lets it run its own script and style, and reach nothing. */
+async function bundleReceiptPage() {
+  const folder = 'src/cli/receipts/page'
+  const { metafile, outputFiles } = await build({
+    entryPoints: [`${folder}/main.ts`, `${folder}/style.css`],
+    outdir: OUT,
+    bundle: true,
+    target: ['chrome115', 'firefox115', 'safari16'],
+    legalComments: 'none',
+    metafile: true,
+    write: false
+  })
+  const [code, style] = ['.js', '.css'].map((end) => outputFiles.find(({ path }) => path.endsWith(end)).text)
+  // A browser turns each CR LF into LF before it takes the hash.
+  const script = `/*! hp-p2p (MIT). It contains:\n\n${licensesOf(findBundled(metafile))}*/\n${code}`.replaceAll(
+    '\r',
+    ''
+  )
+  const allow = (text) => `'sha256-${createHash('sha256').update(text).digest('base64')}'`
+  const policy = `default-src 'none'; form-action 'none'; base-uri 'none'; script-src ${allow(script)}; style-src ${allow(style)}`
+  const html = readFileSync(`${folder}/index.html`, 'utf8')
+    .replace('{{policy}}', policy)
+    .replace('<!-- style -->', () => `<style>${style}</style>`)
+    .replace('<!-- script -->', () => `<script>${script}</script>`)
+  writeFileSync(join(OUT, 'check-receipt.html'), html)
+  return metafile
+}
+
+const receiptPage = await bundleReceiptPage()
+
+const bundled = findBundled(metafile, library.metafile, query.metafile, page.metafile, client, sealing, receiptPage)
 writeFileSync(join(OUT, 'LICENSES.txt'), licensesOf(bundled))
 writeFileSync(join(OUT, 'sbom.cdx.json'), billOf(bundled))

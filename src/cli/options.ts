@@ -1,4 +1,5 @@
 /** Parsers and checks for the options and arguments that several commands share. */
+
 import { stat } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { join } from 'node:path'
@@ -6,13 +7,21 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { shellWord } from '../base/shell-word.js'
 import { errorCodeOf } from '../base/thrown.js'
 import { contractPaths, isContractDir, peerToMultiaddr } from '../config/index.js'
+import { NETWORK_ID_RULE } from '../model/network-id.js'
 import { closedError } from '../system/directory-owner.js'
 import { CliError, usageError } from './errors.js'
 import { DEV_NETWORK } from './project/build.js'
-import { unwrap } from './terminal/pasted.js'
+import { readPastedId, unwrap } from './terminal/pasted.js'
 
 export interface JsonOption {
   json?: boolean
+}
+
+/** Reads the value of `--network`. */
+export function readNetworkId(text: string): string {
+  const id = readPastedId(text)
+  if (id === null) throw new InvalidArgumentError(`A${NETWORK_ID_RULE.slice(1)}.`)
+  return id
 }
 
 /** Returns a parser of whole numbers. Commander adds the flag's name to the error. */

@@ -1,25 +1,15 @@
 /**
- * Reads the file of `hp-p2p verify`. People save receipts in many forms: as JSON lines, inside an HTTP answer, in a
+ * Reads the file that `hp-p2p verify` or the auditor's page is given. People save receipts in many forms: as JSON lines, inside an HTTP answer, in a
  * Markdown code block, or as UTF-16. This file extracts them, or explains what went wrong in saving. It verifies
  * nothing.
  */
 import { tryParseJson } from '../../base/json.js'
-import { decodeSavedText } from '../../base/saved-text.js'
-import { CliError } from '../errors.js'
-import { describeFile, readNamedFile } from '../named-file.js'
 
 /** The largest request and the largest answer fit, in base64. */
-const FILE_BYTES_MAX = 192 * 1024 * 1024
+export const FILE_BYTES_MAX = 192 * 1024 * 1024
 /** The receipts of a whole batch fit, also if they are indented. */
 const BOUNDS = { structure: 8 * 1024 * 1024, depth: 1024 }
 const LINES_MAX = 10_000
-
-/** @param path `-` for standard input @throws CliError */
-export async function readSavedReceipts(path: string): Promise<unknown[]> {
-  const receipts = findReceipts(decodeSavedText(await readNamedFile(path, FILE_BYTES_MAX)))
-  if (typeof receipts === 'string') throw new CliError(`${describeFile(path)} ${receipts}`)
-  return receipts
-}
 
 /** Returns at least one value to verify, or else the rest of a sentence that says what is wrong with the file. */
 export function findReceipts(saved: string): unknown[] | string {

@@ -3,22 +3,29 @@
  * request and agreed on its answer. The client library does the checking. This file prints what is proven, and escapes
  * the users' text so that it cannot imitate the report.
  */
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { type Command, InvalidArgumentError } from 'commander'
 import { formatCount } from '../../base/format.js'
+import { PACKAGE_DIR } from '../../base/package.js'
+import { decodeSavedText } from '../../base/saved-text.js'
 import { type Proven, ReceiptError, verifyReceipt } from '../../client/receipts/verify.js'
 import { toReceiptBytes } from '../../codec/receipts/receipt.js'
 import { parseNetworkId } from '../../model/network-id.js'
 import { CliError, usageError } from '../errors.js'
+import { describeFile, readNamedFile } from '../named-file.js'
 import { collectNumberedRecovery } from '../operator/recovery-option.js'
 import type { JsonOption } from '../options.js'
+import { readNetworkId } from '../options.js'
 import { formatFields, formatJson, formatTime, printLine, printValue } from '../terminal/output.js'
-import { readHex32, readNetworkId } from '../terminal/pasted.js'
-import { readSavedReceipts } from './saved-receipts.js'
+import { readHex32 } from '../terminal/pasted.js'
+import { FILE_BYTES_MAX, findReceipts } from './saved-receipts.js'
 
 interface Options extends JsonOption {
   network?: string
   recovery?: string[]
   validators?: string[]
+  page?: boolean
 }
 
 /** A longer request or answer is shown in full only with --json. */
@@ -31,7 +38,8 @@ const HELP = `
 It asks no node. It ends with exit code 1 unless every receipt in the file is proven.
 
 Example:
-  hp-p2p verify receipt.json --network 5c1f…`
+  hp-p2p verify receipt.json --network 5c1f…
+  hp-p2p verify --page > check-receipt.html`
 
 function readId(text: string): string {
   const id = readHex32(text)
@@ -99,7 +107,23 @@ function toJson({ request, answer, ...facts }: Proven): object {
   return { ...facts, request: spell(request), answer: answer && { kind: answer.kind, ...spell(answer.payload) } }
 }
 
-async function runVerify(file: string, { network, recovery, validators, json }: Options): Promise<void> {
+/** @param path `-` for standard input @throws CliError */
+async function readSavedReceipts(path: string): Promise<unknown[]> {
+  const receipts = findReceipts(decodeSavedText(await readNamedFile(path, FILE_BYTES_MAX)))
+  if (typeof receipts === 'string') throw new CliError(`${describeFile(path)} ${receipts}`)
+  return receipts
+}
+
+async function runVerify(
+  file: string | undefined,
+  { network, recovery, validators, json, page }: Options
+): Promise<void> {
+  if (page) {
+    if ((file ?? network ?? recovery ?? validators ?? json) !== undefined)
+      throw usageError('--page takes nothing else: the auditor gives the page the receipt and the id')
+    return void process.stdout.write(await readFile(join(PACKAGE_DIR, 'dist/program/check-receipt.html')))
+  }
+  if (file === undefined) throw usageError("missing required argument 'file'")
   if (network === undefined) {
     throw usageError(
       "--network is missing: get the network's id from its operators (`hp-p2p status` shows it), and not from the receipt, since anybody can make a network"
@@ -125,7 +149,7 @@ async function runVerify(file: string, { network, recovery, validators, json }: 
 
 export function addVerifyCommand(program: Command): void {
   program
-    .command('verify <file>')
+    .command('verify [file]')
     .description('Check a receipt offline, and show what it proves; the file "-" is the standard input.')
     .option('--network <id>', 'the full id of the network that you trust; required', readNetworkId)
     .option(
@@ -138,6 +162,7 @@ export function addVerifyCommand(program: Command): void {
       'accept this recovery; as SEQ:HASH, also refuse receipts from the ledgers that it abandoned; repeatable',
       collectNumberedRecovery
     )
+    .option('--page', 'print a web page that does the same check in a browser, offline')
     .option('--json', 'print JSON')
     .addHelpText('after', HELP)
     .action(runVerify)

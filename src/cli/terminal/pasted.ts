@@ -1,9 +1,8 @@
 /**
  * Cleans up keys, ids, addresses and invitations that were pasted from chats, mails and documents, which add quotes,
- * line breaks and punctuation. It also hides pasted secrets in error messages.
+ * line breaks and punctuation. It also hides pasted secrets in error messages. Browsers load this file too.
  */
-import { InvalidArgumentError } from 'commander'
-import { NETWORK_ID_RULE, parseNetworkId } from '../../model/network-id.js'
+import { parseNetworkId } from '../../model/network-id.js'
 
 export const INVITATION_PREFIX = 'hpinvite1_'
 
@@ -32,15 +31,14 @@ export function readHex32(text: string): string | null {
   return /^(?:0x|ed)?([0-9a-f]{64})$/.exec(unwrap(text).replace(/\s/g, '').toLowerCase())?.[1] ?? null
 }
 
-/** Reads the value of `--network`: a pasted id, full or bare. A word processor may have changed its dashes. */
-export function readNetworkId(text: string): string {
+/** Reads a pasted id, full or bare, or returns null. A word processor may have changed its dashes. */
+export function readPastedId(text: string): string | null {
   const word = unwrap(text)
     .replace(/\s/g, '')
     .replace(/\p{Pd}/gu, '-')
     .toLowerCase()
   const id = readHex32(word) ?? word
-  if (parseNetworkId(id) === null) throw new InvalidArgumentError(`A${NETWORK_ID_RULE.slice(1)}.`)
-  return id
+  return parseNetworkId(id) === null ? null : id
 }
 
 /** Reads a peer's key, the first digits of it, or its peer id. */

@@ -1,0 +1,94 @@
+/** Says in words what a receipt proves, for an auditor who knows nothing of ledgers. */
+import { formatCount } from '../../../base/format.js'
+import { type Proven, ReceiptError, verifyReceipt } from '../../../client/receipts/verify.js'
+import { NETWORK_ID_RULE, parseNetworkId } from '../../../model/network-id.js'
+import { readPastedId } from '../../terminal/pasted.js'
+import { findReceipts } from '../saved-receipts.js'
+
+export interface Verdict {
+  kind: 'proven' | 'refused' | 'unproven'
+  headline: string
+  sentences: string[]
+  facts: [name: string, value: string][]
+}
+
+/** A browser would hide these, or show the text around them in another order. */
+const UNSEEN = /(?![\n\t])[\p{Cc}\p{Cf}]/gu
+
+export const notProven = (reason: string): Verdict => ({
+  kind: 'unproven',
+  headline: 'Not proven',
+  sentences: [reason],
+  facts: []
+})
+
+function formatContent(content: string | Uint8Array): string {
+  if (typeof content === 'string')
+    return content.replace(UNSEEN, (hidden) => `\\u{${hidden.codePointAt(0)?.toString(16)}}`)
+  const digits = Array.from(content, (byte) => byte.toString(16).padStart(2, '0'))
+  return `${formatCount(content.length, 'byte')} in hex: ${digits.join('')}`
+}
+
+function describeTrust({ signers, validators, restsOn, recovery }: Proven, isBareId: boolean): (string | false)[] {
+  return [
+    signers.length > 0 &&
+      `Of the network’s ${formatCount(validators.length, 'validator')}, ${signers.length} signed this.`,
+    restsOn.length === 1 && 'The holder of ONE key alone could have forged it.',
+    restsOn.length > 1 && `To forge it, the holders of ${restsOn.length} keys would have had to work together.`,
+    recovery !== null &&
+      `It also rests on the recovery at ledger ${recovery.seq}, which you have accepted, and which no quorum has signed.`,
+    isBareId &&
+      'The short id that you gave trusts all validators that the network ever had. Ask the operators for the full id.'
+  ]
+}
+
+function describe(proven: Proven, isBareId: boolean): Verdict {
+  const { answer } = proven
+  const isRefusal = answer?.kind === 'error'
+  const outcome = answer === null ? 'gave no answer' : isRefusal ? 'REFUSED it' : 'gave this answer'
+  const time = new Date(proven.timeMs).toISOString().replace(/T(.*)\.\d+Z/, ' at $1 UTC')
+  const sentences = [
+    `The holder of the key below signed this request, and the network ran it on ${time}.`,
+    ...describeTrust(proven, isBareId),
+    proven.isRaw &&
+      'The answer is all that the application wrote to this user at that time, perhaps also for other requests.',
+    'A receipt does not say who holds the key, or what happened later. If you have seen this request’s id before, it is the same request again.'
+  ]
+  return {
+    kind: answer === null || isRefusal ? 'refused' : 'proven',
+    headline: `Proven: the network ran this request, and ${outcome}`,
+    sentences: sentences.filter((sentence) => sentence !== false),
+    facts: [
+      ['Request', formatContent(proven.request)],
+      ...(answer === null
+        ? []
+        : [[isRefusal ? 'Refusal' : 'Answer', formatContent(answer.payload)] as [string, string]]),
+      ['The user’s key', proven.user],
+      ['The request’s id', proven.id],
+      ['Application', formatContent(proven.contractId)],
+      ['Program', proven.program ?? 'the one that the network began with'],
+      ['Ledger', String(proven.seq)]
+    ]
+  }
+}
+
+/** Returns one verdict for each receipt in the text. If any is not proven, that alone is returned, so that nobody overlooks it. */
+export function judge(saved: string, pastedId: string, pastedRecoveries: string): Verdict[] {
+  const network = readPastedId(pastedId)
+  if (network === null) return [notProven(`That is no network’s id: ${NETWORK_ID_RULE}.`)]
+  const recoveries = pastedRecoveries.toLowerCase().match(/[^\s,;]+/g) ?? []
+  if (!recoveries.every((each) => /^(\d{1,15}:)?[0-9a-f]{64}$/.test(each)))
+    return [notProven('A recovery is named by 64 hex digits, perhaps after its ledger’s number and a colon.')]
+  const receipts = findReceipts(saved)
+  if (typeof receipts === 'string') return [notProven(`The file ${receipts}.`)]
+  const verdicts: Verdict[] = []
+  try {
+    for (const receipt of receipts)
+      verdicts.push(describe(verifyReceipt(receipt, { network, recoveries }), parseNetworkId(network)?.named === null))
+  } catch (error) {
+    if (!(error instanceof ReceiptError)) throw error
+    const which = receipts.length === 1 ? 'The receipt' : `Receipt ${verdicts.length + 1} of ${receipts.length}`
+    return [notProven(`${which} proves nothing: ${error.message}.`)]
+  }
+  return verdicts
+}
