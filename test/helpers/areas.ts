@@ -15,7 +15,11 @@ const inProcess = (names: string): string[] => names.split(' ').map((name) => `p
 export const AREAS: Area[] = [
   {
     files: ['docs/', 'README.md', 'CONTRIBUTING.md', 'SECURITY.md'],
-    tests: ['unit/samples', 'netns/tutorial', ...inProcess('manual web-application procedures-small installed-package')]
+    tests: [
+      'unit/samples',
+      'netns/tutorial',
+      ...inProcess('manual web-application caddy procedures-small installed-package')
+    ]
   },
   { files: ['protocols/', '.github/', '.ci/', 'LICENSE', 'scripts/bench/'], tests: [] },
   { files: ['templates/', 'examples/'], tests: inProcess('templates examples market new-project web-application') },
@@ -66,7 +70,10 @@ export const AREAS: Area[] = [
   },
   {
     files: ['src/cli/'],
-    tests: ['unit/cli/', ...inProcess('devnet operat new- rollout programs query join check.test manual service')]
+    tests: [
+      'unit/cli/',
+      ...inProcess('devnet operat new- rollout programs query join check.test manual service pipes receipt-page')
+    ]
   },
   { files: ['test/chaos/'], tests: ['unit/chaos/', ...inProcess('chaos histories')] }
 ]

@@ -16,3 +16,8 @@ it("the image's build sees every source of the package", () => {
   const sources = files.filter((path) => !/^(!|dist\b)/.test(path)).map((path) => `!${path.split('/')[0]}`)
   expect(readFileSync('.dockerignore', 'utf8').split('\n')).toEqual(expect.arrayContaining(sources))
 })
+
+it("systemd understands the backup's units", NEEDS_SYSTEMD, () => {
+  const { status, stderr } = analyze('verify', '--man=no', 'cfg/hp-p2p-backup@.timer', 'cfg/hp-p2p-backup@.service')
+  expect([status, stderr.match(/hp-p2p-backup.*/g)]).toEqual([0, null])
+})

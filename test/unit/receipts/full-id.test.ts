@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { hideSecrets, readNetworkId } from '../../../src/cli/terminal/pasted.js'
+import { readNetworkId } from '../../../src/cli/options.js'
+import { hideSecrets } from '../../../src/cli/terminal/pasted.js'
 import { ReceiptError, verifyReceipt } from '../../../src/client/receipts/verify.js'
 import { configHashOf } from '../../../src/codec/index.js'
 import { checkNamedValidators } from '../../../src/governance/join/named-validators.js'
