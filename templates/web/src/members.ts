@@ -2,7 +2,8 @@
  * Accounts, roles and links. A member belongs to one organization, and only its administrators can change the account.
  *
  * - An account has a key or a link that waits to be used, and never both. A new link thus revokes the key at once.
- * - `key/` remembers every key of a member or a link, so that none is accepted twice.
+ * - Every key is remembered, so that none is accepted twice. Each kind has its own list, because an administrator can
+ *   name any key as a link, and could otherwise use up another organization's link, or the key of somebody who joins.
  * - Administrators cannot change their own account, so an organization always keeps one.
  *
  * Store a member's `id` in your own data, because the key changes after a lost device.
@@ -51,16 +52,19 @@ export function keysOf(ledger: Ledger, organization: string, least: Role): strin
   return membersOf(ledger, organization).flatMap((member) => (hasRole(member, least) && member.key) || [])
 }
 
-const isUsed = ({ state }: Ledger, key: string) => state.get(`key/${key}`) !== undefined
+/** A member's own key, a link that an administrator has made, or a link of the program. */
+type Kind = 'key' | 'link' | 'admin-link'
 
-/** The account that has or had this key, as its own or as its link's. */
-function ownerOf(ledger: Ledger, key: string): Member | undefined {
-  const id = ledger.state.get<string>(`key/${key}`)
+const isUsed = ({ state }: Ledger, kind: Kind, key: string) => state.get(`${kind}/${key}`) !== undefined
+
+/** The account that has or had this key. */
+function ownerOf(ledger: Ledger, kind: Kind, key: string): Member | undefined {
+  const id = ledger.state.get<string>(`${kind}/${key}`)
   return id === undefined ? undefined : memberById(ledger, id)
 }
 
 function findMember(ledger: Ledger, user: string): Member | null {
-  const member = ownerOf(ledger, user)
+  const member = ownerOf(ledger, 'key', user)
   return member?.key === user ? member : null
 }
 
@@ -78,9 +82,9 @@ function store(ledger: Ledger, member: Member): void {
   ledger.emit('members')
 }
 
-function claim(ledger: Ledger, key: string, id: string): void {
-  if (isUsed(ledger, key)) throw new Refusal('This passkey or link has been used before. Make a new one.')
-  ledger.state.set(`key/${key}`, id)
+function claim(ledger: Ledger, kind: Kind, key: string, id: string): void {
+  if (isUsed(ledger, kind, key)) throw new Refusal('This passkey or link has been used before. Make a new one.')
+  ledger.state.set(`${kind}/${key}`, id)
 }
 
 /** Makes an account. Tests give it a key, to save the link. */
@@ -91,13 +95,13 @@ export function addMember(ledger: Ledger, organization: string, name: string, ro
   const number = ledger.state.get<number>('last-member', 0) + 1
   ledger.state.set('last-member', number)
   const member = { id: `${organization}/${number}`, organization, name, role, key: key ?? null, link: null }
-  if (key !== undefined) claim(ledger, key, member.id)
+  if (key !== undefined) claim(ledger, 'key', key, member.id)
   store(ledger, member)
   return member
 }
 
 function giveLink(ledger: Ledger, member: Member, key: string, admin: Member): void {
-  claim(ledger, key, member.id)
+  claim(ledger, 'link', key, member.id)
   store(ledger, { ...member, key: null, link: { key, expires: Math.floor(ledger.time) + LINK_SECONDS, by: admin.id } })
 }
 
@@ -119,10 +123,11 @@ function manage(ledger: Ledger, user: string, id: string): { admin: Member; memb
 
 /** Returns what a link leads to. One of the program has no account yet. */
 function openLink(ledger: Ledger, key: string): { organization: string; member?: Member } {
-  const member = ownerOf(ledger, key)
-  const organization = member?.organization ?? ORGANIZATIONS.find((name) => ADMIN_LINKS[name]?.key === key)
-  const link = isUsed(ledger, key) ? member?.link : ADMIN_LINKS[organization ?? '']
-  if (organization === undefined || link?.key !== key) {
+  const listedFor = ORGANIZATIONS.find((name) => ADMIN_LINKS[name]?.key === key)
+  const member = listedFor === undefined ? ownerOf(ledger, 'link', key) : undefined
+  const organization = listedFor ?? member?.organization
+  const link = listedFor === undefined ? member?.link : ADMIN_LINKS[listedFor]
+  if (organization === undefined || link?.key !== key || isUsed(ledger, 'admin-link', key)) {
     throw new Refusal('This link has been used or replaced, or is not known here. Ask for a new one.')
   }
   if (ledger.time > link.expires) throw new Refusal('This link has expired. Ask for a new one.')
@@ -138,7 +143,7 @@ function hasSigned(link: string, user: string, signature: string): boolean {
 export const memberCalls = {
   session: call(v.undefined(), (_, ledger, { user }) => {
     const me = findMember(ledger, user)
-    return { me, isRevoked: me === null && isUsed(ledger, user), organizations: ORGANIZATIONS }
+    return { me, isRevoked: me === null && isUsed(ledger, 'key', user), organizations: ORGANIZATIONS }
   }),
 
   invitation: call(Key, (link, ledger) => {
@@ -151,8 +156,8 @@ export const memberCalls = {
     const { organization, member } = openLink(ledger, input.link)
     if (!hasSigned(input.link, user, input.signature)) throw new Refusal('This link is damaged. Copy it again.')
     const account = member ?? addMember(ledger, organization, input.name ?? ROLE_NAMES.admin, 'admin')
-    if (member === undefined) claim(ledger, input.link, account.id)
-    claim(ledger, user, account.id)
+    if (member === undefined) claim(ledger, 'admin-link', input.link, account.id)
+    claim(ledger, 'key', user, account.id)
     store(ledger, { ...account, key: user, link: null })
   }),
 
