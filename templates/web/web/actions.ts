@@ -1,7 +1,7 @@
 /**
  * Makes one click one action. A request without an answer may still run, as when a halted network goes on, so a user who
  * clicked again would act twice. Therefore each request's ticket is stored before the request leaves, and is followed
- * until the outcome is certain, also after a reload. While an action is late, the page says so, and takes no other.
+ * until the outcome is certain, also after a reload. While an action is late, every tab says so, and takes no other.
  */
 import { HotPocketClientError, type RequestOptions } from 'hp-p2p/client'
 import { useSyncExternalStore } from 'react'
@@ -24,6 +24,8 @@ export interface Progress {
 let progress: Progress = { isWaiting: false }
 /** The entries in `localStorage` of the actions that are late. */
 const late = new Set<string>()
+/** The entries of the actions that have no ticket yet, such as an upload. They would end with the page. */
+const unsent = new Set<string>()
 const listeners = new Set<() => void>()
 
 function report(news: Omit<Progress, 'isWaiting'>): void {
@@ -99,7 +101,16 @@ export async function act<Answer>(send: (options: RequestOptions) => Promise<Ans
   if (late.size > 0) throw new Error('Please wait until the network has confirmed your last action.')
   report({})
   const entry = prefixOf(user) + crypto.randomUUID()
-  return await follow(entry, send({ lifeMs: LIFE_MS, onTicket: (ticket) => localStorage.setItem(entry, ticket) }))
+  function onTicket(ticket: string): void {
+    localStorage.setItem(entry, ticket)
+    unsent.delete(entry)
+  }
+  unsent.add(entry)
+  try {
+    return await follow(entry, send({ lifeMs: LIFE_MS, onTicket }))
+  } finally {
+    unsent.delete(entry)
+  }
 }
 
 /** The contract's calls. */
@@ -110,10 +121,19 @@ export const api = typed({
 
 export const upload = (file: Blob, message: string) => act(({ onTicket }) => client.upload(file, message, { onTicket }))
 
-for (const [entry, ticket] of Object.entries(localStorage)) {
-  if (!entry.startsWith(prefixOf(client.publicKey))) continue
+/** Follows an action that was begun before a reload, or in another tab, if it is still open. */
+function adopt(entry: string): void {
+  const ticket = localStorage.getItem(entry)
+  if (ticket === null || late.has(entry) || !entry.startsWith(prefixOf(client.publicKey))) return
   late.add(entry)
   report({})
   // No form waits for this outcome. The user gets it as `progress`.
   follow(entry, client.outcome(ticket)).catch(() => {})
 }
+
+for (const entry of Object.keys(localStorage)) adopt(entry)
+addEventListener('storage', ({ key }) => key !== null && setTimeout(adopt, LATE_MS, key))
+// The user has been told that it is safe to come back later, so the browser must ask first.
+addEventListener('beforeunload', (event) => {
+  if ([...unsent].some((entry) => late.has(entry))) event.preventDefault()
+})

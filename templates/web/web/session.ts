@@ -42,6 +42,8 @@ export async function signOut(): Promise<void> {
 addEventListener('storage', ({ key, newValue }) => {
   if (key === KEY_NAME && !newValue?.endsWith(keyPair.publicKey)) location.reload()
 })
+// A page that the Back button restores still holds its key, and has missed such events.
+addEventListener('pageshow', ({ persisted }) => persisted && location.reload())
 
 /** A second attempt to join takes the passkey of the first, so that the user is not left with two. */
 let newPasskey: KeyPair | undefined

@@ -1,0 +1,83 @@
+// The web template's actions.ts, in tabs that share a `localStorage`. Only the browser and the connection are stand-ins.
+import { randomUUID } from 'node:crypto'
+import { join } from 'node:path'
+import { runInNewContext } from 'node:vm'
+import { buildSync } from 'esbuild'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { PACKAGE_DIR } from '../../../src/base/package.js'
+import { HotPocketClientError } from '../../../src/client/errors.js'
+
+type Send = (options: { onTicket(ticket: string): void }) => Promise<unknown>
+interface Actions {
+  act(send: Send): Promise<unknown>
+  useProgress(): { isWaiting: boolean; outcome?: { isDone: boolean } }
+}
+
+const [CODE] = buildSync({
+  entryPoints: [join(PACKAGE_DIR, 'templates/web/web/actions.ts')],
+  bundle: true,
+  write: false,
+  format: 'cjs',
+  external: ['react', 'hp-p2p/client', './network.js']
+}).outputFiles
+
+function startBrowser() {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const stored = new Map<string, string>()
+  const tabs: EventTarget[] = []
+  let answer = (): void => {}
+  const answered = new Promise<void>((resolve) => (answer = resolve))
+  function open() {
+    const tab = new EventTarget()
+    tabs.push(tab)
+    const localStorage = {
+      getItem: (key: string) => stored.get(key) ?? null,
+      removeItem: (key: string) => stored.delete(key),
+      setItem(key: string, value: string) {
+        stored.set(key, value)
+        for (const other of tabs) if (other !== tab) other.dispatchEvent(Object.assign(new Event('storage'), { key }))
+      }
+    }
+    const imported = {
+      HotPocketClientError,
+      useSyncExternalStore: (_: unknown, get: () => unknown) => get(),
+      client: { publicKey: 'ada', outcome: () => answered }
+    }
+    const module = { exports: {} as Actions }
+    const globals = { localStorage, setTimeout, clearTimeout, addEventListener: tab.addEventListener.bind(tab) }
+    runInNewContext(CODE!.text, { ...globals, crypto: { randomUUID }, module, require: () => imported })
+    const mayLeave = () => tab.dispatchEvent(new Event('beforeunload', { cancelable: true }))
+    return { ...module.exports, mayLeave }
+  }
+  return { open, answer, answered }
+}
+
+it('a tab that is open already takes no action while that of another is late', async () => {
+  const { open, answer, answered } = startBrowser()
+  const [first, second] = [open(), open()]
+  const acting = first.act(({ onTicket }) => {
+    onTicket('ticket')
+    return answered
+  })
+  await vi.runAllTimersAsync()
+  await expect(second.act(async () => {})).rejects.toThrow('Please wait')
+  answer()
+  await acting
+  await vi.runAllTimersAsync()
+  expect(second.useProgress()).toMatchObject({ isWaiting: false, outcome: { isDone: true } })
+})
+
+it('asks before the page is left with a late action that has no ticket yet', async () => {
+  const { open, answered } = startBrowser()
+  const tab = open()
+  let sign = (_: string): void => {}
+  void tab.act(({ onTicket }) => {
+    sign = onTicket
+    return answered
+  })
+  await vi.runAllTimersAsync()
+  expect(tab.mayLeave()).toBe(false)
+  sign('ticket')
+  expect(tab.mayLeave()).toBe(true)
+})
