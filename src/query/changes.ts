@@ -35,7 +35,8 @@ const SQLITE_HEADER = 'SQLite format 3\0'
 const BESIDE_DATABASE = /-(wal|shm|journal)$/
 /** The libraries' own notes, which change with every migration and hold no data. */
 const BOOKKEEPING = /^(migrations\.(count|sums)|(kv\.tree|hp-jobs)\.purge)$/
-const OF_KEYS = /^kv(\.tree)?\//
+/** A program without a library may keep other files in `kv/`, which no list of keys would show. */
+const OF_KEYS = /^(kv\.tree\/|kv\/[^/]*\.json$)/
 const EXAMPLES_MAX = 3
 
 function within<T>(side: Side, read: () => T): T {

@@ -1,6 +1,9 @@
 import initSqlite from '@sqlite.org/sqlite-wasm'
 import { expect, it } from 'vitest'
+import { readFromProcess } from '../../../src/operator/query-process.js'
 import { compareTables } from '../../../src/query/table-changes.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+import { writeTree } from '../../helpers/trees.js'
 
 const sqlite = await initSqlite()
 
@@ -60,4 +63,13 @@ it('agrees with a plain comparison of random tables', () => {
       }
     ])
   }
+})
+
+it('counts a file in kv/ that holds no key', async () => {
+  const dir = writeTree(await makeTempDir(), { 'before/state/kv/users.dat': 'Ann', 'after/state/kv/users.dat': '' })
+  const changes: unknown[] = []
+  const rows = (given: unknown[][]) => void changes.push(...given.map(([json]) => JSON.parse(json as string)))
+  const job = { seq: 0, differing: [{ path: 'kv/users.dat', kind: 'changed' as const }] }
+  await readFromProcess(job, dir, { head() {}, rows }, new AbortController().signal)
+  expect(changes).toMatchObject([{ of: 'files', changed: 1 }])
 })
