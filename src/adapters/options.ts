@@ -57,7 +57,7 @@ export interface AdapterOptions {
   local?: string[]
   /** The key `data` of contract.json. */
   data?: string[]
-  /** `deploy` sets this when it replaces nothing but an older adapter. */
+  /** `deploy` sets this when it replaces nothing but an older adapter, or when the command names a new port. */
   portrule?: PortRule
   /** `check` sets this for the run in which it finds out what the program needs. */
   survey?: boolean

@@ -4,7 +4,8 @@
  *
  * Release 0.4 took the port that Node.js or Python opened first, and release 0.5 the one that `PORT` or the command
  * names, or else the lowest. A deploy that only replaces such an adapter passes its rule on. Any other deploy may have
- * added a port, and is refused unless the choice is beyond doubt.
+ * added a port, and is refused unless the choice is beyond doubt. If its command names a new port, that may be the
+ * private one, so the rule `only` lets the server have no second port.
  */
 
 /** The server may read this port, so it is the same on all nodes. */
@@ -12,8 +13,12 @@ export const PORT = 8000
 /** Linux gives a socket that asks for any port one from here on. It differs between nodes, so users cannot be meant. */
 const FIRST_EPHEMERAL = 32_768
 
-export const PORT_RULES = ['first', 'lowest'] as const
+export const PORT_RULES = ['first', 'lowest', 'only'] as const
 export type PortRule = (typeof PORT_RULES)[number]
+
+/** Returns the ports that end a word of the server's command. */
+export const findNamedPorts = (words: readonly string[]): number[] =>
+  words.flatMap((word) => /(?:^|[:=]|^-p)(\d{2,5})\/?$/.exec(word)?.[1] ?? []).map(Number)
 
 export interface Listening {
   /** The server's ports, ascending. */
@@ -39,8 +44,10 @@ export function choosePort(listening: Listening, rule: PortRule | undefined, isD
   if (rule === 'first') return opened.find((port) => ports.includes(port)) ?? (ports.includes(PORT) ? PORT : lowest)
   const first = opened.find((port) => candidates.includes(port))
   if (candidates.length === 1) return lowest
-  if (named !== undefined && (!isDeploy || (first ?? named) === named)) return named
-  if (!isDeploy && (first ?? lowest) === lowest) return lowest
+  if (rule !== 'only') {
+    if (named !== undefined && (!isDeploy || (first ?? named) === named)) return named
+    if (!isDeploy && (first ?? lowest) === lowest) return lowest
+  }
   const found = fixed.length > 0 ? `the ports ${fixed.join(', ')}` : 'several ports'
   return `the server listens on ${found}, and only one is for users: name it as "port" in "adapteroptions" of contract.json`
 }

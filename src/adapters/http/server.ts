@@ -23,7 +23,7 @@ import { NOT_FOUND, startProgram, warnOperator } from '../program.js'
 import { endProcesses, Quiet } from '../quiet.js'
 import type { Address } from './connection.js'
 import { HEAD_BYTES_MAX } from './message.js'
-import { choosePort, PORT, type PortRule } from './port-choice.js'
+import { choosePort, findNamedPorts, PORT, type PortRule } from './port-choice.js'
 import { PRELOADS, readOpened } from './preloads.js'
 
 const POLL_MS = 10
@@ -88,8 +88,7 @@ export class WebServer {
     this.#socketPath = `${own}/socket`
     this.#namedPort = port
     this.#rule = options.portrule ?? (options.survey ? 'lowest' : undefined)
-    const inCommand = words.flatMap((word) => /(?:^|[:=]|^-p)(\d{2,5})\/?$/.exec(word)?.[1] ?? [])
-    this.likelyPorts = [PORT, ...inCommand.map(Number)]
+    this.likelyPorts = [PORT, ...findNamedPorts(words)]
     const env = {
       HP_SOCKET: this.#socketPath,
       HOST: '127.0.0.1',
@@ -164,7 +163,7 @@ export class WebServer {
     const listening = { ports, opened: opened.map(({ port }) => port), named: this.likelyPorts }
     const port = choosePort(listening, this.#rule, isDeploy)
     if (typeof port === 'string') throw new StartFailure(port)
-    if (ports.length > 1 && !this.likelyPorts.includes(port))
+    if (ports.length > 1 && (isDeploy || !this.likelyPorts.includes(port)))
       warnOperator(
         `the server listens on the ports ${ports.join(', ')}, and gets its requests at ${port}. Set "port" in "adapteroptions" of contract.json before you change the server`
       )

@@ -1,5 +1,8 @@
 import { expect, it } from 'vitest'
-import { choosePort, type PortRule } from '../../../src/adapters/http/port-choice.js'
+import { choosePort, findNamedPorts, type PortRule } from '../../../src/adapters/http/port-choice.js'
+import { ADAPTER_FILE, parseArguments, toArguments } from '../../../src/adapters/options.js'
+import { withPortRule } from '../../../src/cli/project/adapters/port-rule.js'
+import type { ContractManifest } from '../../../src/programs/manifest.js'
 
 const REFUSED = expect.stringContaining('name it as "port"')
 
@@ -32,4 +35,19 @@ it.each([
   expect([choose('first', true), choose('lowest', true), choose(undefined, false), choose(undefined, true)]).toEqual(
     expected
   )
+})
+
+it('gives users no port that a deploy has added to the command', async () => {
+  const program = (...words: string[]) => {
+    const args = [ADAPTER_FILE, ...toArguments({ name: 'http', options: {}, words })]
+    return { binary: 'node', args, files: [] } as unknown as ContractManifest
+  }
+  async function choose(before: string[], after: string[], ports: number[]) {
+    const { args } = await withPortRule(program(...after), program(...before), '')
+    const { words, options } = parseArguments(args.slice(1))!
+    return choosePort({ ports, opened: [], named: findNamedPorts(words) }, options.portrule, true)
+  }
+  expect(await choose(['app'], ['app', '--metrics=:9090'], [8080, 9090])).toEqual(REFUSED)
+  expect(await choose(['app'], ['app', '--port=9090'], [9090])).toBe(9090)
+  expect(await choose(['app', '--port=9090'], ['app', '-v', '--port=9090'], [8080, 9090])).toBe(9090)
 })

@@ -1,6 +1,7 @@
-/** Lets a server keep the port that its users reach, when a deploy changes nothing but its adapter. */
+/** Keeps a deploy from moving a server's users to another port, by a new adapter or by a port that its command adds. */
 import { join } from 'node:path'
 import { BYTECODE, FIRST_DATA } from '../../../adapters/data.js'
+import { findNamedPorts } from '../../../adapters/http/port-choice.js'
 import { ADAPTER_FILE, parseArguments, toArguments } from '../../../adapters/options.js'
 import { findEdition } from '../../../contract/run/edition.js'
 import type { ContractManifest, ProgramCommand } from '../../../programs/manifest.js'
@@ -28,6 +29,10 @@ export async function withPortRule(next: ContractManifest, current: ProgramComma
   let portrule = needsRule ? old.options.portrule : undefined
   if (needsRule && portrule === undefined && adapterHashOf(next) !== adapterHashOf(current))
     portrule = ((await findEdition([join(dir, ADAPTER_FILE)])) ?? '0.4') === '0.4' ? 'first' : 'lowest'
+  if (old?.name === 'http' && options.port === undefined) {
+    const known = findNamedPorts(old.words)
+    if (findNamedPorts(now.words).some((port) => !known.includes(port))) portrule = 'only'
+  }
   const args = toArguments({ ...now, options: { ...options, ...(portrule && { portrule }) } })
   return { ...next, args: [ADAPTER_FILE, ...args] }
 }
