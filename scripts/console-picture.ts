@@ -1,15 +1,38 @@
 /** Retakes docs/pictures/console.png: `npm run build && npx tsx scripts/console-picture.ts`. It needs Chromium. */
 import { execFileSync } from 'node:child_process'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { chromium } from 'playwright-core'
+import { HotPocketClient } from '../dist/client/node.js'
 import { findInPath } from '../dist/config/index.js'
-import { closeUsers, connectUsers, startNetwork } from './bench/network.js'
+import { startNetwork } from './bench/network.js'
 
 const NAMES = ['paris', 'oslo', 'lisbon', 'vienna']
-const USERS = 24
-/** The console draws the last 30 ledgers, and counts those of the last minute. */
-const TRAFFIC_MS = 60_000
+const CONTRACT = `import { Refusal, serve } from './hp-contract.mjs'
+
+const MOTIONS = { 'solar-roof': { isOpen: true }, 'new-van': { isOpen: false } }
+
+serve((request, { state }) => {
+  const [, motion, choice] = request.text.split(' ')
+  if (!MOTIONS[motion].isOpen) throw new Refusal('this ballot is closed')
+  if (state.get(motion + request.user, false)) throw new Refusal('you have voted already')
+  state.set(motion + request.user, true)
+  state.set(choice, state.get(choice, 0) + 1)
+  console.log('a vote on', motion)
+  return { yes: state.get('yes', 0), no: state.get('no', 0) }
+})
+`
+const VOTES = [
+  [0, 'vote solar-roof yes'],
+  [1, 'vote solar-roof no'],
+  [1, 'vote new-van yes'],
+  [2, 'vote solar-rof yes'],
+  [2, 'vote solar-roof yes'],
+  [0, 'vote solar-roof no'],
+  [3, 'vote solar-roof yes']
+] as const
 const pathOf = (path: string): string => fileURLToPath(new URL(`../${path}`, import.meta.url))
 const cli = (...args: string[]): string =>
   execFileSync(process.execPath, [pathOf('dist/cli/bin.cjs'), ...args], { encoding: 'utf8' })
@@ -17,24 +40,28 @@ const cli = (...args: string[]): string =>
 const executablePath = (await findInPath('chromium')) ?? (await findInPath('chromium-browser'))
 if (executablePath === null) throw new Error('Chromium is not installed')
 
-const network = await startNetwork(NAMES.length, { contractid: 'counter' }, 'counter')
+const folder = mkdtempSync(join(tmpdir(), 'hp-picture-'))
+const project = join(folder, 'ballot')
+const source = join(project, 'bin', 'contract.mjs')
+cli('init', project, '--template', 'node')
+writeFileSync(source, CONTRACT)
+const network = await startNetwork(NAMES.length, { contractid: 'ballot' }, project)
 try {
-  const dir = network.nodes[0]?.dir as string
+  const [dir, otherDir] = network.nodes.map((node) => node.dir) as [string, string]
   for (const [index, name] of NAMES.entries()) cli('peers', 'name', dir, (await network.status(index)).publicKey, name)
-  const users = await connectUsers(network, USERS)
+  const users = await Promise.all(network.urls.map((url) => HotPocketClient.connect(url, { sign: true })))
+  for (const [user, vote] of VOTES) await users[user]?.request(vote).catch(() => {})
+  appendFileSync(source, "MOTIONS['new-van'].isOpen = true\n")
+  cli('deploy', otherDir, project)
   await using browser = await chromium.launch({ executablePath, args: ['--disable-gpu', '--no-proxy-server'] })
-  const page = await browser.newPage({ viewport: { width: 1200, height: 630 } })
+  const page = await browser.newPage({ viewport: { width: 1200, height: 600 } })
   await page.goto(JSON.parse(cli('console', dir, '--json')).url)
-  for (let turn = 0, endMs = Date.now() + TRAFFIC_MS; Date.now() < endMs; turn++) {
-    users[turn % USERS]?.send('add 1\n')
-    await sleep(400)
-  }
-  // The findings below the fold would describe this machine.
-  const box = await page.locator('.split').boundingBox()
-  if (box === null) throw new Error('the console does not show the network')
-  const clip = { x: 0, y: 0, width: 1200, height: Math.ceil(box.y + box.height) + 14 }
-  await page.screenshot({ path: pathOf('docs/pictures/console.png'), clip, fullPage: true })
-  await closeUsers(users)
+  await page.getByText('is proposed by oslo').waitFor()
+  await page.getByRole('link', { name: 'Requests' }).click()
+  await page.getByText('"yes":3').waitFor()
+  await page.screenshot({ path: pathOf('docs/pictures/console.png') })
+  for (const user of users) await user.close()
 } finally {
   await network.stop()
+  rmSync(folder, { recursive: true })
 }

@@ -123,7 +123,7 @@ const parts = [
   },
   {
     name: 'operator',
-    job: 'Status, doctor and warnings; `monitoring/` feeds metrics and console, and `offline/` works on a stopped node',
+    job: "Status, doctor and warnings; `monitoring/` feeds metrics and console, `requests/` lists users' requests, and `offline/` works on a stopped node",
     imports: [...NODE_PARTS, 'replication', 'programs', 'governance', 'services']
   },
   {

@@ -28,6 +28,7 @@ import type {
   StateRootView
 } from './operations.js'
 import { type QueryReader, type QueryRequest, readQueryAnswer } from './query.js'
+import type { RequestSearch, RequestsFound } from './request-list.js'
 import type { DeploymentsView, GuestRow, InvitationRequest, ProgramView } from './rollout.js'
 import { adminSocketPath, shortSocketPath } from './socket-path.js'
 import type {
@@ -84,6 +85,7 @@ export interface AdminPosts {
   '/v1/ping': { body: { peer: string; count?: number }; answer: PingResult }
   '/v1/backup': { body: BackupRequest; answer: BackupResult }
   '/v1/export': { body: ExportRequest; answer: ExportView }
+  '/v1/ledgers/requests': { body: RequestSearch; answer: RequestsFound }
   '/v1/ledgers/search': { body: LedgerSearch; answer: LedgersFound }
   '/v1/state/diff': { body: StateDiffRequest; answer: StateDiffView }
 }

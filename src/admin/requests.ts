@@ -8,6 +8,7 @@ import { CONFIG_NUMBERS } from '../codec/limits.js'
 import type { ConfigNumber } from '../model/index.js'
 import { AdminError } from './errors.js'
 import { QUERY_LISTS, QUERY_SECONDS, type QueryRequest } from './query.js'
+import { REQUESTS_LISTED, type RequestSearch } from './request-list.js'
 import { type AdminSource, type LedgerSearch, MAX_LEDGERS } from './types.js'
 
 /** The most pings that one request may ask for. */
@@ -27,7 +28,7 @@ const address = v.pipe(v.string(), v.minLength(1), v.maxLength(1024))
 const numberName = v.picklist(Object.keys(CONFIG_NUMBERS) as ConfigNumber[])
 
 /** The console builds its own, narrower requests from these parts. */
-export const FIELDS = { peer, address }
+export const FIELDS = { peer, address, hash }
 export const VALIDATOR_APPROVALS = [
   v.strictObject({ kind: v.literal('add-validator'), key }),
   v.strictObject({ kind: v.literal('remove-validator'), key })
@@ -89,6 +90,16 @@ export const LEDGER_SEARCH = v.strictObject({
   upwards: v.optional(v.boolean()),
   count: v.optional(wholeNumber(MAX_LEDGERS))
 })
+export const REQUEST_SEARCH = v.strictObject({
+  user: v.optional(LEDGER_SEARCH.entries.user),
+  failed: v.optional(v.boolean()),
+  text: v.optional(v.pipe(v.string(), v.minLength(1), v.maxLength(1000))),
+  from: v.optional(
+    v.strictObject({ ledger: seq, index: v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(0))) })
+  ),
+  after: v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(0))),
+  count: v.optional(wholeNumber(REQUESTS_LISTED.most))
+})
 
 /** Valibot calls both a missing and an unknown field an "invalid key", which reads like a fault in a public key. */
 function describeIssue({ type, path, expected, message }: v.BaseIssue<unknown>): string {
@@ -134,6 +145,11 @@ export function startQuery(source: Pick<AdminSource, 'query'>, request: QueryReq
 export function searchLedgers(source: Pick<AdminSource, 'searchLedgers'>, search: LedgerSearch): unknown {
   if (source.searchLedgers === undefined) throw new AdminError('not-found', 'this node does not search its ledgers')
   return source.searchLedgers(search)
+}
+
+export function searchRequests(source: Pick<AdminSource, 'searchRequests'>, search: RequestSearch): unknown {
+  if (source.searchRequests === undefined) throw new AdminError('not-found', 'this node does not list requests')
+  return source.searchRequests(search)
 }
 
 export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
@@ -209,6 +225,14 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   [
     '/v1/ledgers/search',
     operation('Lists ledgers with inputs of a user, and says in `next` where to go on.', LEDGER_SEARCH, searchLedgers)
+  ],
+  [
+    '/v1/ledgers/requests',
+    operation(
+      "Lists users' requests with their answers, newest first. `next` is the `from` with which to go on.",
+      REQUEST_SEARCH,
+      searchRequests
+    )
   ],
   [
     '/v1/state/query',

@@ -10,6 +10,7 @@ import type { ProgramFault } from '../model/program-fault.js'
 import type { ConfigView, PendingChangeView, UnlView } from './membership.js'
 import type { AdminOperations, StateRootView } from './operations.js'
 import type { QueryRequest } from './query.js'
+import type { RequestSearch, RequestsFound } from './request-list.js'
 import type { UndoneDeploy } from './rollout.js'
 
 export interface NodeId {
@@ -280,6 +281,7 @@ export interface AdminSource extends AdminReads, AdminOperations {
   /** Starts a query on the agreed state, and returns the lines that query.ts describes. An abort stops it. */
   query?(request: QueryRequest, signal: AbortSignal): AsyncIterable<Uint8Array>
   searchLedgers?(search: LedgerSearch): Promise<LedgersFound>
+  searchRequests?(search: RequestSearch): Promise<RequestsFound>
 }
 
 /** Asks for the ledgers that hold inputs of one user. */

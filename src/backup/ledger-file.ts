@@ -14,6 +14,7 @@ import {
   type LedgerProgress,
   type LedgerRange,
   ledgerFrameBytes,
+  type ReadLedger,
   writeLedgerFrames
 } from './ledger-frames.js'
 
@@ -86,12 +87,22 @@ export interface ReadOptions extends LedgerProgress {
  * @throws ArchiveError 'io', 'no-archive', 'newer-version', 'damaged' or 'not-proven'
  */
 export async function verifyExport(path: string, options: ReadOptions = {}): Promise<ExportReport> {
+  return await readExportedLedgers(path, options, () => {})
+}
+
+/** Like `verifyExport`, and hands each ledger to `take`. What it got counts only once the whole file has verified. */
+export async function readExportedLedgers(
+  path: string,
+  options: ReadOptions,
+  take: (read: ReadLedger, genesis: Genesis) => void
+): Promise<ExportReport> {
   return await readExport(path, options, async (frames, archive) => {
     let outputs = 0
     for await (const _ of frames.start());
-    for await (const { ledger, outputsBefore } of frames.ledgers()) {
-      if (outputsBefore !== null) outputs += 1
-      options.onProgress?.(ledger.header.seq, null)
+    for await (const read of frames.ledgers()) {
+      if (read.outputsBefore !== null) outputs += 1
+      take(read, frames.genesis)
+      options.onProgress?.(read.ledger.header.seq, null)
     }
     const { header, hash } = frames.link
     const { milestones, first, recoveries } = frames

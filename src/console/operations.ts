@@ -8,8 +8,10 @@ import {
   LEDGER_SEARCH,
   parseBody,
   QUERY,
+  REQUEST_SEARCH,
   SETTING_APPROVAL,
   searchLedgers,
+  searchRequests,
   startQuery,
   VALIDATOR_APPROVALS
 } from '../admin/requests.js'
@@ -24,12 +26,14 @@ const APPROVAL = v.strictObject({
   wish: v.variant(
     'kind',
     [...VALIDATOR_APPROVALS, SETTING_APPROVAL],
-    'the console changes only validators and settings; `hp-p2p deploy` changes the program'
+    'this changes only validators and settings; `hp-p2p deploy` proposes a program'
   ),
   force: v.optional(v.never('the console cannot force a change: use --force on the command line'))
 })
 const ADDRESS = v.strictObject({ address: FIELDS.address })
 const PEER = v.strictObject({ peer: FIELDS.peer })
+const PROGRAM = v.strictObject({ hash: FIELDS.hash })
+const REVIEW = v.strictObject({ hash: FIELDS.hash, again: v.optional(v.boolean(), false) })
 const SEARCH = v.pick(LEDGER_SEARCH, ['user', 'from'])
 /** The console cannot raise a query's time limit. */
 const SHORT_QUERY = v.pick(QUERY, ['sql', 'list', 'database', 'prefix', 'limit'])
@@ -48,6 +52,16 @@ const READS = new Map<string, Read>([
 const CHANGES = new Map<string, Change>([
   ['/v1/wishes', ({ admin }, body) => admin.wish({ wish: parseBody(APPROVAL, body).wish })],
   ['/v1/ledgers/search', ({ admin }, body) => searchLedgers(admin, parseBody(SEARCH, body))],
+  ['/v1/ledgers/requests', ({ admin }, body) => searchRequests(admin, parseBody(REQUEST_SEARCH, body))],
+  [
+    '/deploys/review',
+    ({ deploys }, body) => {
+      const { hash, again } = parseBody(REVIEW, body)
+      return deploys.review(hash, again)
+    }
+  ],
+  ['/deploys/approve', ({ deploys }, body) => deploys.approve(parseBody(PROGRAM, body).hash)],
+  ['/deploys/withdraw', ({ deploys }, body) => deploys.withdraw(parseBody(PROGRAM, body).hash)],
   ['/v1/state/query', ({ admin }, body, signal) => startQuery(admin, parseBody(SHORT_QUERY, body), signal)],
   ['/v1/peers/connect', ({ admin }, body) => admin.connectPeer(parseBody(ADDRESS, body).address)],
   ['/v1/peers/ban', ({ admin }, body) => admin.banPeer({ peer: parseBody(PEER, body).peer })],

@@ -2,7 +2,15 @@
  * The data that the node supplies to the web console, and that the page renders. `Overview` is public, and `Details`
  * needs a session.
  */
-import type { Absentee, AdminSource, DoctorCheck, NodeStatus, PeerRow, PendingChangeView } from '../admin/index.js'
+import type {
+  Absentee,
+  AdminSource,
+  ApprovalResult,
+  DoctorCheck,
+  NodeStatus,
+  PeerRow,
+  PendingChangeView
+} from '../admin/index.js'
 import type { LogEntry, LogSource } from '../logs/index.js'
 import type { ConfigNumber, Hash, PublicKey } from '../model/index.js'
 
@@ -81,8 +89,6 @@ export interface Details {
   /** The operator's names for nodes. */
   names: Record<PublicKey, string>
   userUrls: string[]
-  /** The first of the connected users, of whom there are `userCount`. */
-  users: PublicKey[]
   userCount: number
 }
 
@@ -92,11 +98,54 @@ export interface Snapshot {
   details: Details | null
 }
 
+/** What the page reads of `trial` in `hp-p2p deploy --dry-run --json`. */
+export interface DryRun {
+  verdict: 'passed' | 'failed' | 'differs' | 'unknown'
+  durationMs: number
+  reason: string | null
+  changes?: ({ of: string } & Partial<
+    Record<'table' | 'name' | 'schema' | 'reason', string> &
+      Record<'added' | 'changed' | 'deleted', number> &
+      Record<'changedColumns' | 'droppedColumns' | 'addedColumns' | 'examples', string[]>
+  >)[]
+}
+
+/** The examination of a proposed program, which fills up as it goes on. */
+export interface DeployReview {
+  /** The command, settings, files and lines that differ from the program in force. */
+  differences: string | null
+  /** Stays null if the program could not be run. */
+  dryRun: DryRun | null
+  /** Warnings, what a failed program has printed, or why it was not run. */
+  notes: string
+  /** Why the console will not approve it. */
+  refusal: string | null
+  isDone: boolean
+}
+
+/** Each call throws `AdminError` 'refused' with the reason. */
+export interface DeployReviews {
+  /** Starts the review of a program that another validator proposes, or returns how far it has come. */
+  review(hash: Hash, again: boolean): DeployReview
+  approve(hash: Hash): Promise<ApprovalResult>
+  withdraw(hash: Hash): Promise<ApprovalResult>
+}
+
 export interface ConsoleSource {
   admin: Pick<
     AdminSource,
-    'config' | 'doctor' | 'ledger' | 'searchLedgers' | 'query' | 'wish' | 'connectPeer' | 'banPeer' | 'unbanPeer'
+    | 'config'
+    | 'doctor'
+    | 'ledger'
+    | 'searchLedgers'
+    | 'searchRequests'
+    | 'query'
+    | 'wish'
+    | 'connectPeer'
+    | 'banPeer'
+    | 'unbanPeer'
   >
+  deploys: DeployReviews
   overview(): Promise<Overview>
   details(): Promise<Details>
   log(source: LogSource): Promise<LogEntry[]>

@@ -189,6 +189,8 @@ export class ContractRunner {
   async execute(execution: Execution): Promise<ExecutionOutcome> {
     if (this.#isStopped) throw new ContractError('stopped', 'the contract runner is stopped')
     if (this.#current !== null) throw new ContractError('busy', 'the contract runs already: one execution at a time')
+    if (this.#options.readOnly === undefined)
+      for (const times of this.#tools.times) times.ledger = { seq: execution.seq, lcl: execution.lcl }
     const line = this.#openLine(execution)
     const supervisor = this.#supervise(execution)
     const done = this.#run(execution, supervisor, line)
@@ -300,6 +302,7 @@ export class ContractRunner {
     this.#reaper.stop()
     this.#tools.stdout.close()
     this.#tools.stderr.close()
+    for (const times of this.#tools.times) times.close()
     this.#marker.close()
     this.#devices.close()
     this.#tools.outputs.close()

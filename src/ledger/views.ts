@@ -172,7 +172,7 @@ async function summarise(store: LedgerReader, { ledger, certificate }: StoredLed
 }
 
 /** A time outside the range of dates is shown as a number. */
-function isoTime(timeMs: number): string {
+export function isoTime(timeMs: number): string {
   const date = new Date(timeMs)
   return Number.isNaN(date.getTime()) ? String(timeMs) : date.toISOString()
 }

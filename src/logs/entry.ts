@@ -7,7 +7,7 @@ const LEVELS: Record<number, string> = { 10: 'trace', 20: 'debug', 30: 'info', 4
 const OWN_FIELDS = new Set(['level', 'time', 'pid', 'hostname', 'msg', 'part', 'event', 'err'])
 
 export interface LogEntry {
-  /** The time and the level are null for plain text, such as a contract's output. */
+  /** Plain text, such as a contract's output, has no level, and a time only where timed.ts has found it. */
   timeMs: number | null
   level: string | null
   /** The part, the message and the fields. Control characters are not escaped. */

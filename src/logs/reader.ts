@@ -14,7 +14,7 @@ const CHUNK_BYTES = 256 * 1024
 const NEWLINE = 10
 
 /** Returns null unless the path is a regular file. An unsandboxed contract may have left a link or a named pipe. */
-async function openLog(path: string): Promise<FileHandle | null> {
+export async function openLog(path: string): Promise<FileHandle | null> {
   try {
     const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
     if ((await file.stat()).isFile()) return file

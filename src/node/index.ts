@@ -7,6 +7,7 @@
 import type { Logger } from 'pino'
 import type { AdminSource, LedgerRef, LedgerSearch, LedgersFound, StateRootView, SyncState } from '../admin/index.js'
 import { rethrowAsAdminError } from '../admin/index.js'
+import type { RequestSearch, RequestsFound } from '../admin/request-list.js'
 import { openLedgerStore } from '../backup/stores.js'
 import type { StrayErrors } from '../base/stray-errors.js'
 import { networkIdOf } from '../codec/index.js'
@@ -20,6 +21,7 @@ import {
 } from '../ledger/index.js'
 import type { ConsensusConfig, Hash } from '../model/index.js'
 import { listLedgers, searchLedgers, showLedger } from '../operator/ledger-reads.js'
+import { searchRequests } from '../operator/requests/search.js'
 import { findStateRoot } from '../operator/state-diff.js'
 import { ConfigDates } from '../replication/driver/config-dates.js'
 import type { SyncProgress } from '../state/index.js'
@@ -101,6 +103,7 @@ export async function openOfflineLedgers(
   ledger(ref: LedgerRef): Promise<LedgerView | null>
   ledgers(from: number, count: number): Promise<LedgerSummary[]>
   searchLedgers(search: LedgerSearch): Promise<LedgersFound>
+  searchRequests(search: RequestSearch): Promise<RequestsFound>
   verify(onProgress: (seq: number) => void): Promise<VerifyReport>
   stateRoot(root: string): Promise<StateRootView>
   /** In force for the next ledger. */
@@ -121,6 +124,7 @@ export async function openOfflineLedgers(
     ledger: (ref) => showLedger(store, ref, dir),
     ledgers: (from, count) => listLedgers(store, from, count),
     searchLedgers: (search) => searchLedgers(store, search),
+    searchRequests: (search) => searchRequests(store, dir, search),
     verify: (onProgress) => verifyKept(store, { onProgress }),
     stateRoot: (root) => findStateRoot(store, root),
     config: async () => (store.getGenesis() === null ? null : await store.configAt(store.tip().seq + 1)),

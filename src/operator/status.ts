@@ -24,6 +24,7 @@ import { pendingChanges, viewConfig, viewUnl } from './membership.js'
 import { type NodeView, quorumStatus, recoveryWarnings, validatorsPresent } from './node-view.js'
 import { createOperations } from './operations.js'
 import { Queries } from './queries.js'
+import { searchRequests } from './requests/search.js'
 import { describeDiverged, setupWarnings } from './setup-warnings.js'
 import { findSlow } from './slow-validators.js'
 import { describeStandstill, findStandstill, type Standstill } from './standstill.js'
@@ -56,6 +57,7 @@ export function createAdminSource(node: NodeView): AdminSource {
     ledger: (ref) => showLedger(node.ledgers, ref, node.config.dir),
     ledgers: (from, count) => listLedgers(node.ledgers, from, count),
     searchLedgers: (search) => searchLedgers(node.ledgers, search),
+    searchRequests: (search) => searchRequests(node.ledgers, node.config.dir, search),
     query: (request, signal) => queries.start(request, signal),
     verify: async () => await verifyKept(node.ledgers),
     ...createOperations(node)

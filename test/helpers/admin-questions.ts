@@ -25,6 +25,7 @@ export const QUESTIONS: Question[] = [
   { method: 'GET', path: '/v1/ledgers/latest' },
   { method: 'GET', path: '/v1/ledgers/1' },
   { method: 'POST', path: '/v1/ledgers/search', body: { user: USER.keyPrefix, upwards: true } },
+  { method: 'POST', path: '/v1/ledgers/requests', body: { count: 1 } },
   { method: 'POST', path: '/v1/state/query', body: { list: 'keys', limit: 1 } },
   { method: 'POST', path: '/v1/ping', body: { peer: '{peer}', count: 2 } },
   { method: 'POST', path: '/v1/state/diff', body: { peer: '{peer}', files: true } },

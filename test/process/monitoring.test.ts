@@ -8,7 +8,9 @@ import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
-import { adminRequest, type ConsoleLink } from '../../src/admin/index.js'
+import { adminPost, adminRequest, type ConsoleLink } from '../../src/admin/index.js'
+import type { RequestRow, RequestsFound } from '../../src/admin/request-list.js'
+import { HotPocketClient } from '../../src/client/node.js'
 import { findInPath } from '../../src/config/index.js'
 import { createSelfSigned } from '../../src/users/hotpocket/self-signed.js'
 import { HAS_BROWSER, openPage } from '../helpers/browser.js'
@@ -16,6 +18,7 @@ import { callCli, callJson } from '../helpers/call-cli.js'
 import { Cluster, onCleanup } from '../helpers/cluster.js'
 import { needs } from '../helpers/needs.js'
 import { findFreePort, HOST } from '../helpers/ports.js'
+import { findSandboxLack } from '../helpers/sandbox-lack.js'
 
 const MARKUP = '<img src=x onerror=alert(1)>'
 
@@ -173,7 +176,14 @@ describe('the port', () => {
     for (const secret of [cluster.dir, HOST, user.keyPair.publicKey, 'hello', 'lisbon'])
       expect(seen).not.toContain(secret)
     for (const path of ['logs/stdout', 'v1/ledgers/1', 'v1/doctor']) expect(await statusOf(`api/${path}`)).toBe(401)
-    for (const path of ['sign-in', 'v1/wishes', 'v1/peers/ban'])
+    for (const path of [
+      'sign-in',
+      'v1/wishes',
+      'v1/peers/ban',
+      'v1/ledgers/requests',
+      'deploys/review',
+      'deploys/approve'
+    ])
       expect(await statusOf(`api/${path}`, bearer('guess'), '{}')).toBe(401)
   })
 
@@ -231,6 +241,46 @@ it('a client prints an answer as JSON without control characters', async () => {
   expect(stdout).toContain('noted \\u009b2J')
 })
 
+async function writeShop(): Promise<string> {
+  const project = join(cluster.dir, 'shop')
+  await callCli(['init', project, '--template', 'node'])
+  const source = `import { serve } from './hp-contract.mjs'
+serve((request) => {
+  console.log('looking up', request.text)
+  return { tea: { cents: 250 } }[request.text.split(' ')[1]].cents
+})
+`
+  writeFileSync(join(project, 'bin', 'contract.mjs'), source)
+  const json = JSON.parse(readFileSync(join(project, 'contract.json'), 'utf8'))
+  // A slow machine must not exceed the template's budget.
+  writeFileSync(join(project, 'contract.json'), JSON.stringify({ ...json, budget: 25_000 }))
+  return project
+}
+
+/** A node reads its ledgers backwards and in pages, and the command reads a file forwards. Only the node has logs. */
+async function compareLists(): Promise<void> {
+  const list = (source: string, ...flags: string[]) => callJson<RequestRow[]>(['requests', source, ...flags])
+  const file = join(cluster.dir, 'ledgers.hpl')
+  await callCli(['ledger', 'export', watched.dir, file])
+  const rows = await list(watched.dir)
+  expect(await list(file)).toEqual(rows.map((row) => ({ ...row, logged: [], linesNotListed: 0 })))
+  const outcomes = rows.map(({ call, outcome, answer }) => [call.text, outcome, answer?.text])
+  expect(outcomes).toContainEqual(['note hello', 'ok', 'noted hello'])
+  expect(outcomes).toContainEqual(['exit', 'failed', undefined])
+  expect(outcomes).toContainEqual(['price tea', 'ok', '250'])
+  const paged: RequestRow[] = []
+  for (let from: RequestsFound['next'] | undefined; from !== null; ) {
+    const found: RequestsFound = await adminPost(watched.dir, '/v1/ledgers/requests', { from, count: 1 })
+    paged.unshift(...found.requests)
+    from = found.next
+  }
+  expect(paged).toEqual(rows)
+  const { stdout } = await callCli(['requests', watched.dir, '--failed', '--search', 'COCOA'])
+  expect(stdout).toMatch(/call {4}price cocoa\n {2}error .*TypeError/s)
+  writeFileSync(file, readFileSync(file).subarray(0, -1))
+  expect(await callCli(['requests', file])).toMatchObject({ code: 1, stdout: '' })
+}
+
 it('operators watch and steer their network in a browser', needs('Chromium', HAS_BROWSER), async () => {
   const { page, errors } = await openPage()
   page.on('dialog', (dialog) => void (dialog.type() === 'confirm' ? dialog.accept() : errors.push(dialog.message())))
@@ -263,8 +313,11 @@ it('operators watch and steer their network in a browser', needs('Chromium', HAS
   await open('Logs')
   appendFileSync(join(watched.dir, 'log', 'contract.stdout.log'), `${MARKUP}\u202e\n`)
   await see(`${MARKUP}\\u{202e}`)
-  await open('Users')
-  await see(user.keyPair.publicKey)
+  await open('Requests')
+  await page
+    .getByRole('row', { name: user.keyPair.publicKey.slice(0, 8) })
+    .getByText(`noted ${MARKUP}`)
+    .waitFor()
   await open('Health')
   await press('Check ledgers and disk')
   await see('are sound')
@@ -279,7 +332,44 @@ it('operators watch and steer their network in a browser', needs('Chromium', HAS
   await press('Approve')
   await waitForMetric('roundtime_seconds', (value) => value === 0.9)
 
+  // The other operator proposes a program, and this one approves it without a terminal.
   await page.goto(base)
+  expect(await callCli(['deploy', plain.dir, await writeShop()])).toMatchObject({ code: 0 })
+  await see('is proposed by lisbon')
+  await press('Review deploy')
+  await page
+    .getByRole('region', { name: 'What differs' })
+    .getByText("console.log('looking up', request.text)")
+    .waitFor()
+  const isConfined = (await findSandboxLack()) === null
+  await see(isConfined ? 'The dry run passed' : 'would run without a sandbox')
+  await press('Approve deploy')
+  await cluster.waitUntil('the deploy', async () => {
+    return (await adminRequest(watched.dir, '/v1/programs')).deployments.at(-1)?.trial === 'passed'
+  })
+  await press('Close')
+
+  // "Why did my request fail?" The open list follows the new ledgers.
+  await open('Requests')
+  await see(`noted ${MARKUP}`)
+  const buyer = await HotPocketClient.connect(plain.userUrl, { sign: true })
+  onCleanup(() => buyer.close())
+  await Promise.all([buyer.request('price tea'), expect(buyer.request('price cocoa')).rejects.toThrow()])
+  await see('the contract failed on this request')
+  await see('price tea')
+  await press('Only failed')
+  await page.getByLabel('Search requests').fill(buyer.publicKey.slice(0, 8))
+  await press('Search')
+  await page.getByText('price tea').waitFor({ state: 'detached' })
+  await press('price cocoa')
+  const logged = page.getByRole('region', { name: 'Logged by the contract' })
+  await logged.getByText(/^\d.*:\d\d TypeError: Cannot read properties of undefined \(reading 'cents'\)/).waitFor()
+  await press('Close')
+  await open('Logs')
+  await page.getByText(/\d:\d\d +looking up price cocoa$/).waitFor()
+  await compareLists()
+
+  await open('Network')
   await plain.stop()
   await named.getByText('absent').waitFor()
   await see('start the missing validators')

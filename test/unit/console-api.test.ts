@@ -21,7 +21,8 @@ function signIn() {
   ])
   const admin = Object.fromEntries(entries) as AdminSource
   const unused = () => Promise.reject(new Error('no test asks for a snapshot'))
-  const source: ConsoleSource = { admin, overview: unused, details: unused, log: async () => [] }
+  const deploys = { review: () => expect.unreachable(), approve: unused, withdraw: unused }
+  const source: ConsoleSource = { admin, deploys, overview: unused, details: unused, log: async () => [] }
   const api = new ConsoleApi(source, true, pino({ level: 'silent' }))
   const authorization = `Bearer ${api.sessions.issue()}`
   const ask = (path: string, body?: unknown, headers: IncomingHttpHeaders = {}) => {
@@ -73,6 +74,9 @@ describe('a signed-in operator', () => {
     ['force a change', '/v1/wishes', { wish: { kind: 'add-validator', key: KEY }, force: true }, 'command line'],
     ['deploy a program', '/v1/wishes', { wish: { kind: 'program', hash: HASH } }, 'hp-p2p deploy'],
     ['go back to the original', '/v1/wishes', { wish: { kind: 'program', hash: '0'.repeat(64) } }, 'hp-p2p deploy'],
+    ['force a deploy', '/deploys/approve', { hash: HASH, force: true }, 'no such field'],
+    ['run a program unconfined', '/deploys/review', { hash: HASH, unconfined: true }, 'no such field'],
+    ['name a folder as a program', '/deploys/review', { hash: './contract' }, 'must be a hash'],
     ['ban for years', '/v1/peers/ban', { peer: KEY, seconds: 300_000_000 }, 'seconds'],
     ['write the reason of a ban', '/v1/peers/ban', { peer: KEY, reason: 'it signed twice' }, 'reason']
   ])('cannot %s', async (_what, path, body, words) => {

@@ -59,7 +59,7 @@ async function listOffline(ledgers: OfflineLedgers, options: ListOptions): Promi
   return ledgers.ledgers(options.from ?? Math.max(0, tip - options.count + 1), options.count)
 }
 
-function readUser(text: string): string {
+export function readUser(text: string): string {
   const digits = readPrefix(text) ?? unwrap(text).toLowerCase()
   if (/^[0-9a-f]{8,64}$/.test(digits)) return digits
   throw new InvalidArgumentError("It must be a user's public key, or at least its first 8 hex digits.")

@@ -22,6 +22,7 @@ import { addPeersCommands } from '../commands/peers.js'
 import { addQueryCommand } from '../commands/query.js'
 import { addRecoverCommand } from '../commands/recover.js'
 import { addReplayCommand } from '../commands/replay.js'
+import { addRequestsCommand } from '../commands/requests.js'
 import { addRunCommand } from '../commands/run.js'
 import { addShowCommands } from '../commands/show.js'
 import { addStateCommands } from '../commands/state.js'
@@ -60,6 +61,7 @@ export function createProgram(): Command {
   addLogsCommand(program)
   addConsoleCommand(program)
   addPeersCommands(program)
+  addRequestsCommand(program)
   addQueryCommand(program)
   addLedgerCommands(program)
   addStateCommands(program)

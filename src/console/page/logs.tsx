@@ -2,7 +2,7 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { LogEntry, LogSource } from '../../logs/index.js'
 import type { Snapshot } from '../types.js'
-import { Card, formatClock, SignInHint, Toggle, visible } from './parts.js'
+import { Card, formatMoment, SignInHint, Toggle, visible } from './parts.js'
 import { usePolled } from './requests.js'
 
 const END_PX = 24
@@ -27,7 +27,7 @@ function Log({ title, source }: { title: string; source: LogSource }) {
           {entries.map(({ timeMs, level, text }, index) => (
             <div key={index} data-level={level}>
               {timeMs !== null && (
-                <time title={new Date(timeMs).toString()}>{`${formatClock(timeMs)} ${level?.padEnd(5)} `}</time>
+                <time title={new Date(timeMs).toString()}>{`${formatMoment(timeMs)} ${level?.padEnd(5) ?? ''} `}</time>
               )}
               {visible(text)}
             </div>

@@ -8,17 +8,18 @@ import type { SyncState } from '../../admin/index.js'
 import { formatBytes, formatCount } from '../../base/format.js'
 import type { Overview, Snapshot } from '../types.js'
 import { Data } from './data.js'
+import { WaitingDeploys } from './deploy.js'
 import { Health, needsAttention } from './health.js'
 import { Ledgers } from './ledgers.js'
 import { Logs } from './logs.js'
 import { namerOf } from './members.js'
 import { Network } from './network.js'
 import { Badge, Card, formatDuration, formatNumber, Notice, ShortKey, SignInHint, type Tone, visible } from './parts.js'
+import { Requests } from './request-list.js'
 import { signIn, signOut, usePolled } from './requests.js'
 import { Settings } from './settings.js'
-import { Users } from './users.js'
 
-const VIEWS = Object.entries({ Network, Ledgers, Data, Logs, Users, Health, Settings }).map(([name, View]) => ({
+const VIEWS = Object.entries({ Network, Requests, Data, Ledgers, Logs, Health, Settings }).map(([name, View]) => ({
   name,
   View,
   hash: `#${name.toLowerCase()}`
@@ -110,7 +111,7 @@ function App({ hash, refusal }: { hash: string; refusal: string | null }) {
       </main>
     )
   }
-  const { View } = VIEWS.find((view) => view.hash === hash) ?? { View: Network }
+  const { View } = VIEWS.find((view) => view.hash === (hash === '#users' ? '#requests' : hash)) ?? { View: Network }
   const troubles = snapshot.overview.checks.filter(needsAttention)
   const tone = troubles.some(({ state }) => state === 'problem') ? 'bad' : 'warn'
   return (
@@ -134,6 +135,7 @@ function App({ hash, refusal }: { hash: string; refusal: string | null }) {
             text={`This view is out of date: ${error.message}. If the node was restarted, sign in with \`hp-p2p console\` again.`}
           />
         )}
+        <WaitingDeploys {...snapshot} />
         {View === Network && <Figures {...snapshot.overview} />}
         <View {...snapshot} />
       </main>

@@ -7,6 +7,14 @@ export type Tone = 'good' | 'warn' | 'bad' | 'plain'
 export const formatNumber = (value: number | null): string => value?.toLocaleString('en') ?? '–'
 export const formatClock = (timeMs: number): string => new Date(timeMs).toTimeString().slice(0, 8)
 
+/** The local time, with the date unless that is today. */
+export function formatMoment(timeMs: number): string {
+  const time = new Date(timeMs)
+  if (time.toDateString() === new Date().toDateString()) return formatClock(timeMs)
+  const day = [time.getFullYear(), time.getMonth() + 1, time.getDate()].map((part) => String(part).padStart(2, '0'))
+  return `${day.join('-')} ${formatClock(timeMs)}`
+}
+
 export function formatDuration(ms: number | null): string {
   if (ms === null) return '–'
   const units = [
@@ -86,22 +94,38 @@ export function Toggle({ label, isOn, set }: { label: string; isOn: boolean; set
 /** The class `number` aligns a column to the right, and `wide` hides it on a phone. */
 export type Column<Row> = [title: string, cell: (row: Row) => Children, classes?: string]
 
+export interface Order {
+  column: number
+  direction: 'ascending' | 'descending'
+}
+
 export function Table<Row>(props: {
   rows: Row[]
   columns: Column<Row>[]
   keyOf: (row: Row) => unknown
   empty?: string
+  /** Makes the titles buttons, which choose the order. */
+  sorting?: { order: Order | null; set: (order: Order) => void } | undefined
 }) {
-  const { rows, columns, keyOf, empty } = props
+  const { rows, columns, keyOf, empty, sorting } = props
+  const directionOf = (column: number) => (sorting?.order?.column === column ? sorting.order.direction : undefined)
+  const sortBy = (column: number) =>
+    sorting?.set({ column, direction: directionOf(column) === 'ascending' ? 'descending' : 'ascending' })
   if (rows.length === 0) return <p class="empty">{empty}</p>
   return (
     <div class="scroll">
       <table>
         <thead>
           <tr>
-            {columns.map(([title, , classes]) => (
-              <th key={title} class={classes}>
-                {title}
+            {columns.map(([title, , classes], column) => (
+              <th key={title} class={classes} aria-sort={directionOf(column)}>
+                {sorting ? (
+                  <button type="button" class="link" onClick={() => sortBy(column)}>
+                    {title}
+                  </button>
+                ) : (
+                  title
+                )}
               </th>
             ))}
           </tr>

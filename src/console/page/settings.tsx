@@ -14,7 +14,10 @@ type Setting = Overview['settings'][number]
 
 /** Approves a change in this validator's name, and describes the outcome. */
 export async function sendApproval(approval: ConfigApproval): Promise<string> {
-  const { outcome, change } = await request<ApprovalResult>('v1/wishes', { body: { wish: approval } })
+  return describeApproval(await request<ApprovalResult>('v1/wishes', { body: { wish: approval } }))
+}
+
+export function describeApproval({ outcome, change }: ApprovalResult): string {
   if (outcome === 'not-counted') throw new Error('This node is an observer. Only validators can approve changes.')
   if (outcome === 'taken-back') return 'This node has withdrawn its approval.'
   if (change === null) return 'The change is in force.'
@@ -27,7 +30,7 @@ export async function sendApproval(approval: ConfigApproval): Promise<string> {
 
 /**
  * Describes a change. To withdraw its approval, a validator approves the `opposite`, which is the value in force. A
- * change without an opposite can only be viewed in the console.
+ * program is approved in deploy.tsx, after its review, and a wire version needs no operator.
  */
 function explain(approval: ConfigApproval, settings: Setting[]): { text: string; opposite?: ConfigApproval } {
   switch (approval.kind) {
@@ -41,7 +44,7 @@ function explain(approval: ConfigApproval, settings: Setting[]): { text: string;
     }
     case 'program':
       return {
-        text: `Deploy another program. To approve, run \`hp-p2p deploy <dir> ${/^0+$/.test(approval.hash) ? 'original' : approval.hash}\``
+        text: /^0+$/.test(approval.hash) ? 'Go back to the original program' : `Deploy the program \`${approval.hash}\``
       }
     case 'wire':
       return { text: `Switch the protocol between nodes to wire version ${approval.version}` }
@@ -66,7 +69,17 @@ export function PendingChanges({ overview: { pending, settings, role }, details 
     (heldBack === undefined ? '' : `. This node holds its approval back, because ${heldBack}.`)
   const action = ({ wish: approval, own }: PendingChangeView) => {
     const { text, opposite } = explain(approval, settings)
-    if (details === null || role !== 'validator' || opposite === undefined) return null
+    if (details === null || role !== 'validator') return null
+    if (approval.kind === 'program' && own) {
+      const send = async () =>
+        describeApproval(await request<ApprovalResult>('deploys/withdraw', { body: { hash: approval.hash } }))
+      return (
+        <button type="button" onClick={() => run(send, `Withdraw approval: ${text}?`)}>
+          Withdraw approval
+        </button>
+      )
+    }
+    if (opposite === undefined) return null
     const verb = own ? 'Withdraw approval' : 'Approve'
     return (
       <button

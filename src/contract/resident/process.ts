@@ -96,13 +96,14 @@ export class ResidentProcess {
 
   /** Throws ContractError 'start-failed'. */
   static async start({ tools, supervisor, clock }: RunContext, spec: StartSpec): Promise<ResidentProcess> {
-    const { libc, files, stdout, stderr } = tools
+    const { libc, files, stdout, stderr, times } = tools
     const given: number[] = []
     const own: number[] = []
     const logs: LogPipe[] = []
     try {
       assertRequiredCalls(libc)
-      for (const log of [stdout, stderr]) logs.push(new LogPipe(libc, log.open(), spec.limits.logBytes))
+      for (const [at, log] of [stdout, stderr].entries())
+        logs.push(new LogPipe(libc, log.open(), spec.limits.logBytes, times[at]))
       given.push(files.openContent([STANDARD_INPUT]))
       for (const contractsEnd of [0, 1]) {
         for (const [end, fd] of libc.openPipe().entries()) {

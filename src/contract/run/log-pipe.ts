@@ -1,6 +1,7 @@
 import { readSync, writeSync } from 'node:fs'
 import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net'
 import { assertRequiredCalls, type BoundLibc } from '../../system/libc.js'
+import type { LogTimes } from '../log-times.js'
 import { closeQuietly } from '../temp-files.js'
 
 /** The most that Linux gives to any user. A program that prints less never waits for the node. */
@@ -23,6 +24,7 @@ export class LogPipe {
   readonly #socket: Socket
   #log: number
   readonly #maxBytes: number
+  readonly #times: LogTimes | undefined
   #bytes = 0
   #tail: Buffer = Buffer.alloc(0)
 
@@ -32,8 +34,9 @@ export class LogPipe {
    * @param log the descriptor of the log, which stays the caller's
    * @param maxBytes of what the program prints beyond this, only the end is logged
    */
-  constructor(libc: BoundLibc, log: number, maxBytes: number) {
+  constructor(libc: BoundLibc, log: number, maxBytes: number, times?: LogTimes) {
     assertRequiredCalls(libc)
+    this.#times = times
     this.#log = log
     this.#maxBytes = maxBytes
     ;[this.#readEnd, this.fd] = libc.openPipe()
@@ -105,7 +108,8 @@ export class LogPipe {
 
   #write(bytes: Buffer): void {
     try {
-      writeSync(this.#log, bytes)
+      const written = writeSync(this.#log, bytes)
+      this.#times?.note(this.#log, bytes.subarray(0, written))
     } catch {
       // A full disk must not change the execution's result. The node reports a full disk itself.
     }

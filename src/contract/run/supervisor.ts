@@ -131,7 +131,8 @@ export class Supervisor {
   /** Returns `fds` with pipes in place of the logs, and adds each pipe to `pipes`. */
   #pipeLogs(fds: readonly number[], { logBytes }: ContractLimits, pipes: LogPipe[]): number[] {
     try {
-      for (const log of fds.slice(1, 3)) pipes.push(new LogPipe(this.#options.tools.libc, log, logBytes))
+      const { libc, times } = this.#options.tools
+      for (const [at, log] of fds.slice(1, 3).entries()) pipes.push(new LogPipe(libc, log, logBytes, times[at]))
     } catch (error) {
       throw startError(error)
     }

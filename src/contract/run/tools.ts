@@ -8,6 +8,7 @@ import { loadLibc } from '../../system/libc.js'
 import { explainPosixFallback, usesLinux } from '../../system/platform.js'
 import { OutputFiles } from '../fdlist/output-files.js'
 import { LogFile } from '../log-files.js'
+import { LogTimes } from '../log-times.js'
 import { PosixFallback } from '../posix-fallback/posix-fallback.js'
 import { CONTRACT_PATH } from '../process/command.js'
 import { ControlGroup } from '../process/control-group.js'
@@ -25,6 +26,7 @@ export function createRunTools(options: RunnerOptions) {
   const { dir, logDir, limits, log, startsAhead = true, isPortable = !usesLinux() } = options
   const stdout = new LogFile(logDir, 'contract.stdout.log', limits.logBytes, limits.logFiles)
   const stderr = new LogFile(logDir, 'contract.stderr.log', limits.logBytes, limits.logFiles)
+  const times = ['contract.stdout.log', 'contract.stderr.log'].map((name) => new LogTimes(logDir, name, limits))
   const libc = options.libc ?? loadLibc(isPortable)
   const files = isPortable
     ? new TempFiles(tmpdir(), libc, false)
@@ -45,5 +47,5 @@ export function createRunTools(options: RunnerOptions) {
   const mayTrace = options.intercept === undefined
   const starter = new Starter({ ...shared, sandbox, dir, log, mayTrace, startsAhead })
   const adapterWarnings = new AdapterWarnings(log)
-  return { ...shared, sandbox, starter, outputs: new OutputFiles(files, libc), stdout, stderr, adapterWarnings }
+  return { ...shared, sandbox, starter, outputs: new OutputFiles(files, libc), stdout, stderr, times, adapterWarnings }
 }

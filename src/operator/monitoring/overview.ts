@@ -7,16 +7,16 @@ import { join } from 'node:path'
 import type { AdminSource, DoctorCheck, NodeStatus } from '../../admin/index.js'
 import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEYS, contractPaths, readNodeNames } from '../../config/index.js'
 import type { ConsoleSource, Details, Member, Overview } from '../../console/index.js'
-import { LOG_FILES, readLastLines, toLogEntry } from '../../logs/index.js'
+import { LOG_FILES, readLastLines, readTimedTail, toLogEntry } from '../../logs/index.js'
 import { numberOf } from '../../model/config-numbers.js'
 import { examineNode } from '../doctor/running.js'
 import type { NodeView } from '../node-view.js'
 import type { Activity } from './activity.js'
 import { cached } from './cached.js'
+import { dryRunCommand, Reviews } from './deploy-reviews.js'
 
 const OVERVIEW_MS = 250
 const CHECKS_MS = 3000
-const USERS_LISTED = 200
 const LOG_LINES = 300
 const LOG_BYTES = 64 * 1024
 
@@ -28,6 +28,7 @@ export function createConsoleSource(node: NodeView, admin: AdminSource, activity
   let loading: Promise<void> | undefined
   return {
     admin,
+    deploys: new Reviews(admin, node, dryRunCommand(node.config.dir, node.signal)),
     overview: cached(OVERVIEW_MS, async () => {
       loading ??= activity
         .loadEarlier()
@@ -37,8 +38,9 @@ export function createConsoleSource(node: NodeView, admin: AdminSource, activity
     }),
     details: cached(OVERVIEW_MS, async () => viewDetails(node, admin, await checks(), await names())),
     log: async (source) => {
-      const path = join(contractPaths(node.config.dir).log, LOG_FILES[source])
-      const lines = await readLastLines(path, LOG_LINES, LOG_BYTES)
+      const dir = contractPaths(node.config.dir).log
+      if (source !== 'node') return await readTimedTail(dir, source, LOG_LINES, LOG_BYTES)
+      const lines = await readLastLines(join(dir, LOG_FILES.node), LOG_LINES, LOG_BYTES)
       return lines.map((line) => toLogEntry(source, line))
     }
   }
@@ -85,7 +87,6 @@ function listMembers(node: NodeView, admin: AdminSource, activity: Activity, sta
 
 function viewDetails(node: NodeView, admin: AdminSource, checks: DoctorCheck[], names: Details['names']): Details {
   const { warnings, userUrls } = admin.status()
-  const all = node.users.server?.users() ?? []
-  const users = all.slice(0, USERS_LISTED).map(({ key }) => key)
-  return { checks, warnings, userUrls, peers: admin.peers(), names, users, userCount: all.length }
+  const userCount = node.users.server?.users().length ?? 0
+  return { checks, warnings, userUrls, peers: admin.peers(), names, userCount }
 }

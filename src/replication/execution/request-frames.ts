@@ -41,6 +41,11 @@ export class RequestFrames {
     this.#head = Buffer.from(`\x1e${ledgerHash.slice(0, HASH_DIGITS)}${'0'.repeat(NUMBER_DIGITS)}${REQUEST}`)
   }
 
+  /** The id that the frame of a request has. */
+  idOf(number: number): string {
+    return this.#head.toString('latin1', 1, 1 + HASH_DIGITS) + String(number).padStart(NUMBER_DIGITS, '0')
+  }
+
   /** @param first the number of the first message */
   encode(messages: readonly Uint8Array[], first: number): Uint8Array {
     const head = this.#head

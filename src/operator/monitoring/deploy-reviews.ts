@@ -1,0 +1,146 @@
+/**
+ * Lets an operator review and approve a deploy in the console. A session of the console is weaker than a shell on the
+ * node, so it can only second what another validator has proposed. It names a hash, and can supply no file or option.
+ *
+ * The review is `hp-p2p deploy --dry-run` in a process of its own, which keeps the work away from the ledgers. That
+ * command runs a program that is new to the network only in a sandbox without network, unless it gets `--unconfined`,
+ * which it never gets here.
+ */
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { AdminError, type AdminSource, type ApprovalResult, type PendingChangeView } from '../../admin/index.js'
+import { BoundedMap } from '../../base/collections/index.js'
+import { tryParseJson } from '../../base/json.js'
+import { PACKAGE_DIR } from '../../base/package.js'
+import { findUnmetNeeds, formatNeeds } from '../../config/index.js'
+import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
+import type { DeployReview, DeployReviews, DryRun } from '../../console/index.js'
+import type { Hash, PublicKey } from '../../model/index.js'
+import type { NodeView } from '../node-view.js'
+
+const PROGRAM = join(PACKAGE_DIR, 'dist', 'cli', 'bin.cjs')
+const COMMAND_LIMITS = { timeout: 30 * 60_000, maxBuffer: 64 * 1024 * 1024 }
+const REVIEWS_KEPT = 8
+
+export interface CommandResult {
+  isOk: boolean
+  stdout: string
+  stderr: string
+}
+
+type DryRunCommand = (hash: Hash, option: '--no-try' | '--json') => Promise<CommandResult>
+
+/** Returns a function that runs the dry run of the node in `dir`. On SIGTERM, the command removes its copy of the state. */
+export function dryRunCommand(dir: string, signal: AbortSignal): DryRunCommand {
+  // The node's own options, such as a debugger's port, are not meant for this process.
+  const options = { ...COMMAND_LIMITS, signal, env: { ...process.env, NODE_OPTIONS: '' } }
+  return (hash, option) =>
+    new Promise((resolve) => {
+      execFile(
+        process.execPath,
+        [PROGRAM, 'deploy', dir, hash, '--dry-run', option],
+        options,
+        (error, stdout, stderr) =>
+          resolve({ isOk: error === null, stdout, stderr: stderr.trim() || (error?.message ?? '') })
+      )
+    })
+}
+
+export class Reviews implements DeployReviews {
+  readonly #admin: Pick<AdminSource, 'config' | 'deployments' | 'describeProgram' | 'wish'>
+  readonly #self: PublicKey
+  readonly #signal: AbortSignal
+  readonly #command: DryRunCommand
+  readonly #reviews = new BoundedMap<string, DeployReview>(REVIEWS_KEPT)
+  #isBusy = false
+
+  constructor(
+    admin: AdminSource,
+    { publicKey, signal }: Pick<NodeView, 'publicKey' | 'signal'>,
+    command: DryRunCommand
+  ) {
+    this.#admin = admin
+    this.#self = publicKey
+    this.#signal = signal
+    this.#command = command
+  }
+
+  review(hash: Hash, again: boolean): DeployReview {
+    this.#requireProposed(hash)
+    const known = this.#reviews.get(this.#keyOf(hash))
+    if (known !== undefined && !(again && known.isDone)) return known
+    // Each dry run costs a copy of the state.
+    if (this.#isBusy) throw new AdminError('refused', 'another dry run is under way: try again when it has ended')
+    this.#isBusy = true
+    const review: DeployReview = { differences: null, dryRun: null, notes: '', refusal: null, isDone: false }
+    this.#reviews.set(this.#keyOf(hash), review)
+    void this.#examine(hash, review)
+      .catch((error: Error) => {
+        review.refusal = `the review has failed: ${error.message}`
+      })
+      .finally(() => {
+        review.isDone = true
+        this.#isBusy = false
+      })
+    return review
+  }
+
+  async approve(hash: Hash): Promise<ApprovalResult> {
+    this.#requireProposed(hash)
+    const review = this.#reviews.get(this.#keyOf(hash))
+    if (!review?.isDone) throw new AdminError('refused', 'this deploy has not been reviewed: wait for its dry run')
+    if (review.refusal !== null) throw new AdminError('refused', review.refusal)
+    return await this.#admin.wish({ wish: { kind: 'program', hash } })
+  }
+
+  /** If the deploy had come into force meanwhile, an approval of the former program would be a vote to undo it. */
+  async withdraw(hash: Hash): Promise<ApprovalResult> {
+    if (!this.#find(hash)?.own) throw new AdminError('refused', 'this node has no pending approval of that program')
+    return await this.#admin.wish({ wish: { kind: 'program', hash: this.#inForce } })
+  }
+
+  get #inForce(): Hash {
+    return this.#admin.config().agreed.program ?? ORIGINAL_PROGRAM
+  }
+
+  /** A review describes one step, and is worthless once another program is in force. */
+  #keyOf(hash: Hash): string {
+    return `${this.#inForce} ${hash}`
+  }
+
+  #find(hash: Hash): PendingChangeView | undefined {
+    return this.#admin.config().pending.find(({ wish }) => wish.kind === 'program' && wish.hash === hash)
+  }
+
+  #requireProposed(hash: Hash): void {
+    if (this.#find(hash)?.supporters.some((key) => key !== this.#self)) return
+    throw new AdminError('refused', 'no other validator proposes this program now: `hp-p2p deploy` proposes one')
+  }
+
+  async #examine(hash: Hash, review: DeployReview): Promise<void> {
+    const compared = await this.#command(hash, '--no-try')
+    review.notes = compared.stderr
+    if (!compared.isOk) {
+      review.refusal = 'the program could not be compared with the one in force'
+      return
+    }
+    // The last lines say that this first step has run nothing.
+    review.differences = compared.stdout.trimEnd().split('\n').slice(0, -2).join('\n').trimEnd()
+    const tried = await this.#command(hash, '--json')
+    const printed = tryParseJson(tried.stdout) as { trial?: DryRun } | null | undefined
+    review.dryRun = printed?.trial ?? null
+    review.notes = tried.stderr
+    const { verdict } = review.dryRun ?? {}
+    const isBad = verdict === 'failed' || verdict === 'differs'
+    review.refusal = isBad ? 'the program has not passed its dry run' : await this.#checkNeeds(hash)
+  }
+
+  /** Granting and denying are decisions about this machine, which the console cannot make. */
+  async #checkNeeds(hash: Hash): Promise<string | null> {
+    const { settings } = await this.#admin.describeProgram(hash, this.#signal)
+    const { grants = {} } = await this.#admin.deployments()
+    const unmet = findUnmetNeeds(settings, grants)
+    if (unmet.length === 0) return null
+    return `the program asks for more than this node grants: set ${formatNeeds(unmet, grants)} in hp.cfg and restart the node, or use \`hp-p2p deploy --deny\``
+  }
+}

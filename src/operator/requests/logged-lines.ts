@@ -1,0 +1,42 @@
+/**
+ * Assigns the lines that an execution has printed to its requests. The libraries head a request's error with its id and
+ * its user (sdk/node/error-log.ts). No other line says whose it is, so all requests of the ledger share it.
+ */
+import type { LoggedLine } from '../../admin/request-list.js'
+import type { Pair } from './pairs.js'
+
+const HEAD = /^\S+Z request (?:([\w-]{1,64}) )?'.*' of user ([0-9a-f]{64}) failed in ledger [0-9a-f]{64}:$/
+
+const keyOf = (user: string, id: string | null): string => `${user} ${id ?? '-'}`
+
+export interface AssignedLines {
+  shared: LoggedLine[]
+  ownOf(pair: Pair): LoggedLine[]
+}
+
+export function assignLines(lines: LoggedLine[], pairs: Pair[]): AssignedLines {
+  if (pairs.length === 1 || lines.length === 0) return { shared: [], ownOf: () => lines }
+  const counts = new Map<string, number>()
+  for (const { user, id } of pairs) counts.set(keyOf(user, id), (counts.get(keyOf(user, id)) ?? 0) + 1)
+  const own = new Map<string, LoggedLine[]>()
+  const shared: LoggedLine[] = []
+  let block: LoggedLine[] | null = null
+  for (const line of lines) {
+    const isError = line.stream === 'stderr'
+    const [, id = null, user] = (isError && HEAD.exec(line.text)) || []
+    if (user !== undefined) {
+      block = counts.get(keyOf(user, id)) === 1 ? [] : null
+      if (block !== null) own.set(keyOf(user, id), block)
+    } else if (isError && block !== null && !continues(block, line.text)) block = null
+    if (isError && block !== null) block.push(line)
+    else if (line.text !== '') shared.push({ ...line, isShared: true })
+  }
+  return { shared, ownOf: ({ user, id }) => own.get(keyOf(user, id)) ?? [] }
+}
+
+/** Node.js prints the message and then an indented stack. Python ends with the message and an empty line. */
+function continues(block: LoggedLine[], text: string): boolean {
+  if (text === '') return false
+  if (block[1]?.text.startsWith('Traceback ') || /^[\s}]/.test(text)) return true
+  return !/^[\s}]/.test(block.at(-1)?.text ?? '')
+}

@@ -1,0 +1,104 @@
+/** Turns one ledger into rows of the list of requests, and filters them. Stores and exported files both go through here. */
+import { isUtf8 } from 'node:buffer'
+import type { LoggedLine, RequestFilter, RequestOutcome, RequestRow, RequestText } from '../../admin/request-list.js'
+import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
+import { isoTime } from '../../ledger/views.js'
+import type { Ledger, LedgerHeader, UserOutput } from '../../model/index.js'
+import { hasEffect } from '../../model/retry.js'
+import { assignLines } from './logged-lines.js'
+import { type Interface, type Pair, pairRequests } from './pairs.js'
+
+const LINES = { listed: 60, length: 400 }
+/** Libraries answer a line with `error: `, and the http adapter begins with the status. */
+const RAW_ERROR = /^error: /
+const HTTP_ERROR = /^HTTP [45]\d\d(\r?\n|$)/
+
+export interface ExecutedLedger {
+  ledger: Ledger
+  config: Interface
+  /** The next header, which has the result of this ledger. */
+  next: LedgerHeader | null
+  outputs: UserOutput[] | null
+  lines: LoggedLine[]
+}
+
+/** Of binary content, this keeps the lines of text at its start, such as the head of an HTTP message. */
+function readText(content: Uint8Array): RequestText {
+  const bytes = Buffer.from(content.buffer, content.byteOffset, content.length)
+  if (isUtf8(bytes) && !bytes.includes(0)) return { text: bytes.toString().replace(/\r?\n$/, ''), bytes: bytes.length }
+  const head = /^[\t\n\r -~]*\n/.exec(bytes.toString('latin1', 0, 4096))?.[0] ?? ''
+  return { text: head.trimEnd(), bytes: bytes.length, isCut: true }
+}
+
+function shorten(whole: RequestText, length: number): RequestText {
+  return whole.text.length <= length ? whole : { ...whole, text: whole.text.slice(0, length), isCut: true }
+}
+
+function shortenLine(line: LoggedLine): LoggedLine {
+  return line.text.length <= LINES.length ? line : { ...line, text: `${line.text.slice(0, LINES.length)}…` }
+}
+
+/** Returns null if each request has an outcome of its own. */
+function outcomeOfAll({ next, outputs }: ExecutedLedger): RequestOutcome | null {
+  if (next === null) return 'pending'
+  if (!hasEffect(next.result.status)) return next.retry?.repeats ? 'retried' : 'failed'
+  // An empty list of outputs is not stored.
+  const isKnown = outputs !== null || next.result.outputsRoot === EMPTY_OUTPUTS_ROOT
+  return next.result.status === 'ok' && isKnown ? null : 'unknown'
+}
+
+/**
+ * Yields the matching requests, newest first.
+ *
+ * @param from the index of the first one to consider
+ * @param textLength calls and answers are cut here, after the search
+ */
+export function* rowsOf(
+  executed: ExecutedLedger,
+  filter: RequestFilter,
+  { from = Infinity, textLength }: { from?: number | undefined; textLength: number }
+): Generator<RequestRow> {
+  const { ledger, config, outputs, lines } = executed
+  const common = outcomeOfAll(executed)
+  const pairs = pairRequests(ledger, config, common === null ? outputs : null)
+  const { shared, ownOf } = assignLines(lines, pairs)
+  const time = isoTime(ledger.header.timeMs)
+  const wanted = filter.text?.toLowerCase()
+  const has = ({ text }: { text: string }): boolean => wanted === undefined || text.toLowerCase().includes(wanted)
+  const isAllFound = has({ text: time }) || has({ text: time.replace('T', ' ') }) || shared.some(has)
+  // Thousands of requests may share one large answer, which is examined once.
+  const examined = new Map<Pair['answer'], ReturnType<typeof examine>>()
+  const examine = (answer: Pair['answer']) => {
+    if (answer === undefined) return { text: null, isError: false, hasError: false, isFound: false }
+    const text = readText(answer.payload)
+    const isRaw = answer.kind === 'raw'
+    const isError = answer.kind === 'error' || HTTP_ERROR.test(text.text) || (isRaw && RAW_ERROR.test(text.text))
+    const hasError = isError || (answer.isShared === true && text.text.includes('\nerror: '))
+    return { text: shorten(text, textLength), isError: isError && !answer.isShared, hasError, isFound: has(text) }
+  }
+  for (let index = Math.min(from, pairs.length - 1); index >= 0; index--) {
+    const pair = pairs[index] as Pair
+    if (!pair.user.startsWith(filter.user ?? '')) continue
+    const answer = examined.get(pair.answer) ?? examine(pair.answer)
+    examined.set(pair.answer, answer)
+    if (filter.failed && !answer.hasError && common !== 'failed' && common !== 'retried') continue
+    const call = readText(pair.message)
+    const own = ownOf(pair)
+    if (!(isAllFound || answer.isFound || has(call) || has({ text: pair.user }) || own.some(has))) continue
+    const listed = own.slice(-LINES.listed)
+    const others = shared.slice(Math.max(0, shared.length - (LINES.listed - listed.length)))
+    yield {
+      ledger: ledger.header.seq,
+      index,
+      time,
+      user: pair.user,
+      isSigned: pair.isSigned,
+      call: shorten(call, textLength),
+      outcome: common ?? (answer.isError ? 'error' : 'ok'),
+      answer: answer.text,
+      ...(pair.answer?.isShared && { isAnswerShared: true }),
+      logged: [...listed, ...others].map(shortenLine),
+      linesNotListed: own.length + shared.length - listed.length - others.length
+    }
+  }
+}

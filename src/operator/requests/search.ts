@@ -1,0 +1,73 @@
+/** Finds users' requests in a node's kept ledgers, or in an exported file. There is no index, so both read all ledgers. */
+import { REQUESTS_LISTED, type RequestRow, type RequestSearch, type RequestsFound } from '../../admin/request-list.js'
+import { type ReadOptions, readExportedLedgers } from '../../backup/ledger-file.js'
+import { EMPTY_INPUTS_HASH } from '../../codec/index.js'
+import { contractPaths } from '../../config/index.js'
+import type { LedgerStore } from '../../ledger/index.js'
+import { LedgerLogs } from '../../logs/index.js'
+import type { Ledger } from '../../model/index.js'
+import { workOf } from '../../model/retry.js'
+import { type ExecutedLedger, rowsOf } from './rows.js'
+
+/** One search reads no more than this, so that its caller can give up, and a long history cannot occupy the node. */
+const SEARCHED = { ledgers: 2000, bytes: 8 * 1024 * 1024 }
+/** This bounds a node's answer. A file is read by the command itself, which cuts nothing. */
+const TEXT_LENGTH = 4096
+
+/** @param dir the node's directory, which has the contract's logs */
+export async function searchRequests(store: LedgerStore, dir: string, search: RequestSearch): Promise<RequestsFound> {
+  const { from, count = REQUESTS_LISTED.usual, after = 0, user = '' } = search
+  const config = store.getGenesis()?.config ?? {}
+  const logs = new LedgerLogs(contractPaths(dir).log)
+  const requests: RequestRow[] = []
+  try {
+    let seq = Math.min(store.tip().seq, from?.ledger ?? Infinity)
+    for (let examined = 0, bytes = 0; seq >= Math.max(after + 1, store.oldest()); examined++, seq--) {
+      if (examined === SEARCHED.ledgers || bytes >= SEARCHED.bytes) return { requests, next: { ledger: seq } }
+      const range = await store.rangeOf(seq)
+      if (seq < range.first()) {
+        // The loop's next step leaves the gap.
+        seq = (store.earlier().findLast(({ last }) => last < seq)?.last ?? 0) + 1
+        continue
+      }
+      const header = await range.header(seq)
+      if (header?.inputsHash === EMPTY_INPUTS_HASH && !header.retry?.runs) continue
+      const ledger = (await range.get(seq))?.ledger
+      if (ledger === undefined) continue
+      for (const { content } of workOf(ledger)) bytes += content.length
+      if (!workOf(ledger).some((input) => input.user.startsWith(user))) continue
+      const next = await range.header(seq + 1)
+      const outputs = await range.getOutputs(seq)
+      const lines = await logs.linesOf(seq, ledger.hash)
+      for (const { content } of outputs ?? []) bytes += content.length
+      for (const { text } of lines) bytes += text.length
+      const limits = { from: seq === from?.ledger ? from.index : undefined, textLength: TEXT_LENGTH }
+      for (const row of rowsOf({ ledger, config, next, outputs, lines }, search, limits)) {
+        if (requests.length === count) return { requests, next: { ledger: seq, index: row.index } }
+        requests.push(row)
+      }
+    }
+    return { requests, next: null }
+  } finally {
+    await logs.close()
+  }
+}
+
+/** Verifies the whole file before it returns anything. A file holds no logs. @throws ArchiveError */
+export async function searchExportedRequests(path: string, search: RequestSearch, options: ReadOptions) {
+  const { from, count = REQUESTS_LISTED.usual } = search
+  let found: RequestRow[] = []
+  const add = (executed: Omit<ExecutedLedger, 'lines'>): void => {
+    if (executed.ledger.header.seq > (from?.ledger ?? Infinity)) return
+    const rows = [...rowsOf({ ...executed, lines: [] }, search, { textLength: Infinity })]
+    for (const row of rows.reverse()) found.push(row)
+    if (found.length > 2 * count) found = found.slice(-count - 1)
+  }
+  let last: { ledger: Ledger; config: ExecutedLedger['config'] } | undefined
+  const report = await readExportedLedgers(path, options, ({ ledger, outputsBefore }, { config }) => {
+    if (last !== undefined) add({ ...last, next: ledger.header, outputs: outputsBefore })
+    last = { ledger, config }
+  })
+  if (last !== undefined) add({ ...last, next: null, outputs: null })
+  return { requests: found.slice(-count).reverse(), hasMore: found.length > count, report }
+}

@@ -1,0 +1,79 @@
+import { describe, expect, it, vi } from 'vitest'
+import type { AdminSource } from '../../../src/admin/index.js'
+import { Reviews } from '../../../src/operator/monitoring/deploy-reviews.js'
+
+const [SELF, OTHER, OLD, NEW] = ['a', 'b', 'c', 'd'].map((digit) => digit.repeat(64)) as [
+  string,
+  string,
+  string,
+  string
+]
+
+function setUp({ supporters = [OTHER], verdict = 'passed', settings = [] as string[], isCompared = true } = {}) {
+  const config = {
+    agreed: { program: OLD },
+    pending: [{ wish: { kind: 'program', hash: NEW }, supporters, own: supporters.includes(SELF) }]
+  }
+  const wish = vi.fn(async () => ({ outcome: 'pending' }))
+  const admin = {
+    config: () => config,
+    wish,
+    describeProgram: async () => ({ settings }),
+    deployments: async () => ({ grants: { sandboxnetwork: 'none' } })
+  }
+  const command = vi.fn(async () => ({ isOk: isCompared, stdout: JSON.stringify({ trial: { verdict } }), stderr: '' }))
+  const node = { publicKey: SELF, signal: new AbortController().signal }
+  const reviews = new Reviews(admin as unknown as AdminSource, node, command)
+  const review = () => expect.poll(() => reviews.review(NEW, false).isDone).toBe(true)
+  return { reviews, review, config, wish, command }
+}
+
+describe('a deploy in the console', () => {
+  it('is approved after one review, and never forced', async () => {
+    const { reviews, review, wish, command } = setUp()
+    await expect(reviews.approve(NEW)).rejects.toThrow('has not been reviewed')
+    await review()
+    await reviews.approve(NEW)
+    expect(command).toHaveBeenCalledTimes(2)
+    expect(wish.mock.calls).toEqual([[{ wish: { kind: 'program', hash: NEW } }]])
+  })
+
+  it.each([
+    ['nobody', OLD, [OTHER]],
+    ['only this validator', NEW, [SELF]]
+  ])('is neither run nor approved if %s proposes it', async (_who, hash, supporters) => {
+    const { reviews, command } = setUp({ supporters })
+    expect(() => reviews.review(hash, false)).toThrow('no other validator')
+    await expect(reviews.approve(hash)).rejects.toThrow('no other validator')
+    expect(command).not.toHaveBeenCalled()
+  })
+
+  it.each([
+    [{ verdict: 'failed' }, 'not passed'],
+    [{ verdict: 'differs' }, 'not passed'],
+    [{ isCompared: false }, 'could not be compared'],
+    [{ settings: ['sandboxnetwork=host'] }, 'more than this node grants']
+  ])('is refused with %j', async (options, words) => {
+    const { reviews, review, wish } = setUp(options)
+    await review()
+    await expect(reviews.approve(NEW)).rejects.toThrow(words)
+    expect(wish).not.toHaveBeenCalled()
+  })
+
+  it('is refused once its proposal is gone, or another program is in force', async () => {
+    const { reviews, review, config } = setUp()
+    await review()
+    config.agreed.program = 'e'.repeat(64)
+    await expect(reviews.approve(NEW)).rejects.toThrow('has not been reviewed')
+    config.pending = []
+    await expect(reviews.approve(NEW)).rejects.toThrow('no other validator')
+  })
+
+  it('is withdrawn only while it is pending', async () => {
+    const { reviews, config, wish } = setUp({ supporters: [SELF] })
+    await reviews.withdraw(NEW)
+    config.pending = []
+    await expect(reviews.withdraw(NEW)).rejects.toThrow('no pending approval')
+    expect(wish.mock.calls).toEqual([[{ wish: { kind: 'program', hash: OLD } }]])
+  })
+})
