@@ -37,6 +37,8 @@ const TONES: Record<RequestOutcome, Tone> = {
   unknown: 'warn'
 }
 const BRIEF_LENGTH = 140
+/** The headers of an adapted server's messages would crowd out the body. The dialog has them. */
+const HTTP_HEADERS = /^(?:([A-Z]+ \/\S*) HTTP\/1\.1|(HTTP \d{3}))(?:\n.+)*/
 const FOLLOW_MS = 500
 /** A ledger's outcome comes with the next one, and a slow node stores the answers later still. */
 const UNSETTLED_LEDGERS = 10
@@ -45,7 +47,7 @@ const keyOf = ({ ledger, index }: RequestRow): string => `${ledger} ${index}`
 const restOf = ({ isCut, bytes }: RequestText): string => (isCut ? `… (${formatBytes(bytes)})` : '')
 
 function brief(content: RequestText): string {
-  const line = content.text.replace(/\s*\n\s*/g, ' ')
+  const line = content.text.replace(HTTP_HEADERS, '$1$2 ').replace(/\s*\n\s*/g, ' ')
   return line.length > BRIEF_LENGTH ? `${visible(line.slice(0, BRIEF_LENGTH))}…` : visible(line) + restOf(content)
 }
 
