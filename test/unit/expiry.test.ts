@@ -37,7 +37,7 @@ it('removes the logs that logrotate has rotated, before any line in them is too 
     'node.log.1.gz',
     'reads/1/contract.stdout.log.2026-01-03'
   ]
-  const others = ['audit.log-analysis.md', 'node.log.conf', 'node.log.offset', 'notes.logic']
+  const others = ['audit.log-analysis.txt', 'node.log.conf', 'node.log.offset', 'notes.logic']
   const names = [...rotated, 'node.log.gz', 'node.log.old', 'node.log.1-2026010100.backup', ...others]
   const dir = writeTree(await makeTempDir(), Object.fromEntries(names.map((name) => [name, 'x'])))
   const before = list(dir)
