@@ -185,7 +185,7 @@ async function assemble(
   users.batches.connect({ driver, proofs: pool.proofs })
   users.pending.time.limitRequests(() => requestsPerLedger(programs.installedOr(config.contract)))
   const forwarding = new Forwarding({ ...baseFor('forwarding'), forwards: pool.forwardBook, driver, closes, knownFrom })
-  const hasSchedule = existsSync(join(contractPaths(config.dir).state, SCHEDULE_FOLDER))
+  const hasSchedule = () => existsSync(join(contractPaths(config.dir).state, SCHEDULE_FOLDER))
   const jobClock = new JobClock({ driver, hasSchedule, signal })
   const source = new ProposalSource({ ...base, forwarding, driver, jobClock })
 

@@ -36,8 +36,8 @@ const NEVER = Number.POSITIVE_INFINITY
 
 export interface JobClockOptions {
   driver: { readonly mayVote: boolean; inputsWaiting(): void }
-  /** Whether the state has a schedule when the node starts. Only an execution can tell what is due in it. */
-  hasSchedule: boolean
+  /** Whether the state has a schedule. Only an execution can tell what is due in it. */
+  hasSchedule(): boolean
   signal: AbortSignal
 }
 
@@ -72,7 +72,7 @@ export class JobClock {
 
   constructor(options: JobClockOptions) {
     this.#options = options
-    this.#isUnknown = options.hasSchedule
+    this.#isUnknown = options.hasSchedule()
     options.signal.addEventListener('abort', () => clearTimeout(this.#timer))
   }
 
@@ -83,10 +83,16 @@ export class JobClock {
   /** Call this for each ledger that this process executes or skips, before consensus gets the result. */
   executed(run: Executed): void {
     const { header } = run.ledger
-    if (this.#isChanged && hasEffect(header.result.status)) {
+    if (this.#last?.ledger.header.seq !== header.seq - 1) {
+      // The state was copied or found at the start, so earlier executions say nothing about it.
+      this.#isUnknown = this.#options.hasSchedule()
+      this.#agreedMs = NEVER
+    } else if (this.#isChanged && hasEffect(header.result.status)) {
       if (this.#last?.jobs?.ran || this.#dueMs !== this.#agreedMs) this.#fruitless = this.#notBeforeMs = 0
       this.#agreedMs = this.#dueMs
     }
+    // If the first execution is discarded, its time is still the best guess.
+    if (this.#isUnknown) this.#agreedMs = run.jobs?.nextMs ?? NEVER
     if (run.jobs?.ran) this.#agreedMs = Math.min(this.#agreedMs, header.timeMs)
     this.#isUnknown &&= run.isSkipped
     this.#last = run

@@ -109,7 +109,7 @@ export class JobNetwork {
 
   #startClock(): JobClock {
     const driver = { mayVote: true, inputsWaiting: () => (this.#isWanted = true) }
-    const hasSchedule = (this.#last?.state ?? this.#state).has('hp-jobs')
+    const hasSchedule = () => (this.#last?.state ?? this.#state).has('hp-jobs')
     const clock = new JobClock({ driver, hasSchedule, signal: this.#stop.signal })
     clock.start()
     return clock

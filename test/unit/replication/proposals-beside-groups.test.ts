@@ -46,7 +46,7 @@ class Validator {
   })
   readonly jobClock = new JobClock({
     driver: { mayVote: true, inputsWaiting() {} },
-    hasSchedule: false,
+    hasSchedule: () => false,
     signal: AbortSignal.abort()
   })
   readonly #source = new ProposalSource({
