@@ -248,6 +248,7 @@ export class ContractRunner {
       ...result,
       ...(report && { report, costs: clock?.costs }),
       ...(clock?.jobs && { jobs: clock.jobs }),
+      ...(clock?.overrun && { overrun: clock.overrun }),
       ...(clock?.mayBeInherited(failure) && { mayBeInherited: true }),
       ...(supervisor.faults.length > 0 && { faults: supervisor.faults }),
       status: result.reason === null ? 'ok' : 'failed',

@@ -139,6 +139,8 @@ export interface ExecutionOutcome {
   report?: RequestReport | undefined
   /** Present if the program has marked a scheduled job, or has said when the next is due. */
   jobs?: JobReport
+  /** Says what has exceeded its budget. An untimed execution may have succeeded all the same. */
+  overrun?: string
   /** The program has ended the run to have its request undone. `limitMs` is the time that all runs may take. */
   undo?: { note: string; limitMs: number }
   /** The failure may come from what an earlier execution has left in a resident program. A new process would show it. */

@@ -66,6 +66,12 @@ describe('check says what it has reached', { timeout: 300_000 }, () => {
     expect([code, stdout]).toEqual([1, expect.stringMatching(/^ledger 6 \(job .*yearly.*\) failed: .*reached/s)])
   })
 
+  it('notes a job that a node would stop for its time', async () => {
+    const slow = withJob('() => new Promise((resolve) => setTimeout(resolve, 4000))')
+    const { code, stderr } = await checkProgram(slow, '--input', 'a')
+    expect([code, stderr]).toEqual([0, expect.stringMatching(/took longer than the budget of 2000 ms: a node would/)])
+  })
+
   it('finds a job that is not deterministic', async () => {
     const { code, stdout } = await checkProgram(
       withJob("(_, { state }) => state.set('at', Date.now())"),

@@ -84,6 +84,8 @@ export async function findBudget(
 export class RequestClock {
   /** The time for which each user's requests were seen running. */
   readonly costs = new Map<PublicKey, number>()
+  /** Says what has first exceeded its budget, also in an untimed execution, which goes on. */
+  overrun: string | undefined
   readonly #execution: Execution
   readonly #budget: Budget
   #keys: PublicKey[] | undefined
@@ -156,11 +158,14 @@ export class RequestClock {
       this.costs.set(mark.user, (this.costs.get(mark.user) ?? 0) + passedMs)
     }
     if (isCost && standsForJobs(mark)) this.#jobsMs += passedMs
-    if (!isRunning || this.#execution.isUntimed || this.#requestMs < this.#budgetMs) return null
-    this.#overdue = mark
+    if (!isRunning || this.#requestMs < this.#budgetMs) return null
     const running = standsForJobs(mark) ? 'the work of scheduled jobs' : 'a request'
     const what = mark.kind === KINDS.leftover ? 'a timer or other work that was left running' : running
-    return `${what} took longer than the budget of ${this.#budgetMs} ms`
+    const reason = `${what} took longer than the budget of ${this.#budgetMs} ms`
+    this.overrun ??= reason
+    if (this.#execution.isUntimed) return null
+    this.#overdue = mark
+    return reason
   }
 
   /** Reads the last mark, once the program has exited or is suspended. */

@@ -147,6 +147,7 @@ async function checkOnce(
   const ledgers: CheckedLedger[] = []
   let found: Comparison | null = null
   let warning: string | undefined
+  let slow: string | undefined
   let unsteadyRead: Uint8Array | undefined
   let usesPartyLine = false
   let hasEffect = false
@@ -173,6 +174,9 @@ async function checkOnce(
       failure: reason === null ? null : { reason, printed },
       ...(isFramed && sent > 0 && { answers: countRefusals(sent, outputs, webRequests !== null) })
     })
+    // The tracer slows a program down, and another machine may be faster, so this is no failure.
+    if (first.outcome.overrun !== undefined && second.outcome.overrun !== undefined)
+      slow ??= `in ledger ${step.seq} (${ledgers.at(-1)?.about}), ${first.outcome.overrun}: a node would stop it, so split the work or raise "budget" in contract.json`
     const isLast = step === steps.at(-1) && ledgers.every(({ failure }) => failure === null)
     const next = isLast ? tracker.planAfter(step) : null
     if (next !== null) steps.push(next)
@@ -210,6 +214,7 @@ async function checkOnce(
   // A failure shows what the contract has printed, and the hints with it.
   if (ok) notes.push(...hints)
   if (warning !== undefined) notes.push(warning)
+  if (ok && slow !== undefined) notes.push(slow)
   if (ok && webRequests !== null) notes.push(...describeUnchecked(webRequests, answers))
   notes.push(...lostWrites)
   const jobs = tracker.report(!ok)
