@@ -26,6 +26,7 @@ import { ADAPTER_HINT, describeHiddenSettings, mayNeedAdapter, remedyUnder } fro
 import { type AdapterFlags, adapterOption, binargsOption } from '../project/adapters/choice.js'
 import { describeEmptyFolders, listEmptyFolders } from '../project/adapters/empty-folders.js'
 import { CONTRACT_JSON, parseContractJson, readContractJson } from '../project/contract-json.js'
+import { findProjectEdition } from '../project/libraries.js'
 import { printable, printableLines, printLine, printNote, printValue } from '../terminal/output.js'
 import { resolveUser } from '../user/named-user.js'
 import { inWorkFolder } from '../work-folder.js'
@@ -119,9 +120,10 @@ function formatRuns(report: CheckReport, settings: unknown): string[] {
 }
 
 /** Returns the key of each input's user, or none if no user is named. An input before all `--user`s has the first. */
-async function findSenders(inputs: Input[], users: string[] = []): Promise<string[]> {
+async function findSenders(inputs: Input[], { root }: Prepared, users: string[] = []): Promise<string[]> {
+  const edition = root === undefined || users.length === 0 ? null : await findProjectEdition(root)
   const keys = new Map<string | undefined, string>()
-  for (const user of new Set(users)) keys.set(user, await resolveUser(user))
+  for (const user of new Set(users)) keys.set(user, await resolveUser(user, edition))
   return inputs.flatMap(({ user = users[0] }) => keys.get(user) ?? [])
 }
 
@@ -191,7 +193,7 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
     inWorkFolder('check', async (workDir): Promise<Report> => {
       const seed = await prepare(named, isHotPocket, workDir, signal, options)
       const sent = given.length > 0 ? given : ofLastUser(seed.sample)
-      const senders = await findSenders(sent, options.user)
+      const senders = await findSenders(sent, seed, options.user)
       const subject = subjectOf(seed, senders)
       settings = seed.keys?.binsettings
       if (seed.note !== null) printNote(seed.note)

@@ -2,13 +2,14 @@
 import { statOrNull } from '../../base/files.js'
 import { readKeyFile } from '../../client/key-file.js'
 import type { PublicKey } from '../../model/index.js'
-import { keyPairOf } from '../../sdk/testing/keys.js'
+import { formerKeyOf, keyPairOf } from '../../sdk/testing/keys.js'
 import { usageError } from '../errors.js'
+import type { Edition } from '../project/editions.js'
 import { printable, printNote } from '../terminal/output.js'
 import { readHex32 } from '../terminal/pasted.js'
 
-/** A name has the key that the test harness gives it. */
-export async function resolveUser(text: string): Promise<PublicKey> {
+/** A name has the key that the test harness gives it in a project of this edition. */
+export async function resolveUser(text: string, edition: Edition | null): Promise<PublicKey> {
   const key = readHex32(text)
   if (key !== null) return key
   if (/[./]/.test(text) && (await statOrNull(text))?.isFile()) {
@@ -18,7 +19,8 @@ export async function resolveUser(text: string): Promise<PublicKey> {
   // A mistyped path or a part of a key must not pass for a name.
   if (/\/|\.key$|^$|^[0-9a-f]{8,}$/i.test(text))
     throw usageError(`--user ${text}: give a whole public key, a key file that exists, or a name such as alice`)
-  const { publicKey } = keyPairOf(text)
+  const isFormer = edition === '0.3' || edition === '0.4' || edition === '0.5'
+  const publicKey = isFormer ? formerKeyOf(text) : keyPairOf(text).publicKey
   printNote(printable(`the user ${text} has the key ${publicKey}`))
   return publicKey
 }

@@ -6,3 +6,4 @@
 const EDITION = 'hp-p2p edition 0.6'
 
 export const IS_EDITION_0_3 = / 0\.3$/.test(EDITION)
+export const IS_BEFORE_EDITION_0_6 = / 0\.[345]$/.test(EDITION)

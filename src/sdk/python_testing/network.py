@@ -107,6 +107,8 @@ class Network:
         first = Path(folder or self._program.bin.parent / "state")
         self._state = _read_files(first) if first.is_dir() else {}
         self._program.load(self._state)
+        # Before edition 0.6, a name's key was a bare hash, which programs and tests may have written out.
+        self._has_real_keys = getattr(self._program.library, "_EDITION", "0.3").split()[-1] not in ("0.3", "0.4", "0.5")
         if state:
             self._seed(lambda ledger: [ledger.state.set(key, value) for key, value in state.items()], 0)
         if seed:
@@ -118,8 +120,12 @@ class Network:
 
         A public key stands for itself, so a test can act as a user whom the program or its first state names.
         """
-        seed = None if re.fullmatch("[0-9a-f]{64}", str(name)) else bytes.fromhex(_hash_of(f"user {name}"))
-        key = name if seed is None else _public_key_of(seed)
+        key, seed = name, None
+        if not re.fullmatch("[0-9a-f]{64}", str(name)):
+            key = _hash_of(f"user {name}")
+            if self._has_real_keys:
+                seed = bytes.fromhex(key)
+                key = _public_key_of(seed)
         user = self._users.setdefault(key, User(self, key))
         user.seed = seed or user.seed
         return user

@@ -5,8 +5,13 @@ import type { TestUser } from './api.js'
 /** The DER prefix of an ed25519 private key (RFC 8410). */
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex')
 
+const seedOf = (name: string): Buffer => createHash('sha256').update(`user ${name}`).digest()
+
+/** A name's key before edition 0.6. It has no secret, but programs and tests may have written it out. */
+export const formerKeyOf = (name: string): string => seedOf(name).toString('hex')
+
 export function keyPairOf(name: string): TestUser['keyPair'] {
-  const seed = createHash('sha256').update(`user ${name}`).digest()
+  const seed = seedOf(name)
   const privateKey = createPrivateKey({ key: Buffer.concat([PKCS8_PREFIX, seed]), format: 'der', type: 'pkcs8' })
   const publicKey = createPublicKey(privateKey).export({ format: 'der', type: 'spki' }).subarray(-32)
   return { publicKey: publicKey.toString('hex'), secretKey: Uint8Array.of(...seed, ...publicKey) }

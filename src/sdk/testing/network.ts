@@ -16,7 +16,7 @@ import type { Line } from '../node/party.js'
 import { UPLOAD_MARK } from '../node/uploads.js'
 import type { TestNetwork, TestOptions, TestUser, TestValidator } from './api.js'
 import { type Files, inFolders, inTurn, readFiles } from './folders.js'
-import { keyPairOf } from './keys.js'
+import { formerKeyOf, keyPairOf } from './keys.js'
 import { type Answer, bytesOfMessage, frameRequest, parseAnswers, parseEvents, valueOrRefusal } from './messages.js'
 import { withOtherClock } from './other-clock.js'
 import { loadProgram, type Program, pathOf, placeOf } from './program.js'
@@ -70,6 +70,8 @@ export class SimulatedNetwork implements TestNetwork {
   readonly #users = new Map<string, TestUser>()
   /** The keys of the users who were named, by public key. */
   readonly #keyPairs = new Map<string, TestUser['keyPair']>()
+  /** The first program decides, so that a deploy changes no user's key. */
+  readonly #hasRealKeys: boolean
   #program: Program
   #state: Files
   #seq = 0
@@ -95,6 +97,7 @@ export class SimulatedNetwork implements TestNetwork {
   private constructor(program: Program, state: Files, { time = START_OF_2030, validators = 1 }: TestOptions) {
     if (!Number.isInteger(validators) || validators < 1) throw new RangeError('validators must be 1 or more')
     this.#program = program
+    this.#hasRealKeys = program.hasRealKeys
     this.#state = state
     this.time = time
     const keys = Array.from({ length: validators }, (_, index) => hashOf(`validator ${index}`))
@@ -102,8 +105,9 @@ export class SimulatedNetwork implements TestNetwork {
   }
 
   user(name: string): TestUser {
-    const keyPair = /^[0-9a-f]{64}$/.test(name) ? null : keyPairOf(name)
-    const key = keyPair?.publicKey ?? name
+    const isKey = /^[0-9a-f]{64}$/.test(name)
+    const keyPair = isKey || !this.#hasRealKeys ? null : keyPairOf(name)
+    const key = keyPair?.publicKey ?? (isKey ? name : formerKeyOf(name))
     if (keyPair !== null) this.#keyPairs.set(key, keyPair)
     const user = this.#users.get(key) ?? this.#createUser(key)
     this.#users.set(key, user)
@@ -112,6 +116,8 @@ export class SimulatedNetwork implements TestNetwork {
 
   #createUser(key: string): TestUser {
     const getKeyPair = (): TestUser['keyPair'] => {
+      if (!this.#hasRealKeys)
+        throw new Error('users have key pairs from edition 0.6 on: run `hp-p2p init . --libraries --edition 0.6`')
       const keyPair = this.#keyPairs.get(key)
       if (keyPair === undefined) throw new Error('a user who is named by a public key has no key pair: use a name')
       return keyPair
