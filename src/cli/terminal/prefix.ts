@@ -8,7 +8,9 @@ const APPROVAL_DIGITS_MIN = 16
 
 /** Returns the digits of a pasted beginning, also with the dots that tables print after it, or null. */
 export function readPrefix(text: string): string | null {
-  const digits = unwrap(text).replace(/\u2026$/, '').toLowerCase()
+  const digits = unwrap(text)
+    .replace(/\u2026$/, '')
+    .toLowerCase()
   return /^[0-9a-f]+$/.test(digits) && digits.length >= DIGITS_MIN && digits.length < 64 ? digits : null
 }
 

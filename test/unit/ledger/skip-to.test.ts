@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { LedgerStore, verifyChain, verifyKept } from '../../../src/ledger/index.js'
+import type { LedgerSummary } from '../../../src/ledger/views.js'
 import { listLedgers, searchLedgers, showLedger } from '../../../src/operator/ledger-reads.js'
 import { certify, GENESIS, log, makeConfig, makeDir, makeLedger, SIGNERS, USERS, ZERO } from './chain.js'
 
@@ -109,12 +110,13 @@ describe('going on from a later ledger', () => {
     }
     await expect(showLedger(store, 40)).rejects.toThrow('ledgers 1 to 30 and 61 to 70 and 111 to 200 are kept')
     const isKept = ({ seq }: { seq: number }) => seq <= 30 || (seq > 60 && seq <= 70) || seq > 110
-    expect(await listLedgers(store, 0, 500)).toEqual((await listLedgers(far, 0, 500)).filter(isKept))
+    // Only the next ledger tells a ledger's outcome.
+    const asKept = (ledgers: LedgerSummary[]) =>
+      ledgers.filter(isKept).map((each) => (each.seq === 30 || each.seq === 70 ? { ...each, outcome: null } : each))
+    expect(await listLedgers(store, 0, 500)).toEqual(asKept(await listLedgers(far, 0, 500)))
     for (const upwards of [true, false]) {
       const search = { user: '', upwards, count: 500 }
-      expect((await searchLedgers(store, search)).ledgers).toEqual(
-        (await searchLedgers(far, search)).ledgers.filter(isKept)
-      )
+      expect((await searchLedgers(store, search)).ledgers).toEqual(asKept((await searchLedgers(far, search)).ledgers))
     }
   })
 

@@ -15,7 +15,13 @@ it(
   needs('root, to become another user', canChange),
   async () => {
     const dir = await mkdtemp(join(tmpdir(), 'hp-operations-'))
-    const ledgers = { pin: () => () => {}, tip: () => ({ seq: 1 }), first: () => 1 }
+    const ledgers = {
+      pin: () => () => {},
+      tip: () => ({ seq: 1 }),
+      first: () => 1,
+      earlier: () => [],
+      rangeOf: async (): Promise<object> => ledgers
+    }
     const { signal } = new AbortController()
     const { exportLedgers } = createOperations({ ledgers, signal } as unknown as NodeView)
     process.seteuid?.(NOBODY)
