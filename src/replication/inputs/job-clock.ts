@@ -31,6 +31,8 @@ const FREE_TICKS = 2
 const BACKOFF_MS = { first: 250, most: 60_000 }
 /** The wall clock may jump, so a long wait is made of short ones. */
 const WAIT_MS_MAX = 1000
+/** An idle network closes its ledgers more often than this. */
+const HALT_MS = 60_000
 const MINUTE_MS = 60_000
 const NEVER = Number.POSITIVE_INFINITY
 
@@ -61,6 +63,9 @@ export class JobClock {
   readonly #ticks = new TokenBucket(TICKS.perSecond, TICKS.burst)
   #signer: Signer | undefined
   #last: Executed | null = null
+  /** By the wall clock, which also runs while the machine is suspended. */
+  #lastAtMs = 0
+  #isHeldForHalt = false
   /** When the next job is due in the agreed state, on which the last execution has run. */
   #agreedMs = NEVER
   #isUnknown: boolean
@@ -96,6 +101,7 @@ export class JobClock {
     if (run.jobs?.ran) this.#agreedMs = Math.min(this.#agreedMs, header.timeMs)
     this.#isUnknown &&= run.isSkipped
     this.#last = run
+    this.#lastAtMs = Date.now()
     this.#wake()
   }
 
@@ -111,7 +117,10 @@ export class JobClock {
     if (excess >= 0) this.#notBeforeMs = performance.now() + Math.min(BACKOFF_MS.first * 2 ** excess, BACKOFF_MS.most)
     // Where ledgers are slower than jobs fall due, requests must still get every other one.
     const isUsersTurn = workOf(ledger).some(isTick) && this.#dueMs > ledger.header.timeMs
-    return { ticks: [this.#signTick(ledger)], holdsInputs: !isUsersTurn }
+    // After a halt, the others' proposals may be from before it, and give a new input a time before its deadline.
+    // Never twice in a row, or a network with a very slow pace would serve no requests.
+    this.#isHeldForHalt = isUsersTurn && !this.#isHeldForHalt && Date.now() - this.#lastAtMs > HALT_MS
+    return { ticks: [this.#signTick(ledger)], holdsInputs: !isUsersTurn || this.#isHeldForHalt }
   }
 
   /** True if the last execution has succeeded here, and so says what is due unless the network discards it. */

@@ -1,5 +1,6 @@
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { AgreedResult, Ledger } from '../../../src/model/index.js'
+import { CLOCK_KEY } from '../../../src/model/jobs.js'
 import { JobClock } from '../../../src/replication/inputs/job-clock.js'
 import { hashOf, RESULT, TIP } from '../consensus/helpers.js'
 
@@ -11,9 +12,14 @@ function start(hasSchedule: () => boolean) {
   stop = new AbortController()
   const clock = new JobClock({ driver: { mayVote: true, inputsWaiting() {} }, hasSchedule, signal: stop.signal })
   /** `agreed` is what this ledger says of the execution before it. */
-  const execute = (seq: number, agreed: AgreedResult['status'], run: 'skipped' | 'no job' | 'job due'): void => {
+  const execute = (
+    seq: number,
+    agreed: AgreedResult['status'],
+    run: 'skipped' | 'no job' | 'job due',
+    inputs: object[] = []
+  ): void => {
     const header = { networkId: TIP.networkId, seq, timeMs: DUE_MS - 1000, result: { ...RESULT, status: agreed } }
-    const ledger = { header, hash: hashOf(`ledger ${seq}`), inputs: [] } as unknown as Ledger
+    const ledger = { header, hash: hashOf(`ledger ${seq}`), inputs } as unknown as Ledger
     const jobs = run === 'job due' ? { ran: 0, nextMs: DUE_MS } : undefined
     clock.executed({ ledger, result: RESULT, isSkipped: run === 'skipped', jobs })
   }
@@ -25,6 +31,25 @@ function start(hasSchedule: () => boolean) {
 }
 
 describe('the job clock', () => {
+  it("gives users the ledger after a tick's, but not the first one after a halt", () => {
+    const { execute, propose } = start(() => true)
+    const tick = [{ user: CLOCK_KEY }]
+    execute(1, 'ok', 'job due', tick)
+    expect(propose()).toEqual({ ticks: 1, holdsInputs: false })
+
+    stop.abort()
+    const halted = start(() => true)
+    let nowMs = Date.now()
+    const clock = vi.spyOn(Date, 'now').mockImplementation(() => nowMs)
+    onTestFinished(() => clock.mockRestore())
+    const holds = [1, 2].map((seq) => {
+      halted.execute(seq, 'ok', 'job due', tick)
+      nowMs += 86_400_000
+      return halted.propose().holdsInputs
+    })
+    expect(holds).toEqual([true, false])
+  })
+
   it('holds inputs back after the copy of a state with a schedule, until an execution says what is due', () => {
     let hasSchedule = false
     const { execute, propose } = start(() => hasSchedule)
