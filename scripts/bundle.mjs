@@ -52,8 +52,7 @@ const { metafile } = await build({
 const garbled = readFileSync(join(OUT, 'main.cjs'), 'utf8').match(/\P{ASCII}.{0,40}/u)
 if (garbled !== null) throw new Error(`write this with \\u escapes: ${garbled[0]}`)
 
-const library = await build({
-  entryPoints: { index: 'src/index.ts', client: 'src/client/node.ts' },
+const AS_LIBRARY = {
   outdir: LIBRARY,
   bundle: true,
   format: 'esm',
@@ -79,7 +78,15 @@ function WITH_RESOLVERS() {
   legalComments: 'none',
   metafile: true,
   logLevel: 'warning'
+}
+// The node's white space alone is a megabyte. The client keeps its own, with the comments that let bundlers leave parts out.
+const library = await build({
+  ...AS_LIBRARY,
+  entryPoints: { index: 'src/index.ts' },
+  minifyWhitespace: true,
+  lineLimit: 200
 })
+const nodeClient = await build({ ...AS_LIBRARY, entryPoints: { client: 'src/client/node.ts' } })
 pruneTypes('dist', `${LIBRARY}/types`, ['index.d.ts', 'client/index.d.ts', 'client/node.d.ts', 'client/seal.d.ts'])
 
 // Three quarters of sodium-native are builds for systems and runtimes on which no node runs.
@@ -197,6 +204,15 @@ async function bundleReceiptPage() {
 
 const receiptPage = await bundleReceiptPage()
 
-const bundled = findBundled(metafile, library.metafile, query.metafile, page.metafile, client, sealing, receiptPage)
+const bundled = findBundled(
+  metafile,
+  library.metafile,
+  nodeClient.metafile,
+  query.metafile,
+  page.metafile,
+  client,
+  sealing,
+  receiptPage
+)
 writeFileSync(join(OUT, 'LICENSES.txt'), licensesOf(bundled))
 writeFileSync(join(OUT, 'sbom.cdx.json'), billOf(bundled))
