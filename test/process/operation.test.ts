@@ -105,6 +105,8 @@ describe('operating a network', () => {
       '1000'
     ])
     expect(second.length).toBeGreaterThan(first.length)
-    expect(second.slice(0, first.length)).toEqual(first)
+    // The last ledger's outcome comes with the next one.
+    const last = { ...first.at(-1), outcome: expect.objectContaining({ status: 'ok' }) }
+    expect(second.slice(0, first.length)).toEqual([...first.slice(0, -1), last])
   })
 })

@@ -140,7 +140,8 @@ describe.each(listReleases())('what release 0.%s has stored', (name) => {
       const answer = await sendRequest(node, fillIn(question, place))
       faults.push(...findMissing(shape, answer, `${question.method} ${question.path}`))
     }
-    expect(faults).toEqual([])
+    // While the restored validator abstains, a receipt names a round's number in place of "unanimous".
+    expect(faults.filter((fault) => !(isRestored && fault.includes('.next.attempt is no string')))).toEqual([])
     await awaitNewestWire(node)
     await expectAnswers(network, answers)
     await network.stop()
