@@ -51,17 +51,19 @@ export class Reviews implements DeployReviews {
   readonly #self: PublicKey
   readonly #signal: AbortSignal
   readonly #command: DryRunCommand
+  readonly #canConfine: () => boolean
   readonly #reviews = new BoundedMap<string, DeployReview>(REVIEWS_KEPT)
   #isBusy = false
 
   constructor(
     admin: AdminSource,
-    { publicKey, signal }: Pick<NodeView, 'publicKey' | 'signal'>,
+    node: Pick<NodeView, 'publicKey' | 'signal' | 'runner' | 'config'>,
     command: DryRunCommand
   ) {
     this.#admin = admin
-    this.#self = publicKey
-    this.#signal = signal
+    this.#self = node.publicKey
+    this.#signal = node.signal
+    this.#canConfine = () => node.runner.sandbox.active && node.config.contract.sandbox.network === 'none'
     this.#command = command
   }
 
@@ -131,8 +133,11 @@ export class Reviews implements DeployReviews {
     review.dryRun = printed?.trial ?? null
     review.notes = tried.stderr
     const { verdict } = review.dryRun ?? {}
-    const isBad = verdict === 'failed' || verdict === 'differs'
-    review.refusal = isBad ? 'the program has not passed its dry run' : await this.#checkNeeds(hash)
+    if (verdict === 'failed' || verdict === 'differs') review.refusal = 'the program has not passed its dry run'
+    // Only the lack of a sandbox excuses a missing verdict. Otherwise the program itself may have ended the command.
+    else if (verdict === undefined && this.#canConfine())
+      review.refusal = 'its dry run has ended without a result: run it again, or approve it with `hp-p2p deploy`'
+    else review.refusal = await this.#checkNeeds(hash)
   }
 
   /** Granting and denying are decisions about this machine, which the console cannot make. */

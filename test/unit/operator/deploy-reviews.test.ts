@@ -1,6 +1,7 @@
 import { describe, expect, it, vi } from 'vitest'
 import type { AdminSource } from '../../../src/admin/index.js'
 import { Reviews } from '../../../src/operator/monitoring/deploy-reviews.js'
+import type { NodeView } from '../../../src/operator/node-view.js'
 
 const [SELF, OTHER, OLD, NEW] = ['a', 'b', 'c', 'd'].map((digit) => digit.repeat(64)) as [
   string,
@@ -9,7 +10,13 @@ const [SELF, OTHER, OLD, NEW] = ['a', 'b', 'c', 'd'].map((digit) => digit.repeat
   string
 ]
 
-function setUp({ supporters = [OTHER], verdict = 'passed', settings = [] as string[], isCompared = true } = {}) {
+function setUp({
+  supporters = [OTHER],
+  verdict = 'passed' as string | null,
+  settings = [] as string[],
+  isCompared = true,
+  hasSandbox = true
+} = {}) {
   const config = {
     agreed: { program: OLD },
     pending: [{ wish: { kind: 'program', hash: NEW }, supporters, own: supporters.includes(SELF) }]
@@ -21,9 +28,18 @@ function setUp({ supporters = [OTHER], verdict = 'passed', settings = [] as stri
     describeProgram: async () => ({ settings }),
     deployments: async () => ({ grants: { sandboxnetwork: 'none' } })
   }
-  const command = vi.fn(async () => ({ isOk: isCompared, stdout: JSON.stringify({ trial: { verdict } }), stderr: '' }))
-  const node = { publicKey: SELF, signal: new AbortController().signal }
-  const reviews = new Reviews(admin as unknown as AdminSource, node, command)
+  const command = vi.fn(async () => ({
+    isOk: isCompared,
+    stdout: verdict === null ? '' : JSON.stringify({ trial: { verdict } }),
+    stderr: ''
+  }))
+  const node = {
+    publicKey: SELF,
+    signal: new AbortController().signal,
+    runner: { sandbox: { active: hasSandbox } },
+    config: { contract: { sandbox: { network: 'none' } } }
+  }
+  const reviews = new Reviews(admin as unknown as AdminSource, node as unknown as NodeView, command)
   const review = () => expect.poll(() => reviews.review(NEW, false).isDone).toBe(true)
   return { reviews, review, config, wish, command }
 }
@@ -51,6 +67,7 @@ describe('a deploy in the console', () => {
   it.each([
     [{ verdict: 'failed' }, 'not passed'],
     [{ verdict: 'differs' }, 'not passed'],
+    [{ verdict: null }, 'without a result'],
     [{ isCompared: false }, 'could not be compared'],
     [{ settings: ['sandboxnetwork=host'] }, 'more than this node grants']
   ])('is refused with %j', async (options, words) => {
@@ -58,6 +75,12 @@ describe('a deploy in the console', () => {
     await review()
     await expect(reviews.approve(NEW)).rejects.toThrow(words)
     expect(wish).not.toHaveBeenCalled()
+  })
+
+  it('is approved without a dry run on a node that has no sandbox', async () => {
+    const { reviews, review } = setUp({ verdict: null, hasSandbox: false })
+    await review()
+    expect(await reviews.approve(NEW)).toEqual({ outcome: 'pending' })
   })
 
   it('is refused once its proposal is gone, or another program is in force', async () => {
