@@ -1,10 +1,10 @@
 /** `hp-p2p client --package`: writes the npm package without the node, for an application that only calls a contract. */
-import { readdir, readFile, writeFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
-import { ifThere, makeDirs } from '../../base/files.js'
+import { readdir, readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { ifThere } from '../../base/files.js'
 import { tryParseJson } from '../../base/json.js'
 import { CliError } from '../errors.js'
-import { renderPackage } from './libraries.js'
+import { writePackage } from './libraries.js'
 
 /** The whole package has a command, and must not be overwritten either. */
 async function holdsClientPackage(folder: string): Promise<boolean> {
@@ -18,8 +18,5 @@ export async function writeClientPackage(folder: string): Promise<void> {
   const names = (await ifThere(readdir(folder))) ?? []
   if (names.length > 0 && !(await holdsClientPackage(folder)))
     throw new CliError(`${folder} holds other files: name a new folder, such as ${join(folder, 'vendor', 'hp-p2p')}`)
-  for (const [path, text] of await renderPackage(folder)) {
-    await makeDirs(dirname(path))
-    await writeFile(path, text)
-  }
+  await writePackage(folder)
 }

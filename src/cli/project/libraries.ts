@@ -27,8 +27,9 @@ const COPIES = {
   page: { 'public/hp-client.js': 'dist/program/hp-client.js', 'public/hp-seal.js': 'dist/program/hp-seal.js' }
 }
 
+const PACKAGED_CONTRACT = 'dist/sdk/contract.js'
 /** The files that have an edition. */
-const CONTRACT_LIBRARIES = ['bin/hp-contract.mjs', 'bin/hp_contract.py', 'hp/hp.go', `${VENDORED}/dist/sdk/contract.js`]
+const CONTRACT_LIBRARIES = ['bin/hp-contract.mjs', 'bin/hp_contract.py', 'hp/hp.go', `${VENDORED}/${PACKAGED_CONTRACT}`]
 
 export type LibraryName = keyof typeof COPIES | 'package'
 
@@ -36,7 +37,7 @@ const readOwn = async (path: string): Promise<string> =>
   (await readFile(join(PACKAGE_DIR, path), 'utf8')).replace(/^\/\/# sourceMappingURL=.*/m, '')
 
 /** This package without the node: its exports for contracts, tests and clients. */
-export async function renderPackage(folder: string): Promise<ProjectFiles> {
+async function renderPackage(folder: string): Promise<ProjectFiles> {
   const { name, version, license, type, exports } = JSON.parse(await readOwn('package.json'))
   const entries = ['./contract', './testing', './client', './seal']
   const kept = Object.fromEntries(entries.map((entry) => [entry, exports[entry]]))
@@ -102,12 +103,25 @@ export async function updateLibraries(
     files.set(path, withEdition(text, edition))
     editions.push(edition)
   }
+  await writeCopies(project, files, CONTRACT_LIBRARIES)
+  return { files: [...files.keys()], edition: EDITIONS.find((each) => editions.includes(each)) }
+}
+
+/** Writes the package into `folder`. A contract may be built from the copy that is there, which so keeps its edition. */
+export async function writePackage(folder: string): Promise<void> {
+  const files = await renderPackage('')
+  const old = join(folder, PACKAGED_CONTRACT)
+  if (await exists(old))
+    files.set(PACKAGED_CONTRACT, withEdition(files.get(PACKAGED_CONTRACT) as string, await readEdition(old)))
+  await writeCopies(folder, files, [PACKAGED_CONTRACT])
+}
+
+async function writeCopies(project: string, files: ProjectFiles, withEditions: string[]): Promise<void> {
   for (const [path, text] of files) {
     await makeDirs(dirname(join(project, path)))
     // Only the old copy tells the edition, so it stays until the new one is whole. A link is replaced, not followed.
-    const durable = CONTRACT_LIBRARIES.includes(path)
+    const durable = withEditions.includes(path)
     await replaceFile(join(project, path), text, { durable, concurrent: true, mode: 0o666 })
   }
   await makeDurable(...[...files.keys()].map((path) => join(project, path)))
-  return { files: [...files.keys()], edition: EDITIONS.find((each) => editions.includes(each)) }
 }
