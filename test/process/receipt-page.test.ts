@@ -18,7 +18,7 @@ it('an auditor checks receipts in a browser that is offline', needs('Chromium', 
     await runCli(['client', node.userUrl, '--request', request, '--receipt', path, '--timeout', '100'])
     return await readFile(path, 'utf8')
   }
-  const [answered, refused] = [await receiptOf('add'), await receiptOf('<img src=x>\u202e')]
+  const [answered, refused] = [await receiptOf('add'), await receiptOf(`<img src=x>\u202e${'\n'.repeat(99)}end`)]
   await cluster.stopAll()
 
   const file = join(cluster.dir, 'check-receipt.html')
@@ -39,6 +39,8 @@ it('an auditor checks receipts in a browser that is offline', needs('Chromium', 
   expect(proven).not.toContain('short id')
   expect(await check(Buffer.from(answered), id.slice(0, 64))).toContain('short id')
   expect(await check(Buffer.from(refused))).toMatch(/^Proven: .* REFUSED it.*<img src=x>\\u\{202e\}/s)
+  const isWhole = "[...document.querySelectorAll('dd')].every((dd) => dd.scrollHeight <= dd.clientHeight + 1)"
+  expect(await page.evaluate(isWhole)).toBe(true)
   const altered = answered.replace('"add"', '"sub"')
   expect(altered).not.toBe(answered)
   expect(await check(Buffer.from(answered + altered))).toMatch(/^Not proven\s+Receipt 2 of 2 proves nothing/)

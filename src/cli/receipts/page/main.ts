@@ -14,9 +14,7 @@ function element(tag: string, ...children: (Node | string)[]): HTMLElement {
 }
 
 function render({ kind, headline, sentences, facts }: Verdict): HTMLElement {
-  // A long text scrolls, which the keyboard must reach too.
-  const framed = (value: string) => Object.assign(element('dd', value), { tabIndex: 0 })
-  const list = element('dl', ...facts.flatMap(([name, value]) => [element('dt', name), framed(value)]))
+  const list = element('dl', ...facts.flatMap(([name, value]) => [element('dt', name), element('dd', value)]))
   const section = element('section', element('h2', headline), ...sentences.map((text) => element('p', text)), list)
   section.className = kind
   return section

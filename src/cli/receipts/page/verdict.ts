@@ -13,7 +13,7 @@ export interface Verdict {
 }
 
 /** A browser would hide these, or show the text around them in another order. */
-const UNSEEN = /(?![\n\t])[\p{Cc}\p{Cf}]/gu
+const UNSEEN = /(?![\n\t])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]/gu
 
 export const notProven = (reason: string): Verdict => ({
   kind: 'unproven',
@@ -32,9 +32,9 @@ function formatContent(content: string | Uint8Array): string {
 function describeTrust({ signers, validators, restsOn, recovery }: Proven, isBareId: boolean): (string | false)[] {
   return [
     signers.length > 0 &&
-      `Of the network’s ${formatCount(validators.length, 'validator')}, ${signers.length} signed this.`,
+      `Of the network’s ${formatCount(validators.length, 'validator')} at that time, ${signers.length} signed this.`,
     restsOn.length === 1 && 'The holder of ONE key alone could have forged it.',
-    restsOn.length > 1 && `To forge it, the holders of ${restsOn.length} keys would have had to work together.`,
+    restsOn.length > 1 && `The holders of ${restsOn.length} keys could have forged it together.`,
     recovery !== null &&
       `It also rests on the recovery at ledger ${recovery.seq}, which you have accepted, and which no quorum has signed.`,
     isBareId &&
