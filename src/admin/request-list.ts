@@ -26,7 +26,7 @@ export interface LoggedLine {
   timeMs: number
   stream: 'stdout' | 'stderr'
   text: string
-  /** Present if the ledger ran several requests, and the line may belong to another. */
+  /** Present if the ledger ran other requests or jobs too, and the line may belong to one of those. */
   isShared?: true
 }
 

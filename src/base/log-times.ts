@@ -25,6 +25,12 @@ export function formatPiece({ timeMs, seq, hash, offset, bytes, checksum }: LogP
   return `${timeMs} ${seq} ${hash.slice(0, HASH_DIGITS)} ${offset} ${bytes} ${checksum}\n`
 }
 
+/** Tells whether some lines of the index may have a piece up to ledger `seq`, much faster than parsing them. */
+export function reachesBackTo(lines: string, seq: number): boolean {
+  for (const [, number] of lines.matchAll(/^\d+ (\d+) /gm)) if (Number(number) <= seq) return true
+  return false
+}
+
 /** Returns null for a damaged line, such as the half line of a node that was killed. */
 export function parsePiece(line: string): LogPiece | null {
   const [, time, seq, hash, offset, bytes, checksum] = LINE.exec(line) ?? []

@@ -7,7 +7,7 @@
 import type { FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { readRange } from '../base/files.js'
-import { checksumOf, type LogPiece, parsePiece, timesNameOf } from '../base/log-times.js'
+import { checksumOf, type LogPiece, parsePiece, reachesBackTo, timesNameOf } from '../base/log-times.js'
 import type { LogEntry } from './entry.js'
 import { LOG_FILES, openLog, readLastLines } from './reader.js'
 
@@ -33,15 +33,21 @@ async function* openRotated(path: string): AsyncGenerator<FileHandle> {
   }
 }
 
-async function* readBackwards(path: string): AsyncGenerator<LogPiece, void> {
+/** Each part of a search begins at the end, so blocks with only ledgers after `newestWanted` are passed over. */
+async function* readBackwards(path: string, newestWanted: () => number): AsyncGenerator<LogPiece, void> {
   for await (const file of openRotated(path)) {
     try {
       let rest = ''
       for (let end = (await file.stat()).size; end > 0; end -= BLOCK_BYTES) {
         const start = Math.max(0, end - BLOCK_BYTES)
-        const lines = ((await readRange(file, start, end - start)).toString('latin1') + rest).split('\n')
-        rest = start > 0 ? (lines.shift() as string).slice(0, BLOCK_BYTES) : ''
-        yield* lines.reverse().flatMap((line) => parsePiece(line) ?? [])
+        const text = (await readRange(file, start, end - start)).toString('latin1') + rest
+        rest = start > 0 ? (text.split('\n', 1)[0] as string).slice(0, BLOCK_BYTES) : ''
+        const lines = text.slice(rest.length)
+        if (!reachesBackTo(lines, newestWanted())) continue
+        yield* lines
+          .split('\n')
+          .reverse()
+          .flatMap((line) => parsePiece(line) ?? [])
       }
     } finally {
       await file.close()
@@ -54,13 +60,14 @@ class TimedLog {
   readonly #path: string
   readonly #stream: Stream
   readonly #index: AsyncGenerator<LogPiece, void>
+  #newestWanted = Infinity
   #peeked: LogPiece | null | undefined
   #files: FileHandle[] | undefined
 
   constructor(dir: string, stream: Stream) {
     this.#path = join(dir, LOG_FILES[stream])
     this.#stream = stream
-    this.#index = readBackwards(join(dir, timesNameOf(LOG_FILES[stream])))
+    this.#index = readBackwards(join(dir, timesNameOf(LOG_FILES[stream])), () => this.#newestWanted)
   }
 
   async last(limits: typeof LEDGER_LIMITS): Promise<TimedLine[]> {
@@ -68,6 +75,7 @@ class TimedLog {
   }
 
   async ofLedger(seq: number, hash: string): Promise<TimedLine[]> {
+    this.#newestWanted = seq
     while (((await this.#peek())?.seq ?? 0) > seq) this.#peeked = undefined
     return await this.#take((piece) => piece.seq === seq && hash.startsWith(piece.hash), LEDGER_LIMITS)
   }

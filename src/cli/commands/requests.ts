@@ -108,7 +108,7 @@ async function runRequests(source: string, options: RequestsOptions): Promise<vo
   if (requests.length === 0) printNote('There are no such requests in the ledgers here.')
   for (const row of requests) printLine(`${formatRow(row)}\n`)
   if (requests.some(({ logged }) => logged.some(({ isShared }) => isShared)))
-    printNote('A line marked "log?" may belong to another request of the same ledger.')
+    printNote('A line marked "log?" may belong to another request or a job of the same ledger.')
 }
 
 function readSearch(text: string): string {

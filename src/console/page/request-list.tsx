@@ -47,7 +47,7 @@ const keyOf = ({ ledger, index }: RequestRow): string => `${ledger} ${index}`
 const restOf = ({ isCut, bytes }: RequestText): string => (isCut ? `… (${formatBytes(bytes)})` : '')
 
 function brief(content: RequestText): string {
-  const line = content.text.replace(HTTP_HEADERS, '$1$2 ').replace(/\s*\n\s*/g, ' ')
+  const line = content.text.replace(HTTP_HEADERS, '$1$2 ').replace(/\s+/g, ' ')
   return line.length > BRIEF_LENGTH ? `${visible(line.slice(0, BRIEF_LENGTH))}…` : visible(line) + restOf(content)
 }
 
@@ -88,7 +88,7 @@ function RequestDetails({ row }: { row: RequestRow }) {
       {answer !== null && <Text title={outcome === 'error' ? 'Error' : answerTitle} of={answer} />}
       <Lines title="Logged by the contract" lines={logged.filter(({ isShared }) => !isShared)} />
       <Lines
-        title="Logged for this or another request of its ledger"
+        title="Logged in its ledger, perhaps for another request or a job"
         lines={logged.filter(({ isShared }) => isShared)}
       />
       {logged.length === 0 && <p class="empty">This node’s log has no line of the contract for this request.</p>}

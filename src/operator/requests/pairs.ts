@@ -4,7 +4,7 @@
  * A frame, which the node makes of a signed request and a client of an unsigned one, is answered by the frame with its
  * id (protocols/messages.md). Anything else has no id, and gets all that remains of its user's output.
  */
-import { isFrame, splitFrames } from '../../codec/frames.js'
+import { isFrame, NO_ID, splitFrames } from '../../codec/frames.js'
 import { inputMessageOf, splitOutput } from '../../codec/index.js'
 import { decodeRequestBatch } from '../../codec/request-batch.js'
 import type { ConsensusConfig, Ledger, LedgerInput, PublicKey, UserOutput } from '../../model/index.js'
@@ -38,7 +38,7 @@ export function pairRequests(ledger: Ledger, config: Interface, outputs: readonl
     }
     const content = inputMessageOf(input)
     return (hasFrames && content.length > 0 ? splitFrames(content) : [content]).map((part) =>
-      isFrame(part) ? { id: part.id, message: part.payload } : { id: null, message: part }
+      isFrame(part) ? { id: part.id === NO_ID ? null : part.id, message: part.payload } : { id: null, message: part }
     )
   }
   // The clock's batch takes a number like any other, so it is dropped only afterwards.
@@ -60,16 +60,18 @@ function addAnswers(pairs: Pair[], parts: ReturnType<typeof splitFrames>): void 
   const waiting = new Map<string | null, Pair[]>(pairs.map(({ id }) => [id, []]))
   for (const pair of pairs.toReversed()) waiting.get(pair.id)?.push(pair)
   const rest: Uint8Array[] = []
+  let writesFrames = false
   for (const part of parts) {
     if (!isFrame(part)) rest.push(part)
     else if (part.kind !== 'confirm' && part.kind !== 'request') {
+      writesFrames = true
       const pair = waiting.get(part.id)?.pop()
       if (pair !== undefined) pair.answer = part
       else rest.push(Buffer.from(part.kind === 'error' ? 'error: ' : ''), part.payload, Buffer.from('\n'))
     }
   }
   // A program without a library does not repeat an id, so its framed requests are left too.
-  const left = pairs.filter(({ answer }) => answer === undefined)
+  const left = pairs.filter(({ id, answer }) => answer === undefined && (id === null || !writesFrames))
   const payload = Buffer.concat(rest)
   const answer = { kind: 'raw', payload, isShared: left.length > 1 }
   if (payload.length > 0) for (const pair of left) pair.answer = answer

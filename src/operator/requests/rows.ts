@@ -61,7 +61,7 @@ export function* rowsOf(
   const { ledger, config, outputs, lines } = executed
   const common = outcomeOfAll(executed)
   const pairs = pairRequests(ledger, config, common === null ? outputs : null)
-  const { shared, ownOf } = assignLines(lines, pairs)
+  const { shared, ownOf } = assignLines(lines, pairs, ledger)
   const time = isoTime(ledger.header.timeMs)
   const wanted = filter.text?.toLowerCase()
   const has = ({ text }: { text: string }): boolean => wanted === undefined || text.toLowerCase().includes(wanted)

@@ -6,11 +6,12 @@ import { contractPaths } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import { LedgerLogs } from '../../logs/index.js'
 import type { Ledger } from '../../model/index.js'
+import { CLOCK_KEY } from '../../model/jobs.js'
 import { workOf } from '../../model/retry.js'
 import { type ExecutedLedger, rowsOf } from './rows.js'
 
 /** One search reads no more than this, so that its caller can give up, and a long history cannot occupy the node. */
-const SEARCHED = { ledgers: 2000, bytes: 8 * 1024 * 1024 }
+const SEARCHED = { ledgers: 2000, bytes: 8 * 1024 * 1024, ms: 2000 }
 /** This bounds a node's answer. A file is read by the command itself, which cuts nothing. */
 const TEXT_LENGTH = 4096
 
@@ -20,10 +21,12 @@ export async function searchRequests(store: LedgerStore, dir: string, search: Re
   const config = store.getGenesis()?.config ?? {}
   const logs = new LedgerLogs(contractPaths(dir).log)
   const requests: RequestRow[] = []
+  let deadline: number | undefined
   try {
     let seq = Math.min(store.tip().seq, from?.ledger ?? Infinity)
     for (let examined = 0, bytes = 0; seq >= Math.max(after + 1, store.oldest()); examined++, seq--) {
-      if (examined === SEARCHED.ledgers || bytes >= SEARCHED.bytes) return { requests, next: { ledger: seq } }
+      const isLate = performance.now() > (deadline ?? Infinity)
+      if (examined === SEARCHED.ledgers || bytes >= SEARCHED.bytes || isLate) return { requests, next: { ledger: seq } }
       const range = await store.rangeOf(seq)
       if (seq < range.first()) {
         // The loop's next step leaves the gap.
@@ -35,10 +38,12 @@ export async function searchRequests(store: LedgerStore, dir: string, search: Re
       const ledger = (await range.get(seq))?.ledger
       if (ledger === undefined) continue
       for (const { content } of workOf(ledger)) bytes += content.length
-      if (!workOf(ledger).some((input) => input.user.startsWith(user))) continue
+      if (!workOf(ledger).some((input) => input.user !== CLOCK_KEY && input.user.startsWith(user))) continue
       const next = await range.header(seq + 1)
       const outputs = await range.getOutputs(seq)
       const lines = await logs.linesOf(seq, ledger.hash)
+      // Many short lines cost time and few bytes. The way to the first of them is not counted, so that a search gets on.
+      deadline ??= performance.now() + SEARCHED.ms
       for (const { content } of outputs ?? []) bytes += content.length
       for (const { text } of lines) bytes += text.length
       const limits = { from: seq === from?.ledger ? from.index : undefined, textLength: TEXT_LENGTH }

@@ -1,16 +1,18 @@
 import { appendFileSync, mkdtempSync, renameSync, rmSync, writeFileSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { RequestFilter } from '../../../src/admin/request-list.js'
 import { encodeFrame, type FrameKind } from '../../../src/codec/frames.js'
 import type { ContractLimits } from '../../../src/contract/index.js'
 import { LogFile } from '../../../src/contract/log-files.js'
 import { LogTimes } from '../../../src/contract/log-times.js'
+import type { LedgerStore } from '../../../src/ledger/index.js'
 import { LedgerLogs, readTimedTail } from '../../../src/logs/index.js'
 import type { Ledger, LedgerHeader } from '../../../src/model/index.js'
 import { CLOCK_KEY } from '../../../src/model/jobs.js'
 import { rowsOf } from '../../../src/operator/requests/rows.js'
+import { searchRequests } from '../../../src/operator/requests/search.js'
 import { describeRequest } from '../../../src/sdk/node/error-log.js'
 
 const [ADA, BOB, HASH] = ['a', 'b', 'c'].map((digit) => digit.repeat(64)) as [string, string, string]
@@ -81,6 +83,19 @@ describe('the list of requests', () => {
     ])
   })
 
+  it('takes no message of the contract for the answer to a frame', () => {
+    const news = frame('-', 'text', 'news')
+    const inputs: Contents = [
+      [ADA, frame('1', 'request', 'unanswered')],
+      [BOB, frame('-', 'request', 'no id')]
+    ]
+    const outputs: Contents = [
+      [ADA, news],
+      [BOB, news + frame('-', 'error', 'no')]
+    ]
+    expect(list(inputs, outputs).map(({ answer }) => answer?.text)).toEqual([undefined, 'news\nerror: no'])
+  })
+
   it('reads the status of an adapted server, and searches beyond what it shows', () => {
     const inputs: Contents = [[ADA, frame('1', 'request', `POST /${'x'.repeat(99)} Needle`)]]
     const [row] = list(inputs, [[ADA, '\x1e1 bytes HTTP 500\\n\\n\xff\n']], { filter: { text: 'needle' } })
@@ -105,6 +120,49 @@ describe('the list of requests', () => {
       ['Error: one', '    at f', '?stray', '?last'],
       ['Traceback (most recent call last):', '  File', 'KeyError: two', '?stray', '?last']
     ])
+  })
+
+  const headOf = (what: string, hash = HASH) => `2026-01-01T00:00:00.000Z ${what} failed in ledger ${hash}:\n`
+  const ownLines = (users: string[], stderr: string) =>
+    list(
+      users.map((user) => [user, frame('1', 'request', 'x')]),
+      [],
+      { stderr }
+    ).map(({ logged }) => logged.filter(({ isShared }) => !isShared).map(({ text }) => text.replace(/^2026.*/, 'head')))
+  const [ofAda, ofBob] = [ADA, BOB].map((user) => describeRequest(user, '1', 'x', false)) as [string, string]
+
+  it("lets no user's text in an error pass for the error of another request", () => {
+    const stderr = `${headOf(ofAda)}Error: real\n${headOf(ofBob)}Error: no item\n${headOf(ofAda, ADA)}Error: forged\n`
+    expect(ownLines([ADA, BOB], stderr)[0]).toEqual(['head', 'Error: real'])
+  })
+
+  it("gives a ledger's only request no line of a job, and no error of onLedger", () => {
+    expect(ownLines([ADA], 'mine\n')).toEqual([['mine']])
+    expect(ownLines([CLOCK_KEY, ADA], 'of a job\n')).toEqual([[]])
+    expect(ownLines([ADA], `${headOf(ofAda)}1\n${headOf('onLedger')}2\n`)).toEqual([['head', '1']])
+  })
+
+  it('hands a slow search back to its caller, after some progress', async () => {
+    let now = 0
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => now)
+    onTestFinished(() => clock.mockRestore())
+    const store = {
+      getGenesis: () => null,
+      tip: () => ({ seq: 100 }),
+      oldest: () => 1,
+      first: () => 1,
+      rangeOf: async () => store,
+      header: async () => null,
+      getOutputs: async () => null,
+      get: async (seq: number) => {
+        now += 60_000
+        return {
+          ledger: { hash: HASH, header: { seq, timeMs: 0 }, inputs: [{ user: ADA, content: Buffer.from('a') }] }
+        }
+      }
+    }
+    const found = await searchRequests(store as unknown as LedgerStore, join(tmpdir(), HASH), { text: 'needle' })
+    expect(found).toEqual({ requests: [], next: { ledger: 98 } })
   })
 })
 
@@ -139,6 +197,14 @@ describe("the times of a contract's log", () => {
     expect(await read(2999, ADA)).toEqual([])
     for (let seq = 2998; seq > 1; seq -= 7) expect(await read(seq)).toEqual([`line ${seq}`])
     expect(await read(1)).toEqual(['one', 'café'])
+  })
+
+  it('find an old ledger at once, also between those that a recovery has abandoned', async () => {
+    const { print, read } = openLog()
+    print(9, 'abandoned\n')
+    print(5, 'five\n')
+    for (let seq = 6; seq < 3000; seq++) print(seq, 'later\n')
+    expect(await read(5)).toEqual(['five'])
   })
 
   it('show no line of another ledger after the log was emptied, and no time for a foreign line', async () => {
