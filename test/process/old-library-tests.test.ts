@@ -16,6 +16,8 @@ interface Release {
   always: string[]
   /** The lines that demand a wrong result, by file. The rest of their tests still runs. */
   wrong: Record<string, string>
+  /** Patterns for the names of tests that do not run. */
+  leftOut?: string[]
 }
 
 const RELEASES: Release[] = [
@@ -36,7 +38,14 @@ const RELEASES: Release[] = [
     // This demands that nothing records the migrations' text, so that an edited one is skipped without a word.
     wrong: { 'sqlite-requests': "toEqual(['db.sqlite', 'migrations.count'])" }
   },
-  { edition: '0.5', commit: '8efa9abd16dc16ff7747897c60145d459086da92', always: ['values', 'jobs'], wrong: {} }
+  {
+    edition: '0.5',
+    commit: '8efa9abd16dc16ff7747897c60145d459086da92',
+    always: ['values', 'jobs'],
+    wrong: {},
+    // These describe the marks and stops between that library and the node, which no program sees. protocols/jobs.md has today's.
+    leftOut: ['are marked together as a message', 'that were stopped give way', 'that fail ledgers without requests']
+  }
 ]
 
 /** Checks a release out, and puts today's libraries wherever its tests look for its own. */
@@ -59,7 +68,7 @@ async function prepare({ edition, commit, wrong }: Release): Promise<string> {
 }
 
 for (const release of RELEASES) {
-  const { commit, always } = release
+  const { commit, always, leftOut = [] } = release
   const name = OLD_RELEASES.find((each) => each.commit === commit)?.name
   const when = forRelease(commit === PREVIOUS_RELEASE.commit)
   it(`today's contract libraries pass the tests of ${name}`, { ...when, timeout: 1_800_000 }, async ({ skip }) => {
@@ -71,7 +80,7 @@ for (const release of RELEASES) {
       hookTimeout: 240_000,
       server: { deps: { external: ['/dist/sdk/'] } }
     }
-    const files = (await runOldTests(await prepare(release), settings, [])).testResults
+    const files = (await runOldTests(await prepare(release), settings, leftOut)).testResults
     expect(files.length).toBeGreaterThanOrEqual(always.length)
     expect(files.filter(({ message }) => message !== '')).toEqual([])
     const tests = files.flatMap(({ assertionResults }) => assertionResults)

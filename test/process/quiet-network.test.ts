@@ -27,7 +27,8 @@ it("a new project's network is quiet, and nothing waits for its idle ledgers", {
   const network = await ProjectNetwork.create()
   await writeFile(join(network.project, 'bin/contract.mjs'), CONTRACT)
   const dir = await network.found('first')
-  expect(await network.configure(dir, {})).toMatchObject({ roundtime: 45_000 })
+  // `onLedger` gets a project the short round.
+  expect(await network.configure(dir, {})).toMatchObject({ roundtime: 1000 })
   // Whatever waits for an idle ledger now fails the test.
   const first = await network.start(dir, { roundtime: 3_600_000 })
   const second = await network.start(await network.join('second', first))
