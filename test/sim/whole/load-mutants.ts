@@ -2,7 +2,7 @@ import type { Replacement } from '../replacements.js'
 import type { WholeMutant } from './mutant-profiles.js'
 
 const MARKS = 'contract/run/marks.ts'
-const LAST_CHECK = '    if (!isRunning || this.#execution.isUntimed || this.#requestMs < this.#budgetMs) return null'
+const LAST_CHECK = '    if (!isRunning || this.#requestMs < this.#budgetMs) return null'
 
 /** Release 0.4 ended an execution as `full` once its requests had taken two budgets together. */
 const TWO_BUDGETS: Replacement[] = [

@@ -12,7 +12,9 @@ export const BAD_BATCHES: Partial<WholeProfile> = { ...BAD, inputEveryMs: 200, b
 /** One batch can take more time than a ledger has, or need more stops than a group holds. */
 export const LONG_BATCHES: Partial<WholeProfile> = {
   ...BAD_BATCHES,
-  ...{ batchRequests: 14, batchEveryMs: 200, badShare: 0.8, badKinds: ['slow', 'slow', 'fail'] }
+  ...{ batchRequests: 14, batchEveryMs: 200, badShare: 0.8, badKinds: ['slow', 'slow', 'fail'] },
+  // Nine slow requests then exceed `exectimeout`.
+  budgetMs: 2000
 }
 export const SLANDERING: Partial<WholeProfile> = { ...BAD, byzantine: 1 }
 /** Every validator's report is needed, and nodes end between an execution and their word about it. */
