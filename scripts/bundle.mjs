@@ -52,7 +52,8 @@ const { metafile } = await build({
 const garbled = readFileSync(join(OUT, 'main.cjs'), 'utf8').match(/\P{ASCII}.{0,40}/u)
 if (garbled !== null) throw new Error(`write this with \\u escapes: ${garbled[0]}`)
 
-const AS_LIBRARY = {
+const library = await build({
+  entryPoints: { index: 'src/index.ts', client: 'src/client/node.ts' },
   outdir: LIBRARY,
   bundle: true,
   format: 'esm',
@@ -77,16 +78,10 @@ function WITH_RESOLVERS() {
   keepNames: true,
   legalComments: 'none',
   metafile: true,
+  // White space stays, because the comments name each bundled package, and let bundlers leave parts out.
+  minifySyntax: true,
   logLevel: 'warning'
-}
-// The node's white space alone is a megabyte. The client keeps its own, with the comments that let bundlers leave parts out.
-const library = await build({
-  ...AS_LIBRARY,
-  entryPoints: { index: 'src/index.ts' },
-  minifyWhitespace: true,
-  lineLimit: 200
 })
-const nodeClient = await build({ ...AS_LIBRARY, entryPoints: { client: 'src/client/node.ts' } })
 pruneTypes('dist', `${LIBRARY}/types`, ['index.d.ts', 'client/index.d.ts', 'client/node.d.ts', 'client/seal.d.ts'])
 
 // Three quarters of sodium-native are builds for systems and runtimes on which no node runs.
@@ -207,7 +202,7 @@ const receiptPage = await bundleReceiptPage()
 const bundled = findBundled(
   metafile,
   library.metafile,
-  nodeClient.metafile,
+
   query.metafile,
   page.metafile,
   client,
