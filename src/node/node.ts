@@ -13,6 +13,7 @@ import type { AdminSource } from '../admin/index.js'
 import { StrayErrors } from '../base/stray-errors.js'
 import { isDiskFull } from '../base/thrown.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
+import { knowsLiveBatches } from '../consensus/dedup-log.js'
 import { Signer } from '../crypto/index.js'
 import { Approvals } from '../governance/approvals.js'
 import { openPrograms } from '../governance/deploy/index.js'
@@ -186,7 +187,7 @@ async function assemble(
   users.pending.time.limitRequests(() => requestsPerLedger(programs.installedOr(config.contract)))
   const forwarding = new Forwarding({ ...baseFor('forwarding'), forwards: pool.forwardBook, driver, closes, knownFrom })
   const hasSchedule = () => existsSync(join(contractPaths(config.dir).state, SCHEDULE_FOLDER))
-  const jobClock = new JobClock({ driver, hasSchedule, signal })
+  const jobClock = new JobClock({ driver, hasSchedule, takesBatches: () => knowsLiveBatches(driver.tip), signal })
   const source = new ProposalSource({ ...base, forwarding, driver, jobClock })
 
   // Execution

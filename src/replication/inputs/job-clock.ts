@@ -40,6 +40,8 @@ export interface JobClockOptions {
   driver: { readonly mayVote: boolean; inputsWaiting(): void }
   /** Whether the state has a schedule. Only an execution can tell what is due in it. */
   hasSchedule(): boolean
+  /** False while this node lacks the deduplication log, as after a restore. It then rejects any proposal with a batch. */
+  takesBatches(): boolean
   signal: AbortSignal
 }
 
@@ -136,7 +138,9 @@ export class JobClock {
     const refillMs = this.#ticks.left > 0 ? 0 : 1000 / TICKS.perSecond
     // Nothing retries jobs that have run in a ledger without inputs, so a tick follows in case that is discarded.
     const hasRunIdle = this.#last?.jobs?.ran && workOf(this.#last.ledger).length === 0
-    return Math.max(hasRunIdle ? 0 : this.#dueMs - Date.now(), this.#notBeforeMs - performance.now(), refillMs)
+    const ms = Math.max(hasRunIdle ? 0 : this.#dueMs - Date.now(), this.#notBeforeMs - performance.now(), refillMs)
+    // If every validator proposed a tick that none may take, the network would halt. Idle ledgers run the jobs meanwhile.
+    return ms > 0 || this.#options.takesBatches() ? ms : WAIT_MS_MAX
   }
 
   #wake(): void {

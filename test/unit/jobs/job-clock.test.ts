@@ -8,9 +8,14 @@ const DUE_MS = Date.now() - 1000
 let stop: AbortController
 afterEach(() => stop.abort())
 
-function start(hasSchedule: () => boolean) {
+function start(hasSchedule: () => boolean, takesBatches = () => true) {
   stop = new AbortController()
-  const clock = new JobClock({ driver: { mayVote: true, inputsWaiting() {} }, hasSchedule, signal: stop.signal })
+  const clock = new JobClock({
+    driver: { mayVote: true, inputsWaiting() {} },
+    hasSchedule,
+    takesBatches,
+    signal: stop.signal
+  })
   /** `agreed` is what this ledger says of the execution before it. */
   const execute = (
     seq: number,
@@ -31,6 +36,18 @@ function start(hasSchedule: () => boolean) {
 }
 
 describe('the job clock', () => {
+  it('sends no tick while this node would reject every batch', () => {
+    let takesBatches = false
+    const { execute, propose } = start(
+      () => true,
+      () => takesBatches
+    )
+    execute(1, 'ok', 'job due')
+    expect(propose()).toEqual({ ticks: 0, holdsInputs: false })
+    takesBatches = true
+    expect(propose()).toEqual({ ticks: 1, holdsInputs: true })
+  })
+
   it("gives users the ledger after a tick's, but not the first one after a halt", () => {
     const { execute, propose } = start(() => true)
     const tick = [{ user: CLOCK_KEY }]

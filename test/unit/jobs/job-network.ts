@@ -110,7 +110,7 @@ export class JobNetwork {
   #startClock(): JobClock {
     const driver = { mayVote: true, inputsWaiting: () => (this.#isWanted = true) }
     const hasSchedule = () => (this.#last?.state ?? this.#state).has('hp-jobs')
-    const clock = new JobClock({ driver, hasSchedule, signal: this.#stop.signal })
+    const clock = new JobClock({ driver, hasSchedule, takesBatches: () => true, signal: this.#stop.signal })
     clock.start()
     return clock
   }

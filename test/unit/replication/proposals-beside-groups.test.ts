@@ -47,6 +47,7 @@ class Validator {
   readonly jobClock = new JobClock({
     driver: { mayVote: true, inputsWaiting() {} },
     hasSchedule: () => false,
+    takesBatches: () => true,
     signal: AbortSignal.abort()
   })
   readonly #source = new ProposalSource({
