@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { defineConfig } from 'vitest/config'
 import { builtSources } from './test/helpers/built-sources.js'
 import { countIdleCores } from './test/helpers/idle-cores.js'
+import { PORT_SHARES } from './test/helpers/port-shares.js'
 import { setOf } from './test/helpers/sets.js'
 import { patternOf, readSkipped, SkipReporter } from './test/helpers/skip-report.js'
 import { SlowestFirst } from './test/helpers/slowest-first.js'
@@ -67,27 +68,19 @@ const common = {
 const isLong = process.env.HP_LONG !== undefined
 const exclude = isLong ? [] : LONG
 // Networks that starve miss their timeouts, so a busy machine runs fewer files at a time.
-// The upper limit keeps the workers within the port shares of test/helpers/ports.ts.
-const cores = Math.min(await countIdleCores(), 8)
+const cores = await countIdleCores()
+// A file of real nodes uses less than half a core, and waits for the rest of its time. So do many unit tests.
+const maxWorkers = Math.min(Math.floor(2.5 * cores), PORT_SHARES)
 
-// Real nodes run first: they leave the program's compile cache, with which every later command starts sooner.
+// Both kinds share one queue, so that no core idles while the last networks end.
+const units = { ...common, maxWorkers, sequence: { groupOrder: 2 }, testTimeout: 60_000, hookTimeout: 60_000 }
 const realNodes = {
-  ...common,
+  ...units,
+  // The long tests put a network under full load.
+  ...(isLong ? { maxWorkers: 1, sequence: { groupOrder: 1 } } : {}),
   isolate: false,
-  // A network often waits for a timeout, so there are more workers than cores. The long tests put it under full load.
-  maxWorkers: isLong ? 1 : Math.floor(1.5 * cores),
-  sequence: { groupOrder: 1 },
   testTimeout: 240_000,
   hookTimeout: 90_000
-}
-
-// Many unit tests wait for a timer or a disk, so there are more workers than cores.
-const units = {
-  ...common,
-  maxWorkers: 2 * cores,
-  sequence: { groupOrder: 3 },
-  testTimeout: 60_000,
-  hookTimeout: 60_000
 }
 
 export default defineConfig({
@@ -116,7 +109,7 @@ export default defineConfig({
           name: 'process-exclusive',
           include: processFiles.filter((file) => EXCLUSIVE.includes(file)),
           maxWorkers: 1,
-          sequence: { groupOrder: 2 }
+          sequence: { groupOrder: 3 }
         }
       },
       {

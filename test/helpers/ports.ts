@@ -1,16 +1,16 @@
 import { tryPort } from '../../src/config/index.js'
+import { PORT_SHARES } from './port-shares.js'
 
 export const HOST = '127.0.0.1'
 
 /** Ports lie below the ephemeral range, so that a restarted node finds its own still free. */
 const FIRST = 11_000
-const SHARES = 16
 const SHARE_PORTS = 550
 
 /** Each vitest worker has its own share, because the port of a stopped node looks free to every other worker. */
 const worker = process.env.VITEST_POOL_ID
-const start = FIRST + (Number(worker ?? 0) % SHARES) * SHARE_PORTS
-const size = worker === undefined ? SHARES * SHARE_PORTS : SHARE_PORTS
+const start = FIRST + (Number(worker ?? 0) % PORT_SHARES) * SHARE_PORTS
+const size = worker === undefined ? PORT_SHARES * SHARE_PORTS : SHARE_PORTS
 let cursor = Math.floor(Math.random() * size)
 
 /** A port on the loopback that nobody listens on. It is given again only after all others of this process. */
