@@ -12,6 +12,7 @@ import { openLedgerStore } from '../backup/stores.js'
 import type { StrayErrors } from '../base/stray-errors.js'
 import { networkIdOf } from '../codec/index.js'
 import type { NodeConfig } from '../config/index.js'
+import { ConfigDates } from '../ledger/config-dates.js'
 import {
   type LedgerStore,
   type LedgerSummary,
@@ -23,7 +24,6 @@ import type { ConsensusConfig, Hash } from '../model/index.js'
 import { listLedgers, searchLedgers, showLedger } from '../operator/ledger-reads.js'
 import { searchRequests } from '../operator/requests/search.js'
 import { findStateRoot } from '../operator/state-diff.js'
-import { ConfigDates } from '../replication/driver/config-dates.js'
 import type { SyncProgress } from '../state/index.js'
 import { acquireNodeLock } from '../system/directory-lock.js'
 import { createDefaultLog } from './default-log.js'

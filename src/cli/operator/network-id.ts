@@ -1,8 +1,8 @@
 import { exists } from '../../base/files.js'
 import { networkIdOf } from '../../codec/index.js'
 import { contractPaths, type NodeConfig } from '../../config/index.js'
+import { ConfigDates } from '../../ledger/config-dates.js'
 import type { Hash } from '../../model/index.js'
-import { ConfigDates } from '../../replication/driver/config-dates.js'
 import { createGenesis } from '../../replication/genesis.js'
 import { withLedgersIfAny } from './node-api.js'
 

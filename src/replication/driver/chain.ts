@@ -6,9 +6,9 @@
 
 import type { Logger } from 'pino'
 import { formatCount } from '../../base/format.js'
+import type { ConfigDates } from '../../ledger/config-dates.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../../model/index.js'
-import type { ConfigDates } from './config-dates.js'
 
 /** Names the fields that differ, with the new value of each number. */
 function listChanges(before: ConsensusConfig, after: ConsensusConfig): string[] {

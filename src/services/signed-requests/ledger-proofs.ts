@@ -18,9 +18,9 @@ import {
 import { RECEIPT_LIMITS } from '../../codec/receipts/receipt.js'
 import { quorumOf } from '../../consensus/quorum.js'
 import { toHex } from '../../crypto/index.js'
+import { quorumRuleOf } from '../../ledger/config-dates.js'
 import { decodeLinkRecord, type LedgerEntry, type LedgerStore } from '../../ledger/index.js'
 import type { ConsensusConfig, LedgerProof, ReceiptLink, ReceiptMilestone } from '../../model/index.js'
-import { quorumRuleOf } from '../../replication/driver/config-dates.js'
 import type { RecordedAnswers } from '../../replication/execution/ledger-requests.js'
 
 export type ProofLedgers = Pick<LedgerStore, 'getGenesis' | 'getConfig' | 'linkRecord' | 'milestones'>

@@ -5,12 +5,12 @@ import { Guests } from '../../../src/governance/guests.js'
 import { Invitations } from '../../../src/governance/invitations.js'
 import { type ClaimStage, createClaim, encodeClaim } from '../../../src/governance/join/claims.js'
 import { GuestLists, OBSERVERS_MAX, saveInviter } from '../../../src/governance/join/guest-lists.js'
+import { ConfigDates } from '../../../src/ledger/config-dates.js'
 import { WIRE } from '../../../src/model/wire.js'
 import type { Network } from '../../../src/network/index.js'
 import { examineExposure } from '../../../src/operator/doctor/risks.js'
 import { expelGuest, viewGuests } from '../../../src/operator/guests.js'
 import type { NodeView } from '../../../src/operator/node-view.js'
-import { ConfigDates } from '../../../src/replication/driver/config-dates.js'
 import { GENESIS } from '../ledger/chain.js'
 
 type Handler = (request: Uint8Array, from: string) => Promise<Uint8Array>

@@ -1,8 +1,8 @@
 import { pino } from 'pino'
 import { expect, it } from 'vitest'
 import type { NodeConfig } from '../../../src/config/index.js'
+import { ConfigDates } from '../../../src/ledger/config-dates.js'
 import type { ConsensusConfig, Ledger } from '../../../src/model/index.js'
-import { ConfigDates } from '../../../src/replication/driver/config-dates.js'
 import { UserInputs } from '../../../src/replication/inputs/user-inputs.js'
 import type { UserNotice, UserServer } from '../../../src/users/index.js'
 

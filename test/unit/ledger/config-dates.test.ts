@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { ConfigDates } from '../../../src/replication/driver/config-dates.js'
+import { ConfigDates } from '../../../src/ledger/config-dates.js'
 import { hashOf, makeConfig } from '../consensus/helpers.js'
 
 const at = (wireVersion: number) => ({ ...makeConfig(4), wireVersion })

@@ -6,12 +6,14 @@
  * those, so all nodes arrive at the same dates.
  */
 
-import { REQUEST_BATCH } from '../../codec/request-batch.js'
-import { quorumOf, safeFaults } from '../../consensus/quorum.js'
-import { decodeLinkRecord, type LedgerStore, LedgerStoreError } from '../../ledger/index.js'
-import type { ConsensusConfig, Hash, LedgerHeader, PublicKey } from '../../model/index.js'
-import { formatNetworkId, prefixOf } from '../../model/network-id.js'
-import { WIRE, wireOf } from '../../model/wire.js'
+import { REQUEST_BATCH } from '../codec/request-batch.js'
+import { quorumOf, safeFaults } from '../consensus/quorum.js'
+import type { ConsensusConfig, Hash, LedgerHeader, PublicKey } from '../model/index.js'
+import { formatNetworkId, prefixOf } from '../model/network-id.js'
+import { WIRE, wireOf } from '../model/wire.js'
+import { LedgerStoreError } from './errors.js'
+import { decodeLinkRecord } from './link-record.js'
+import type { LedgerStore } from './store.js'
 
 /**
  * Returns a string of the config fields that decide who can close a ledger, so that two configs can be compared by
