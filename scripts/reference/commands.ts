@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { inHelpOrder } from '../../src/cli/start/help-layout.js'
 import { createProgram } from '../../src/cli/start/program.js'
 
 const WIDTH = 100
@@ -23,7 +24,7 @@ function helpOf(command: Command): string {
 }
 
 function sectionsOf(parent: Command, prefix = ''): string[] {
-  return parent.commands.flatMap((command) => {
+  return (prefix === '' ? inHelpOrder(parent.commands) : parent.commands).flatMap((command) => {
     const name = prefix + command.name()
     return [`${prefix === '' ? '##' : '###'} ${name}\n\n${helpOf(command)}`, ...sectionsOf(command, `${name} `)]
   })

@@ -1,38 +1,55 @@
 import { contractKeys } from '../../src/config/contract-keys.js'
+import { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from '../../src/config/key-groups.js'
 import { CONFIG_KEY_NAMES, CONFIG_KEYS, type ConfigKey } from '../../src/config/keys.js'
 import { readKeys } from '../../src/config/read-keys.js'
 import { blocks, showDefault, table } from './markdown.js'
 
-const SECTIONS = ['Agreed by the network', 'Node and peers', 'Users', 'Contract'] as const
+const FURTHER = ['Node and peers', 'Users', 'Contract'] as const
 const CONTRACT_KEYS = Object.keys({ ...contractKeys, ...readKeys })
 
-function sectionOf(name: ConfigKey): (typeof SECTIONS)[number] {
-  if (CONFIG_KEYS[name].scope === 'network') return 'Agreed by the network'
+function sectionOf(name: ConfigKey): 'Agreed' | (typeof FURTHER)[number] | null {
+  if (EVERYDAY_KEYS.includes(name) || COMPATIBILITY_KEYS.includes(name)) return null
+  if (CONFIG_KEYS[name].scope === 'network') return 'Agreed'
   if (/^(bin|contract|sandbox)/.test(name) || CONTRACT_KEYS.includes(name)) return 'Contract'
-  return /^(pub|hpport)/.test(name) && name !== 'pubkey' ? 'Users' : 'Node and peers'
+  return name.startsWith('pub') && name !== 'pubkey' ? 'Users' : 'Node and peers'
 }
 
-function describeSection(section: string): string {
-  const rows = CONFIG_KEY_NAMES.filter((name) => sectionOf(name) === section).map((name) => [
-    `\`${name}\``,
-    showDefault(CONFIG_KEYS[name].fallback),
-    CONFIG_KEYS[name].doc
-  ])
-  return blocks(`## ${section}`, table(['Key', 'Default', 'Meaning'], rows))
+function listKeys(names: readonly ConfigKey[]): string {
+  const rows = names.map((name) => [`\`${name}\``, showDefault(CONFIG_KEYS[name].fallback), CONFIG_KEYS[name].doc])
+  return table(['Key', 'Default', 'Meaning'], rows)
 }
+
+const listSection = (section: string): string =>
+  listKeys(CONFIG_KEY_NAMES.filter((name) => sectionOf(name) === section))
 
 export function describeConfiguration(): string {
   return `# hp.cfg
 
 A node's settings are in \`cfg/hp.cfg\` in its directory, a JSON file that \`new\` and \`join\` write. To change one, edit the file and [restart the node](../operation.md#restart-or-move-a-node).
 
-For the settings that are agreed by the network, the file holds only the first values. In a running network, operators change the numbers with
-[\`config set\`](../operation.md#change-an-agreed-setting), and the validators with [\`unl\`](../operation.md#add-and-remove-validators).
-
 \`hp-p2p config ls mynode\` lists the values of a running node, and \`hp-p2p doctor mynode\` checks the file of a stopped one.
 [cfg/](../../cfg) has a JSON schema for your editor, and sample files, whose keys \`hp-p2p rekey\` fills in.
 
-${blocks(...SECTIONS.map(describeSection))}
+## Everyday settings
+
+${listKeys(EVERYDAY_KEYS)}
+
+## Agreed by the network
+
+For these, the file holds only the first values. In a running network, operators change the numbers with
+[\`config set\`](../operation.md#change-an-agreed-setting), and the validators with [\`unl\`](../operation.md#add-and-remove-validators).
+
+${listSection('Agreed')}
+
+## Rarely changed
+
+The commands write these, or their defaults suit most nodes.
+
+${blocks(...FURTHER.flatMap((section) => [`### ${section}`, listSection(section)]))}
+
+## For HotPocket and earlier releases
+
+${listKeys(COMPATIBILITY_KEYS)}
 
 ## Addresses
 

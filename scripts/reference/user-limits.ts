@@ -36,7 +36,7 @@ export function describeUserLimits(): string {
 
 ## Limits
 
-Each node applies these limits to its own users. Its operator sets them in [hp.cfg](../reference/configuration.md#users). A new hp.cfg sets \`pubmaxsize\` to ${showDefault(NEW_MESSAGE_BYTES)}.
+Each node applies these limits to its own users. Its operator sets them in [hp.cfg](../reference/configuration.md). A new hp.cfg sets \`pubmaxsize\` to ${showDefault(NEW_MESSAGE_BYTES)}.
 The [user protocol](../../protocols/users.md#limits) has the fixed limits, such as those on inputs that wait for a ledger.
 
 ${table(['Limit', 'Default', 'Key', 'Close code'], limits)}

@@ -4,9 +4,10 @@
  */
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { Command, type ParseOptionsResult } from 'commander'
+import { Command, type Help, type ParseOptionsResult } from 'commander'
 import { contractPaths } from '../config/index.js'
 import { DEV_NETWORK } from './project/build.js'
+import { GroupedHelp } from './start/help-layout.js'
 
 export const DEFAULT_DIR_HELP = '<dir> may be left out: it is then $HP_P2P_DIR, or the only contract directory here.'
 
@@ -55,6 +56,10 @@ export function defaultDir(command: Command): string {
 export class DefaultDirCommand extends Command {
   override createCommand(name?: string): Command {
     return new DefaultDirCommand(name)
+  }
+
+  override createHelp(): Help {
+    return Object.assign(new GroupedHelp(), this.configureHelp())
   }
 
   /** Inserts the default directory when exactly that argument is missing. */

@@ -15,6 +15,7 @@ import {
   parseConfigText,
   readConfigText
 } from '../../config/index.js'
+import { COMPATIBILITY_KEYS, EVERYDAY_KEYS } from '../../config/key-groups.js'
 import type { NodeNames } from '../../config/names.js'
 import { numberOf } from '../../model/config-numbers.js'
 import type { ConfigNumber } from '../../model/index.js'
@@ -74,6 +75,22 @@ function formatDefault(name: ConfigKey): string {
   return fallback === undefined ? '-' : formatValue(fallback)
 }
 
+function titleOf({ name }: LocalSetting): string {
+  if (EVERYDAY_KEYS.includes(name)) return 'of this node'
+  return COMPATIBILITY_KEYS.includes(name) ? 'for compatibility' : 'rarely changed'
+}
+
+function formatLocal(local: LocalSetting[], title: string): string {
+  return formatTable(
+    local.filter((row) => titleOf(row) === title),
+    [
+      { title, value: (row) => row.name },
+      { title: 'in hp.cfg', value: (row) => (row.isDefault ? '-' : formatValue(row.value)), wraps: true },
+      { title: 'default', value: (row) => formatDefault(row.name), wraps: true }
+    ]
+  )
+}
+
 function formatConfig(config: ConfigView, local: LocalSetting[], names: NodeNames): string {
   const agreed = formatTable(
     AGREED_NUMBERS.map((number) => rowOf(config, number)),
@@ -87,13 +104,12 @@ function formatConfig(config: ConfigView, local: LocalSetting[], names: NodeName
   const { length } = config.agreed.unl
   const unl = `unl: ${formatCount(length, 'validator')} (\`hp-p2p unl ls\`)`
   const pending = config.pending.map((change) => describePending(change, names))
-  const own = formatTable(local, [
-    { title: 'of this node', value: (row) => row.name },
-    { title: 'in hp.cfg', value: (row) => (row.isDefault ? '-' : formatValue(row.value)), wraps: true },
-    { title: 'default', value: (row) => formatDefault(row.name), wraps: true }
+  const own = ['of this node', 'rarely changed', 'for compatibility'].flatMap((title) => [
+    '',
+    formatLocal(local, title)
   ])
   const wire = `wire version: ${wireOf(config.agreed)}`
-  return [agreed, unl, wire, ...pending, '', own].join('\n')
+  return [agreed, unl, wire, ...pending, ...own].join('\n')
 }
 
 async function runList(dir: string, options: JsonOption): Promise<void> {

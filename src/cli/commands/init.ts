@@ -119,7 +119,7 @@ export function addInitCommand(program: Command): void {
         .choices(Object.keys(TEMPLATES))
         .default('node')
     )
-    .option('--with-client', 'add a browser page that talks to the contract')
+    .option('--with-client', 'add a plain page without a bundler; for an application, take the template web')
     .addOption(
       new Option('--example <name>', 'copy an example instead, such as market').conflicts(['template', 'withClient'])
     )
@@ -136,6 +136,6 @@ export function addInitCommand(program: Command): void {
       )
     )
     .option('--json', 'print JSON')
-    .addHelpText('after', '\nExample:\n  hp-p2p init counter --template python --with-client')
+    .addHelpText('after', '\nExample:\n  hp-p2p init orders --template web\n  hp-p2p init counter --template python')
     .action(runInit)
 }

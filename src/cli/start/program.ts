@@ -1,5 +1,5 @@
 /**
- * Builds the whole tree of commands, grouped as `--help` shows them. Frequent commands bypass it: see run-program.ts.
+ * Builds the whole tree of commands. Frequent commands bypass it: see run-program.ts. help-layout.ts orders `--help`.
  */
 import type { Command } from 'commander'
 import { addBackupCommands } from '../commands/backup.js'
@@ -34,7 +34,6 @@ import { createRootCommand } from './root-command.js'
 
 export function createProgram(): Command {
   const program = createRootCommand()
-  program.commandsGroup('Write a contract:')
   addInitCommand(program)
   addDevCommand(program)
   addDevnetCommand(program)
@@ -43,19 +42,16 @@ export function createProgram(): Command {
   addUnsealCommand(program)
   addCheckCommand(program)
   addReplayCommand(program)
-  program.commandsGroup('Run a node:')
   addDirectoryCommands(program)
   addRunCommand(program)
   addStopCommand(program)
   addBackupCommands(program)
-  program.commandsGroup('Change the network:')
   addInviteCommand(program)
   addJoinCommand(program)
   addDeployCommand(program)
   addUnlCommands(program)
   addConfigCommands(program)
   addRecoverCommand(program)
-  program.commandsGroup('Inspect a node:')
   addShowCommands(program)
   addDoctorCommand(program)
   addLogsCommand(program)
@@ -65,7 +61,6 @@ export function createProgram(): Command {
   addQueryCommand(program)
   addLedgerCommands(program)
   addStateCommands(program)
-  program.commandsGroup('Help:')
   addCompletionCommand(program)
   return program.helpCommand('help [command]', 'print the help of a command')
 }

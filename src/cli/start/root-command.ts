@@ -17,7 +17,7 @@ export function createRootCommand(): Command {
       .enablePositionalOptions()
       .addHelpText(
         'after',
-        `\n${DEFAULT_DIR_HELP}\nExit codes: 0 done, 1 failed, 2 wrong usage, 3 node not reachable.\n\nExample:\n  hp-p2p devnet --contract echo`
+        `\n${DEFAULT_DIR_HELP}\nExit codes: 0 done, 1 failed, 2 wrong usage, 3 node not reachable.\n\nExample:\n  hp-p2p init hello && hp-p2p dev hello`
       )
   )
 }

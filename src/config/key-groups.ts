@@ -1,0 +1,30 @@
+/** Sorts the keys of hp.cfg for people, so that the reference and `config ls` begin with those that most operators set. */
+import type { ConfigKey } from './keys.js'
+
+export const EVERYDAY_KEYS: readonly ConfigKey[] = [
+  'peers',
+  'announce',
+  'ip',
+  'peerport',
+  'restrict',
+  'pubport',
+  'pubcert',
+  'pubkeyfile',
+  'pubproxies',
+  'puborigins',
+  'pubmaxsize',
+  'history',
+  'sandbox',
+  'adminport',
+  'loglevel'
+]
+
+/** These serve only HotPocket's contracts and clients, or the files of earlier releases. */
+export const COMPATIBILITY_KEYS: readonly ConfigKey[] = [
+  'hpport',
+  'contractkey',
+  'contractpeers',
+  'hotpocket',
+  'keytype',
+  'tracewrites'
+]
