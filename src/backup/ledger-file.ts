@@ -65,6 +65,8 @@ export async function exportLedgers(
 
 export interface ExportReport extends LedgerRange {
   networkId: Hash
+  /** Also names the validators after the last ledger. */
+  fullNetworkId: string
   bytes: number
   /** The hash of the last ledger. */
   lastHash: Hash
@@ -107,7 +109,8 @@ export async function readExportedLedgers(
     const { header, hash } = frames.link
     const { milestones, first, recoveries } = frames
     const networkId = networkIdOf(frames.genesis)
-    const report = { networkId, bytes: archive.bytes, first, last: header.seq, lastHash: hash, outputs, milestones }
+    const ids = { networkId, fullNetworkId: frames.fullNetworkId }
+    const report = { ...ids, bytes: archive.bytes, first, last: header.seq, lastHash: hash, outputs, milestones }
     return recoveries.length === 0 ? report : { ...report, recoveries }
   })
 }

@@ -5,6 +5,7 @@
  * An archive need not start at ledger 1. It then proves its starting point as a light client would, by the milestones,
  * which are the ledgers that changed the config. These need only a link record: a ledger without its body.
  */
+
 import {
   CodecError,
   decodeGenesis,
@@ -17,6 +18,7 @@ import {
   LIMITS,
   outputsRootOf
 } from '../codec/index.js'
+import { ConfigDates } from '../ledger/config-dates.js'
 import {
   type AcceptedRecoveries,
   checkClosedLedger,
@@ -139,6 +141,7 @@ export class LedgerFrames {
   readonly #archive: ArchiveReader
   readonly #frames: FrameQueue
   readonly #trust: TrustChain
+  readonly #dates: ConfigDates
   readonly #accepted: AcceptedRecoveries | undefined
   #previous: LedgerLink
 
@@ -155,6 +158,7 @@ export class LedgerFrames {
     this.genesis = genesis
     this.base = base
     this.#trust = new TrustChain(genesis, accepted)
+    this.#dates = new ConfigDates(genesis.config)
     this.#previous = genesisLedger(genesis)
     this.#baseEntry =
       base === null ? null : this.#decode('the ledger before the first one', () => decodeLinkRecord(base))
@@ -186,6 +190,11 @@ export class LedgerFrames {
     return this.#trust.config
   }
 
+  /** The network id that names the validators after the last ledger read. */
+  get fullNetworkId(): string {
+    return this.#dates.fullIdOf(this.#previous.header.networkId)
+  }
+
   /** The number of the archive's first ledger. */
   get first(): number {
     return (this.#baseEntry?.header.seq ?? 0) + 1
@@ -209,6 +218,7 @@ export class LedgerFrames {
       if (base === null) throw this.#refuse(name, 'there is no ledger after it')
       const entry = this.#decode(name, () => decodeLinkRecord(payload))
       this.#check(entry.header.seq, () => this.#trust.advance(entry))
+      this.#dates.note(entry.header, this.config)
       yield payload
     }
     if (base === null) return
@@ -236,6 +246,7 @@ export class LedgerFrames {
 
   #advance({ header, hash, config }: Ledger, certificate: Certificate): void {
     this.#check(header.seq, () => this.#trust.advance({ header, hash, config, certificate: () => certificate }))
+    this.#dates.note(header, this.config)
   }
 
   async #outputsBefore({ header }: Ledger): Promise<UserOutput[] | null> {

@@ -146,6 +146,8 @@ describe('hp-p2p join', () => {
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk: Buffer) => (said += chunk.toString()))
     const exited = new Promise<number | null>((resolve) => child.once('exit', resolve))
     await waitUntil('what to do next', () => /hp-p2p unl add/.test(said), { describe: () => said })
+    const { fullNetworkId } = await callJson<{ fullNetworkId: string }>(['id', cluster.node(0).dir])
+    expect(said).toContain(`The network's id is ${fullNetworkId}\n`)
     child.kill('SIGTERM')
     expect(await exited).toBe(0)
   })

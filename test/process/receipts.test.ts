@@ -6,6 +6,7 @@ import { verifyReceipt } from '../../src/client/node.js'
 import { encodeRequestBatch } from '../../src/codec/request-batch.js'
 import { createKeyPair, Signer, toHex } from '../../src/crypto/index.js'
 import type { Receipt } from '../../src/model/index.js'
+import { callCli, callJson } from '../helpers/call-cli.js'
 import { runCli } from '../helpers/cli.js'
 import { Cluster } from '../helpers/cluster.js'
 import type { NodeProcess } from '../helpers/node-process.js'
@@ -98,6 +99,26 @@ it('gives each resend the same answers, with receipts that hold across a change 
   expect((await runCli(['verify', file, '--network', fullId])).stderr).toMatch(/receipt 1 of 3 .* before their time/)
   expect(verifyReceipt(lateReply.receipts[0], { network: fullId }).restsOn).toHaveLength(3)
   expect((await runCli(['ledger', 'verify', first.dir])).code).toBe(0)
+
+  // Whichever command people copy the id from, they get the full one.
+  const path = (name: string) => join(cluster.dir, name)
+  const { last } = await callJson<{ last: number }>(['ledger', 'export', first.dir, path('all.hpl')])
+  await callJson(['ledger', 'export', first.dir, path('last.hpl'), '--from', String(last)])
+  await callJson(['backup', first.dir, path('first.hpb')])
+  writeFileSync(file, JSON.stringify(lateReply.receipts))
+  for (const words of [
+    ['verify', file, '--network', fullId],
+    ['ledger', 'show', 'latest', first.dir],
+    ['ledger', 'verify', path('all.hpl')],
+    ['ledger', 'verify', path('last.hpl')],
+    ['requests', path('all.hpl')],
+    ['restore', path('first.hpb'), path('restored')],
+    ['ledger', 'import', path('restored'), path('all.hpl')],
+    ['recover', first.dir, '--unl', first.publicKey]
+  ]) {
+    const { stdout, stderr } = await callCli(words)
+    expect(`${stdout}${stderr}`.match(new RegExp(`${network}\\S*`, 'g')), words.join(' ')).toEqual([fullId])
+  }
   const replayed = await runCli(['replay', first.dir, '--from', `${reply.seq}`, '--to', `${reply.seq}`, '--json'])
   expect(JSON.parse(replayed.stdout)).toMatchObject({ ok: true, counts: { same: 1 } })
 })

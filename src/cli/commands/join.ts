@@ -169,16 +169,18 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
     })
     .finally(release)
   for (const warning of joined.warnings) printNote(`warning: ${printable(warning)}`)
+  // Until the node has caught up, its ledgers may name former validators, whose id nobody should pin.
+  const fullId = network === joined.networkId ? null : network
   printFields([
     ['directory', dir],
     ['public key', joined.publicKey],
-    ['network id', joined.networkId],
+    ['network id', fullId ?? `${joined.networkId}-… (the rest is known once the node has caught up)`],
     ['contract id', joined.contractId],
     ['contract', joined.contractHash]
   ])
   if (network === null) {
     printNote(
-      `Only ${addresses[0]} vouches for this network. Compare the network id and the contract with another operator. To make join check the id, add: --network ${joined.networkId}`
+      `Only ${addresses[0]} vouches for this network. Compare the network id and the contract with another operator. To make join check the id, get it from that operator, and add --network ID`
     )
   }
   printNote(describeHistory(joined))
@@ -194,6 +196,7 @@ async function runJoin(dir: string, given: string, options: JoinCommandOptions):
       current = node
       if (!isFirst) return
       void followProgress(() => current as RunningNode).then(async () => {
+        if (fullId === null) printLine(`The network's id is ${(current as RunningNode).admin.status().fullNetworkId}`)
         if (isCandidate) return await followAdmission(() => current as RunningNode)
         printLine(`The node follows the network as an observer. To make it a validator, the operators of a quorum run:`)
         printLine(`  hp-p2p unl add <their directory> ${joined.publicKey}`)

@@ -11,6 +11,7 @@ import type { Recovery } from '../../ledger/index.js'
 import { CliError } from '../errors.js'
 import { STDIO, withInputFile, withOutputFile } from '../named-file.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
+import { readFullNetworkId } from '../operator/network-id.js'
 import { loadBackup, orOffline } from '../operator/node-api.js'
 import type { RecoveryOption } from '../operator/recovery-option.js'
 import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
@@ -56,7 +57,7 @@ async function runImport(dir: string, file: string, options: JsonOption): Promis
   noteUnconfirmed(result.first, result.last)
   if (options.json) return printValue(result)
   printFields([
-    ['network id', result.networkId],
+    ['network id', await readFullNetworkId(dir, result.networkId)],
     ['ledgers in the file', formatRange(result.first, result.last)],
     ['new here', String(result.added)],
     ['last ledger here', String(result.tip)]
@@ -94,7 +95,7 @@ export async function verifyFile(file: string, options: JsonOption & RecoveryOpt
     `${count} ledgers are sound: hashes, links and certificates; ${formatCount(report.milestones, 'change')} of the config`
   )
   printFields([
-    ['network id', report.networkId],
+    ['network id', report.fullNetworkId],
     ['ledgers', formatRange(report.first, report.last)],
     ['last hash', report.lastHash]
   ])

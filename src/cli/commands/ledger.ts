@@ -27,6 +27,7 @@ import { isContractDir } from '../../config/index.js'
 import { CliError, usageError } from '../errors.js'
 import { STDIO } from '../named-file.js'
 import { withProgress } from '../operator/long-task.js'
+import { readFullNetworkId } from '../operator/network-id.js'
 import { type OfflineLedgers, readLedger, readLedgers } from '../operator/node-api.js'
 import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
 import { type JsonOption, wholeNumber } from '../options.js'
@@ -180,14 +181,14 @@ function formatOutputs(outputs: LedgerView['outputs']): string[] {
   return outputs.hasMore ? [...lines, 'and more, not shown'] : lines
 }
 
-function formatLedger(ledger: LedgerView): string {
+function formatLedger(ledger: LedgerView, networkId: string): string {
   const { result, certificate } = ledger
   const status = result.status === 'state-only' ? 'state-only (the outputs were dropped)' : result.status
   return formatFields([
     ['seq', String(ledger.seq)],
     ['hash', ledger.hash],
     ['previous', ledger.prevHash],
-    ['network id', ledger.networkId],
+    ['network id', networkId],
     ['time', formatIso(ledger.time)],
     ['result', formatOutcome(ledger)],
     ['result before', `${status}, named in ${ledger.support} proposals`],
@@ -233,7 +234,7 @@ async function runShow(first: string, second: string, options: JsonOption): Prom
       `there is no ledger ${ref} in ${dir}: \`hp-p2p ledger ls ${shellWord(dir)}\` shows which there are`
     )
   if (options.json) return printValue(ledger)
-  printLine(formatLedger({ ...ledger, ...ledger.readable }))
+  printLine(formatLedger({ ...ledger, ...ledger.readable }, await readFullNetworkId(dir, ledger.networkId)))
 }
 
 async function verifyOnline(dir: string): Promise<VerifyResult> {

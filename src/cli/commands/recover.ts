@@ -12,6 +12,7 @@ import { checkKey } from '../../crypto/index.js'
 import type { Hash, PublicKey } from '../../model/index.js'
 import type { RecoveryReport } from '../../node/index.js'
 import { usageError } from '../errors.js'
+import { readFullNetworkId } from '../operator/network-id.js'
 import { loadNode, withLedgers } from '../operator/node-api.js'
 import { collectRecovery } from '../operator/recovery-option.js'
 import { requireContractDir } from '../options.js'
@@ -39,11 +40,11 @@ function collectKeys(text: string, previous: PublicKey[] = []): PublicKey[] {
   return keys
 }
 
-function printReport(dir: string, report: RecoveryReport): void {
+async function printReport(dir: string, report: RecoveryReport): Promise<void> {
   const { recovery, lastSeq } = report
   printLine(
     formatFields([
-      ['network id', report.networkId],
+      ['network id', await readFullNetworkId(dir, report.networkId)],
       ['last ledger', `${lastSeq}  ${report.lastHash}`],
       ['its execution', `${report.status}, state root ${report.stateRoot}`],
       ['validators', report.unl],
@@ -83,7 +84,7 @@ async function runMake(dir: string, given: string[], options: RecoverOptions): P
   }
   if (!unl.includes(keys.publicKey)) printNote(`note: --unl lacks this node's key, ${keys.publicKey}: it will not vote`)
   if (options.json) printValue({ dir, ...report })
-  else printReport(dir, report)
+  else await printReport(dir, report)
 }
 
 async function runAccept(dir: string, accepted: Hash[], options: RecoverOptions): Promise<void> {

@@ -76,7 +76,7 @@ async function listOfFile(file: string, options: RequestsOptions): Promise<Liste
     runLongTask(options, (task) => searchExportedRequests(path, searchOf(options), { ...task, recoveries }))
   )
   requireRecoveries(options, report.recoveries)
-  printNote(`the file is sound: ledgers ${formatRange(report.first, report.last)} of network ${report.networkId}`)
+  printNote(`the file is sound: ledgers ${formatRange(report.first, report.last)} of network ${report.fullNetworkId}`)
   return listed
 }
 

@@ -10,7 +10,7 @@ import { CliError, usageError } from '../errors.js'
 import { requireContractDir } from '../options.js'
 import { formatTime, printLine, printValue } from '../terminal/output.js'
 import { type ApprovalOptions, describeSupport, waitMsOf } from './approvals.js'
-import type { Invitation } from './invitation-line.js'
+import { type Invitation, networkIdIn } from './invitation-line.js'
 
 const POLL_MS = 500
 
@@ -21,14 +21,15 @@ const POLL_MS = 500
  */
 export async function approveOn(
   dirs: string[],
-  { networkId, seed, expiresMs }: Invitation,
+  invitation: Invitation,
   admits?: InvitationRequest['admits']
 ): Promise<PublicKey | null> {
+  const { networkId, seed, expiresMs } = invitation
   let holder: PublicKey | null = null
   for (const dir of dirs) {
     await requireContractDir(dir)
     if ((await adminRequest(dir, '/v1/id')).networkId !== networkId)
-      throw new CliError(`the invitation is for network ${networkId}, and ${dir} belongs to another`)
+      throw new CliError(`the invitation is for network ${networkIdIn(invitation)}, and ${dir} belongs to another`)
     const request = { key: createKeyPair(seed).publicKey, expiresMs, ...(dir === dirs[0] && { admits }) }
     const answer = await adminPost(dir, '/v1/invitations', request)
     holder ??= answer.holder

@@ -1,10 +1,17 @@
+import { adminRequest } from '../../admin/index.js'
 import { exists } from '../../base/files.js'
 import { networkIdOf } from '../../codec/index.js'
 import { contractPaths, type NodeConfig } from '../../config/index.js'
 import { ConfigDates } from '../../ledger/config-dates.js'
 import type { Hash } from '../../model/index.js'
 import { createGenesis } from '../../replication/genesis.js'
-import { withLedgersIfAny } from './node-api.js'
+import { orOffline, withLedgers, withLedgersIfAny } from './node-api.js'
+
+/** Returns the full network id of a running or stopped node that has ledgers. A running node of 0.3 knows only `bare`. */
+export async function readFullNetworkId(dir: string, bare: Hash): Promise<string> {
+  const running = adminRequest(dir, '/v1/id').then(({ fullNetworkId }) => fullNetworkId ?? null)
+  return (await orOffline(running, () => withLedgers(dir, (ledgers) => ledgers.fullNetworkId()))) ?? bare
+}
 
 async function scanState(stateDir: string): Promise<Hash> {
   const { EMPTY_ROOT, hashState } = await import('../../state/index.js')

@@ -72,7 +72,7 @@ function formatTrust({ restsOn }: Proven): string[] {
   return [`${holder} could have forged this receipt`, ...restsOn]
 }
 
-function formatProven(proven: Proven, hasValidators: boolean): string {
+function formatProven(proven: Proven, network: string, hasValidators: boolean): string {
   const { answer, validators, signers, recovery } = proven
   const headline =
     answer?.kind === 'error'
@@ -80,7 +80,7 @@ function formatProven(proven: Proven, hasValidators: boolean): string {
       : 'Proven: the network ran this signed request, and agreed on its answer.'
   const signed = `${signers.length} of ${formatCount(validators.length, 'validator')}`
   const fields: [string, string | string[]][] = [
-    ['network', proven.network],
+    ['network', network],
     ['contract', formatContent(proven.contractId)],
     ['program', proven.program ?? 'the one that the network began with'],
     ['ledger', `${proven.seq}, ${formatTime(proven.timeMs)}`],
@@ -144,7 +144,7 @@ async function runVerify(
   })
   const hasValidators = validators !== undefined || parseNetworkId(network)?.named !== null
   if (json) printValue({ proven: true, receipts: proven.map(toJson) })
-  else printLine(proven.map((one) => formatProven(one, hasValidators)).join('\n\n'))
+  else printLine(proven.map((one) => formatProven(one, network, hasValidators)).join('\n\n'))
 }
 
 export function addVerifyCommand(program: Command): void {

@@ -160,7 +160,7 @@ async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
       `${address} belongs to network ${networkId}, not to ${bareIdOf(options.network)}: is it the right node, and the right --network?`
     )
   }
-  onStep(`network ${networkId}, contract id ${JSON.stringify(genesis.contractId)}`)
+  onStep(`found a network with the contract id ${JSON.stringify(genesis.contractId)}`)
   // This peer store is temporary, because the node discovers its peers again when it runs.
   return await withTempDir(join(tmpdir(), 'hp-p2p-join-'), async (peerStore) => {
     const branch = new AbortController()
