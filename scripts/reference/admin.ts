@@ -37,7 +37,7 @@ The node serves them on a Unix socket, which only the owner of the node's direct
     {"root":"fc929ead…","isIntact":true,"files":1,"bytes":17,"copy":null}
 
 A POST needs the header \`Content-Type: application/json\` and a JSON object as its body. Fields with \`?\` are optional.
-In Node.js, [\`adminRequest\`](../operation.md#embed-a-node) makes these calls, and has a type for each answer.
+In Node.js, [\`adminRequest\`](../reference/embedding.md) makes these calls, and has a type for each answer.
 The optional \`adminport\` does not serve these routes. It has only [health checks, metrics and the console](../monitoring.md).
 
 ${blocks(...sections)}

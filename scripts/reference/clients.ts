@@ -51,6 +51,8 @@ import { HotPocketClient } from 'hp-p2p/client'
 \`loadOrCreateKeyFile\`, \`nodeKeyTools\` and \`wsOpener\` exist only in Node.js. The functions for stored keys and passkeys can be imported anywhere, but work only in browsers. A property with \`?\` is optional.
 The exports that [seal data](../privacy.md) come from \`hp-p2p/seal\`.
 
+A page without a bundler imports \`./hp-client.js\` and \`./hp-seal.js\`, which \`hp-p2p init --with-client\` puts into \`public/\` beside a plain page.
+
 ${describeExports(['client/index.d.ts', 'client/node.d.ts', 'client/seal.d.ts'], GROUPS, ['Receipt', 'WebSocketLike'])}`
 }
 

@@ -1,21 +1,10 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { chmod, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { runCli } from '../helpers/cli.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { readSample } from '../helpers/samples.js'
-
-/** Saves a contract, sends `lines` to it on two real validators, and returns what the command printed. */
-async function runContract(name: string, code: string, lines: string): Promise<string> {
-  const dir = await mkdtemp(join(tmpdir(), 'hp-manual-'))
-  onTestFinished(() => rm(dir, { recursive: true, force: true }))
-  await writeFile(join(dir, name), code, { mode: 0o755 })
-  const args = ['devnet', '--nodes', '2', '--contract', join(dir, name), '--dir', join(dir, 'net')]
-  const result = await runCli(args, undefined, lines)
-  expect(result.code, result.stderr).toBe(0)
-  return result.stdout
-}
+import { writeTree } from '../helpers/trees.js'
 
 describe('the contracts of the manual, as printed', () => {
   it('the first contract counts messages, in a project', async () => {
@@ -30,6 +19,12 @@ describe('the contracts of the manual, as printed', () => {
 
   it('the contract with state counts lines', async () => {
     const code = await readSample('docs/contracts.md', 'Without a library')
-    expect(await runContract('count.py', code, 'a\nb\nc\n')).toMatch(/^1\n2\n3$/m)
+    const manifest = '{"binary": "bin/count.py", "frames": false}'
+    const dir = writeTree(await makeTempDir(), { 'contract.json': manifest, 'bin/count.py': code })
+    await chmod(join(dir, 'bin/count.py'), 0o755)
+    expect(await runCli(['dev', dir, '--once', '--nodes', '2'], undefined, 'a\nb\nc\n')).toMatchObject({
+      code: 0,
+      stdout: '1\n2\n3\n'
+    })
   })
 })

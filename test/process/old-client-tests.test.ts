@@ -9,7 +9,7 @@ import { forRelease } from '../helpers/long.js'
 import { checkOut, hasCommit, OLD_RELEASES, PREVIOUS_RELEASE } from '../helpers/old-release.js'
 import { type Report, runOldTests } from '../helpers/old-tests.js'
 
-/** A pattern for each test that today's library fails on purpose. docs/updating.md names these changes. */
+/** A pattern for each test that today's library fails on purpose. docs/reference/compatibility.md names these changes. */
 const CHANGED: Record<string, string[]> = {
   // These demand the errors with which 0.3 broke programs of 0.2.
   'release 0.3': [

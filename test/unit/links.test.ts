@@ -56,6 +56,14 @@ describe('the documentation', () => {
     expect(broken).toEqual([])
   })
 
+  it('lists every file that repairs a library', () => {
+    const repairs = filesIn(['src/network'], /\.ts$/).filter(
+      (path) => path.includes('/patches/') || read(path).includes('Fault:')
+    )
+    const listed = read('docs/development/patches.md').match(/(?<=^\| `)\w+\/[\w-]+\.ts/gm) ?? []
+    expect(listed.map((path) => `src/network/${path}`).sort()).toEqual(repairs.sort())
+  })
+
   it('has every page and section that a comment or message names', () => {
     const broken = findBroken(
       SOURCES,

@@ -50,6 +50,6 @@ describe('the sample', () => {
   it('of a node runs as printed, again and again', async () => {
     const ports = { 22860: await findFreePort(), 8080: await findFreePort() }
     for (let run = 0; run < 2; run++)
-      expect(await runSample('docs/operation.md', 'Embed a node', ports)).toContain("role: 'validator'")
+      expect(await runSample('docs/reference/embedding.md', 'Embed a node', ports)).toContain("role: 'validator'")
   })
 })
