@@ -26,13 +26,16 @@ export interface KeyPair {
 }
 
 /** A key pair from a fresh random seed, or from the 32-byte `seed`. */
-export function createKeyPair(seed: Uint8Array = randomBytes(SEED_BYTES)): KeyPair {
-  const publicKey = Buffer.from(parseSeed(seed).export({ format: 'jwk' }).x as string, 'base64url')
-  return { publicKey: publicKey.toString('hex'), secretKey: Buffer.concat([seed, publicKey]) }
+export function createKeyPair(seed: Uint8Array = randomBytes(SEED_BYTES), sodium = loadSodium()): KeyPair {
+  if (seed.length !== SEED_BYTES) throw new RangeError(`a seed has ${SEED_BYTES} bytes, not ${seed.length}`)
+  const secretKey = Buffer.concat([seed], SEED_BYTES + PUBLIC_KEY_BYTES)
+  // node:crypto takes ten times as long, because it must parse the seed as DER.
+  if (sodium === null) secretKey.write(parseSeed(seed).export({ format: 'jwk' }).x as string, SEED_BYTES, 'base64url')
+  else sodium.crypto_sign_seed_keypair(Buffer.allocUnsafe(PUBLIC_KEY_BYTES), secretKey, seed)
+  return { publicKey: secretKey.toString('hex', SEED_BYTES), secretKey }
 }
 
 function parseSeed(seed: Uint8Array): KeyObject {
-  if (seed.length !== SEED_BYTES) throw new RangeError(`a seed has ${SEED_BYTES} bytes, not ${seed.length}`)
   return createPrivateKey({ key: Buffer.concat([PKCS8_PREFIX, seed]), format: 'der', type: 'pkcs8' })
 }
 
@@ -49,11 +52,13 @@ export class Signer {
   readonly #secretKey: Uint8Array
   #parsed: KeyObject | undefined
 
-  constructor(pair: KeyPair) {
-    this.publicKey = pair.publicKey
-    const seed = pair.secretKey.subarray(0, 32)
-    // The public half is derived again, because signatures with a wrong half would reveal the secret.
-    this.#secretKey = createKeyPair(seed).secretKey
+  /** @param key a key pair, or its seed */
+  constructor(key: KeyPair | Uint8Array) {
+    const isPair = 'secretKey' in key
+    // A pair's public half is derived again, because signatures with a wrong half would reveal the secret.
+    const derived = createKeyPair(isPair ? key.secretKey.subarray(0, SEED_BYTES) : key)
+    this.publicKey = isPair ? key.publicKey : derived.publicKey
+    this.#secretKey = derived.secretKey
   }
 
   /** Returns 32 bytes that only the holder of this key can compute, and that reveal nothing of the key. */

@@ -2,6 +2,7 @@ import { createRequire } from 'node:module'
 
 /** The calls of libsodium that the node uses. */
 export interface Sodium {
+  crypto_sign_seed_keypair(publicKey: Uint8Array, secretKey: Uint8Array, seed: Uint8Array): void
   crypto_sign_detached(signature: Uint8Array, message: Uint8Array, secretKey: Uint8Array): void
   crypto_sign_verify_detached(signature: Uint8Array, message: Uint8Array, publicKey: Uint8Array): boolean
   crypto_scalarmult_base(publicKey: Uint8Array, secretKey: Uint8Array): void

@@ -31,7 +31,8 @@ class EitherSigner {
   readonly publicKey: string
   readonly #real: keys.Signer | null
 
-  constructor(pair: keys.KeyPair) {
+  constructor(key: keys.KeyPair | Uint8Array) {
+    const pair = 'secretKey' in key ? key : keys.createKeyPair(key)
     this.publicKey = pair.publicKey
     this.#real = isReal ? (signers.get(pair) ?? new keys.Signer(pair)) : null
     if (this.#real !== null) signers.set(pair, this.#real)

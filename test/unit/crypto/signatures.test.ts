@@ -117,6 +117,17 @@ describe('a public key', () => {
     expect(isPublicKey(hexOf(bytesOf(PRIME - 2n + (1n << 255n))))).toBe(true)
   })
 
+  it('is the same from libsodium and node:crypto', () => {
+    for (let index = 0; index < 20; index++) {
+      const seed = createHash('sha256').update(`${index}`).digest()
+      const pair = createKeyPair(seed, null)
+      expect(createKeyPair(seed)).toEqual(pair)
+      const [ofSeed, ofPair] = [new Signer(seed), new Signer(pair)]
+      expect([ofSeed.publicKey, ofSeed.sign(seed)]).toEqual([pair.publicKey, ofPair.sign(seed)])
+    }
+    expect(() => createKeyPair(Buffer.alloc(31))).toThrow('a seed has 32 bytes')
+  })
+
   it('is what a seed makes', () => {
     for (let index = 0; index < 50; index++) expect(checkKey(createKeyPair().publicKey)).toBeNull()
   })
