@@ -4,6 +4,9 @@ export interface WeightLimit<Value> {
   of: (value: Value) => number
 }
 
+/** A cursor keeps the map's outgrown tables alive, so it is dropped after this many `set`s without an eviction. */
+const CURSOR_SETS = 64
+
 /**
  * A map that evicts its oldest entries when it exceeds its bounds. `set` and `touch` make an entry the newest, while `get`
  * and `has` leave the order alone. Iteration goes from the oldest entry to the newest.
@@ -12,6 +15,9 @@ export class BoundedMap<Key, Value> extends Map<Key, Value> {
   readonly #maxSize: number
   readonly #weightLimit: WeightLimit<Value> | undefined
   #weight = 0
+  /** Points at the oldest key. A new iterator would first pass the holes of all recent evictions, which are thousands. */
+  #cursor: Iterator<Key> | undefined
+  #setsSinceEviction = 0
 
   constructor(maxSize: number, weightLimit?: WeightLimit<Value>) {
     super()
@@ -24,11 +30,13 @@ export class BoundedMap<Key, Value> extends Map<Key, Value> {
     this.delete(key)
     super.set(key, value)
     this.#weight += this.#weightLimit?.of(value) ?? 0
-    if (this.#fits()) return this
-    for (const oldest of this.keys()) {
-      this.delete(oldest)
-      if (this.#fits()) break
+    while (!this.#fits() && this.size > 0) {
+      this.#cursor ??= this.keys()
+      this.delete(this.#cursor.next().value)
+      this.#setsSinceEviction = 0
     }
+    // Heavy values must not linger in an outgrown table at all.
+    if (++this.#setsSinceEviction > CURSOR_SETS || this.#weightLimit !== undefined) this.#cursor = undefined
     return this
   }
 
@@ -46,6 +54,7 @@ export class BoundedMap<Key, Value> extends Map<Key, Value> {
 
   override clear(): void {
     this.#weight = 0
+    this.#cursor = undefined
     super.clear()
   }
 

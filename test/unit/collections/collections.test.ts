@@ -117,3 +117,24 @@ describe('collectionSizes', () => {
     expect(collectionSizes(root)).toEqual({ 'Part.children': 3, 'Part.queue': 5 })
   })
 })
+
+it('evicts from a bounded map as from a plain list, through many evictions and pauses in them', () => {
+  const map = new BoundedMap<number, number>(20)
+  let list: number[] = []
+  for (let step = 1, random = 1; step <= 5000; step++) {
+    random = (random * 48_271) % 2_147_483_647
+    // With few keys, nothing is evicted for a while.
+    const key = random % (step % 500 < 150 ? 10 : 60)
+    list = list.filter((other) => other !== key)
+    if (random % 7 === 0) map.delete(key)
+    else {
+      map.set(key, step)
+      list = [...list, key].slice(-20)
+    }
+    if (step % 1900 === 0) {
+      map.clear()
+      list = []
+    }
+    expect([...map.keys()].join()).toBe(list.join())
+  }
+})
