@@ -2,6 +2,7 @@
  * Timeouts and cancellation for the client's calls. `withDeadline` gives each call an `Ending`, which is a lightweight
  * AbortSignal, and `Waiters` holds the promises that wait for a reply.
  */
+import { LightSignal, type Signal } from '../base/light-signal.js'
 import { HotPocketClientError } from './errors.js'
 
 /** The options that all calls have. */
@@ -20,47 +21,19 @@ export const TIMEOUT_MS = 60_000
 /** A longer timer would fire immediately. */
 export const TIMER_MS_MAX = 2 ** 31 - 1
 
-/** The part of AbortSignal that a wait needs. */
-export interface Ending {
-  readonly aborted: boolean
-  readonly reason: unknown
+/** The signal of one call. */
+export interface Ending extends Signal {
   /** Set by a part that holds the call back on purpose: for how long it has done so. */
   heldMs?: () => number
-  throwIfAborted(): void
-  addEventListener(type: 'abort', listener: () => void): void
-  removeEventListener(type: 'abort', listener: () => void): void
 }
 
-/** Making and aborting a real AbortSignal would cost more than all the rest of a request. */
-class CallEnding implements Ending {
-  aborted = false
-  reason: unknown
+class CallEnding extends LightSignal implements Ending {
   heldMs?: () => number
   timer: ReturnType<typeof setTimeout> | undefined
-  #listeners: (() => void)[] = []
-
-  abort(reason: unknown): void {
-    if (this.aborted) return
-    this.aborted = true
-    this.reason = reason
-    for (const listener of this.#listeners) listener()
-  }
 
   /** The caller's signal calls this. */
   handleEvent(): void {
     this.abort(new HotPocketClientError('aborted', 'the wait for the answer was aborted'))
-  }
-
-  throwIfAborted(): void {
-    if (this.aborted) throw this.reason
-  }
-
-  addEventListener(_type: 'abort', listener: () => void): void {
-    this.#listeners.push(listener)
-  }
-
-  removeEventListener(_type: 'abort', listener: () => void): void {
-    this.#listeners = this.#listeners.filter((other) => other !== listener)
   }
 }
 

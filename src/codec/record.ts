@@ -133,7 +133,7 @@ function inputFromPb({ user, id, content, untilSeq, signature }: pb.LedgerInput,
   const input = { user: users[user] ?? '', id: bytesToHex(id, HASH_BYTES, 'ledger body: input id'), content, untilSeq }
   if (signature === undefined) return { kind: 'unsigned', ...input }
   const opened = isRequestBatch(content)
-    ? openBatch(input.user, content, signature)
+    ? openBatch(input.user, content, signature, untilSeq)
     : openSignedInput(content, signature)
   // The header covers a container's signature and a batch's content only through the id.
   if (opened.id !== input.id)

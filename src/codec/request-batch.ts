@@ -37,7 +37,30 @@ const IDEMPOTENT_FLAG = 2
 
 /** True if the bytes begin as a batch does. An unsigned input may begin so too: in a ledger, ask for `input.kind`. */
 export function isRequestBatch(bytes: Uint8Array): boolean {
-  return PREFIX.every((byte, index) => bytes[index] === byte)
+  return holdsAt(bytes, 0, PREFIX)
+}
+
+function holdsAt(bytes: Uint8Array, at: number, part: Uint8Array): boolean {
+  for (let index = 0; index < part.length; index++) if (bytes[at + index] !== part[index]) return false
+  return true
+}
+
+/** The last network id in both forms. Nearly all batches of a process have the same, and browsers convert it slowly. */
+const network = { id: '00'.repeat(32), bytes: new Uint8Array(32) }
+
+function bytesOfNetwork(id: Hash): Uint8Array {
+  if (id === network.id) return network.bytes
+  if (!/^[0-9a-f]{64}$/.test(id)) throw malformed('the network id must be 64 lower-case hex digits')
+  network.id = id
+  network.bytes = network.bytes.map((_, at) => Number.parseInt(id.slice(2 * at, 2 * at + 2), 16))
+  return network.bytes
+}
+
+function networkIdIn(batch: Uint8Array): Hash {
+  if (holdsAt(batch, AT.networkId, network.bytes)) return network.id
+  network.bytes.set(batch.subarray(AT.networkId, AT.expiryMs))
+  network.id = Array.from(network.bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')
+  return network.id
 }
 
 /** @throws CodecError */
@@ -49,7 +72,7 @@ export function encodeRequestBatch({
   isIdempotent,
   messages
 }: RequestBatch): Uint8Array {
-  if (!/^[0-9a-f]{64}$/.test(networkId)) throw malformed('the network id must be 64 lower-case hex digits')
+  const networkBytes = bytesOfNetwork(networkId)
   if (nonce.length !== REQUEST_BATCH.nonceBytes)
     throw malformed(`the nonce must have ${REQUEST_BATCH.nonceBytes} bytes`)
   checkExpiry(expiryMs)
@@ -58,9 +81,7 @@ export function encodeRequestBatch({
   const bytes = new Uint8Array(messages.reduce<number>((sum, { length }) => sum + lengthBytes + length, headBytes))
   const view = new DataView(bytes.buffer)
   bytes.set(PREFIX)
-  for (let at = 0; at < 32; at += 4) {
-    view.setUint32(AT.networkId + at, Number.parseInt(networkId.slice(2 * at, 2 * at + 8), 16))
-  }
+  bytes.set(networkBytes, AT.networkId)
   view.setBigUint64(AT.expiryMs, BigInt(expiryMs))
   bytes.set(nonce, AT.nonce)
   bytes[AT.flags] = (isRaw ? RAW_FLAG : 0) + (isIdempotent ? IDEMPOTENT_FLAG : 0)
@@ -76,15 +97,19 @@ export function encodeRequestBatch({
 /** A batch has one encoding. The result shares memory with `bytes`. @throws CodecError */
 export function decodeRequestBatch(bytes: Uint8Array): RequestBatch {
   const messages: Uint8Array[] = []
-  const { count: _, ...head } = scanRequestBatch(bytes, (start, end) => messages.push(bytes.subarray(start, end)))
-  return { ...head, messages }
+  const { networkId, expiryMs, nonce, isRaw, isIdempotent } = scanRequestBatch(bytes, (start, end) =>
+    messages.push(bytes.subarray(start, end))
+  )
+  const batch: RequestBatch = { networkId, expiryMs, nonce, isRaw, messages }
+  if (isIdempotent) batch.isIdempotent = true
+  return batch
 }
 
 /** Checks a batch and counts its messages. It builds none, since a proposal has room for millions. @throws CodecError */
 export function scanRequestBatch(
   bytes: Uint8Array,
   onMessage?: (start: number, end: number) => void
-): Omit<RequestBatch, 'messages'> & { count: number } {
+): Required<Omit<RequestBatch, 'messages'>> & { count: number } {
   const { headBytes, lengthBytes } = REQUEST_BATCH
   if (!isRequestBatch(bytes)) throw malformed('it does not begin with "hp-p2p/request/1" and the byte FF')
   if (bytes.length < headBytes) throw malformed(`it ends within its first ${headBytes} bytes`)
@@ -102,10 +127,8 @@ export function scanRequestBatch(
     onMessage?.(start, at)
   }
   checkMessageCount(count, isRaw)
-  let networkId = ''
-  for (let at = AT.networkId; at < AT.expiryMs; at += 4) networkId += view.getUint32(at).toString(16).padStart(8, '0')
   const nonce = bytes.subarray(AT.nonce, AT.flags)
-  return { networkId, expiryMs, nonce, isRaw, ...((flags & IDEMPOTENT_FLAG) !== 0 && { isIdempotent: true }), count }
+  return { networkId: networkIdIn(bytes), expiryMs, nonce, isRaw, isIdempotent: (flags & IDEMPOTENT_FLAG) !== 0, count }
 }
 
 function checkExpiry(expiryMs: number): void {

@@ -4,7 +4,8 @@
  */
 import { toHex } from '../crypto/hex.js'
 import { taggedHash } from '../crypto/index.js'
-import type { Hash, Input, PublicKey } from '../model/index.js'
+import type { Hash, LedgerInput, PublicKey } from '../model/index.js'
+import type { BatchSignature } from '../model/inputs/index.js'
 import { checkLength, hexToBytes, KEY_BYTES, SIGNATURE_BYTES } from './canonical.js'
 import { scanRequestBatch } from './request-batch.js'
 
@@ -17,20 +18,21 @@ export function batchIdOf(user: PublicKey, content: Uint8Array): Hash {
 }
 
 function dedupKeyOf(user: PublicKey, expiryMs: number): Hash {
-  const expiry = new DataView(new ArrayBuffer(8))
-  expiry.setBigUint64(0, BigInt(expiryMs))
-  return taggedHash(CLAIM_DOMAIN, hexToBytes(user, KEY_BYTES, 'user key'), new Uint8Array(expiry.buffer))
+  const expiry = Buffer.allocUnsafe(8)
+  expiry.writeBigUInt64BE(BigInt(expiryMs))
+  return taggedHash(CLAIM_DOMAIN, hexToBytes(user, KEY_BYTES, 'user key'), expiry)
 }
 
 /** Reads what consensus needs from a batch. The signature is not verified here. @throws CodecError */
 export function openBatch(
   user: PublicKey,
   content: Uint8Array,
-  signature: Uint8Array
-): Pick<Input<'batch'>, 'kind' | 'id' | 'batch'> {
+  signature: Uint8Array,
+  untilSeq = 0
+): LedgerInput<'batch'> {
   checkLength(signature, SIGNATURE_BYTES, 'request batch: signature')
   const { networkId, expiryMs, nonce, isIdempotent, count } = scanRequestBatch(content)
-  const claim = isIdempotent && { claim: dedupKeyOf(user, expiryMs) }
-  const batch = { signature, networkId, expiryMs, nonce: toHex(nonce), requests: count, ...claim }
-  return { kind: 'batch', id: batchIdOf(user, content), batch }
+  const batch: BatchSignature = { signature, networkId, expiryMs, nonce: toHex(nonce), requests: count }
+  if (isIdempotent) batch.claim = dedupKeyOf(user, expiryMs)
+  return { kind: 'batch', user, id: batchIdOf(user, content), content, untilSeq, batch }
 }

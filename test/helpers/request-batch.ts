@@ -18,5 +18,5 @@ export function signRequests(signer: Signer, { nonce = 0, messages = ['pay 1'], 
   const texts = messages.map((text) => Buffer.from(text))
   const content = encodeRequestBatch({ ...rest, nonce: counter, isRaw: false, messages: texts })
   const user = signer.publicKey
-  return { user, content, untilSeq: 0, ...openBatch(user, content, signer.sign(content)) }
+  return openBatch(user, content, signer.sign(content))
 }

@@ -7,6 +7,7 @@ const MAPPED_IPV4 = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i
  * addresses are grouped by /64 network, because one host owns a whole /64.
  */
 export function addressGroupOf(address: string): string {
+  if (!address.includes(':')) return address
   const mapped = MAPPED_IPV4.exec(address)
   if (mapped?.[1] !== undefined) return mapped[1]
   const bare = address.split('%')[0] ?? ''

@@ -6,7 +6,7 @@
  * interprets the reply. If the client knows the network's id, it believes an answer only with a valid receipt, and "no
  * effect" only with a valid no-effect proof. See protocols/requests.md.
  */
-import { concatBytes, hexToBytes, randomBytes } from '@noble/hashes/utils.js'
+import { hexToBytes, randomBytes } from '@noble/hashes/utils.js'
 import { messageOf } from '../../base/thrown.js'
 import { buildReceipts } from '../../codec/receipts/receipt.js'
 import { encodeRequestBatch, REQUEST_BATCH } from '../../codec/request-batch.js'
@@ -83,13 +83,23 @@ export class BatchMaker {
     return { networkId, expiryMs, lagMs: nodeMs - ownMs }
   }
 
-  make({ lifeMs, isRaw, wantsReceipts, messages, ...said }: BatchParts): SignedBatch {
+  make(parts: BatchParts): SignedBatch {
+    const { lifeMs, isRaw, wantsReceipts, messages } = parts
     const { settings } = this
     new DataView(this.#nonce.buffer).setBigUint64(8, this.#count++)
-    const { networkId, expiryMs, lagMs } = this.scopeOf(said, lifeMs)
+    const { networkId, expiryMs, lagMs } = this.scopeOf(parts, lifeMs)
     const content = encodeRequestBatch({ networkId, expiryMs, nonce: this.#nonce, isRaw, messages })
-    const facts = { networkId, count: messages.length, isRaw, wantsReceipts, lifeMs, lagMs }
-    return new SignedBatch(this.keyPair.publicKey, content, { ...facts, isResumed: false, isForeign: false }, settings)
+    const facts = {
+      networkId,
+      count: messages.length,
+      isRaw,
+      wantsReceipts,
+      lifeMs,
+      lagMs,
+      isResumed: false,
+      isForeign: false
+    }
+    return new SignedBatch(this.keyPair.publicKey, content, facts, settings)
   }
 
   async sign(batch: SignedBatch, onTicket?: (ticket: string) => unknown): Promise<void> {
@@ -145,8 +155,10 @@ export class SignedBatch {
     private readonly facts: BatchFacts,
     private readonly trust: Pick<Settings, 'network' | 'recoveries' | 'validators'>
   ) {
-    const key = facts.isForeign ? hexToBytes(user) : new Uint8Array()
-    this.#call = concatBytes(new Uint8Array(BATCH_AT), content, key)
+    const key = facts.isForeign ? hexToBytes(user) : []
+    this.#call = new Uint8Array(BATCH_AT + content.length + key.length)
+    this.#call.set(content, BATCH_AT)
+    this.#call.set(key, BATCH_AT + content.length)
     this.content = this.#call.subarray(BATCH_AT, BATCH_AT + content.length)
   }
 

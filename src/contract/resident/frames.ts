@@ -75,12 +75,17 @@ class Bytes {
 
   add(chunk: Buffer): void {
     const needed = this.length + chunk.length
-    if (needed > this.#buffer.length) this.#buffer = Buffer.concat([this.content], Math.max(needed, 2 * this.length))
-    this.length += chunk.copy(this.#buffer, this.length)
+    if (needed > this.#buffer.length) {
+      const grown = Buffer.allocUnsafe(Math.max(needed, 2 * this.length))
+      if (this.length > 0) grown.set(this.content)
+      this.#buffer = grown
+    }
+    this.#buffer.set(chunk, this.length)
+    this.length = needed
   }
 
   get content(): Buffer {
-    return this.#buffer.subarray(0, this.length)
+    return this.length === this.#buffer.length ? this.#buffer : this.#buffer.subarray(0, this.length)
   }
 }
 
@@ -108,7 +113,8 @@ export class AnswerReader {
   /** The note of the frame `undo`, which ends the run. */
   undoNote: Buffer | null = null
   readonly #limits: ContractLimits
-  readonly #users: ReadonlySet<PublicKey>
+  /** Gives the ledger's own string for a key. One that is cut out of a frame's head is slow to compare. */
+  readonly #users = new Map<PublicKey, PublicKey>()
   readonly #onParty: ((message: Uint8Array) => void) | null
   readonly #outputs = new Map<PublicKey, Bytes>()
   readonly #writes: Bytes[] = []
@@ -133,7 +139,7 @@ export class AnswerReader {
   ) {
     this.#limits = limits
     this.#writeRoom = writeRoom
-    this.#users = new Set(users.map(({ key }) => key))
+    for (const { key } of users) this.#users.set(key, key)
     this.#events = takesEvents(execution, onParty === null) ? new Bytes() : null
     this.#takesPrivateEvents = takesPrivateEvents(execution, onParty === null)
     this.#onParty = onParty
@@ -141,7 +147,8 @@ export class AnswerReader {
 
   /** The non-empty outputs and the events, sorted by key. */
   get outputs(): UserOutput[] {
-    const outputs = [...this.#outputs].flatMap(([user, { content }]) => (content.length > 0 ? { user, content } : []))
+    const outputs: UserOutput[] = []
+    for (const [user, { content }] of this.#outputs) if (content.length > 0) outputs.push({ user, content })
     return withEvents(outputs, this.#events?.content ?? NOTHING)
   }
 
@@ -203,9 +210,10 @@ export class AnswerReader {
     this.isDone = true
   }
 
-  #admitOutput(user: PublicKey, bytes: number): Bytes {
+  #admitOutput(named: string, bytes: number): Bytes {
     const { userOutputBytes } = this.#limits
-    if (!this.#users.has(user)) throw new FrameFault('it wrote to a user whom the ledger does not list')
+    const user = this.#users.get(named)
+    if (user === undefined) throw new FrameFault('it wrote to a user whom the ledger does not list')
     const output = this.#outputs.get(user) ?? new Bytes()
     this.#outputs.set(user, output)
     if (output.length + bytes > userOutputBytes)

@@ -26,7 +26,7 @@ import {
   type Signed
 } from '../../codec/index.js'
 import { inputIdOf } from '../../mempool/input-id.js'
-import type { Selection } from '../../mempool/types.js'
+import type { PendingInput, Selection } from '../../mempool/types.js'
 import type { Hash, ProposalInput, ProposalUser, PublicKey } from '../../model/index.js'
 import { hasSession, signatureOf } from '../../model/inputs/index.js'
 import { challengeOf } from '../../users/index.js'
@@ -154,10 +154,10 @@ export function identifyInputs(
   return inputs.map(({ user: index, ordinal, content, signature, key: named }) => {
     if (named !== undefined && signature !== undefined) {
       const user = bytesToHex(named, KEY_BYTES, 'user key')
-      const opened = openBatch(user, content, signature)
+      const opened = openBatch(user, content, signature, untilSeq)
       if (opened.batch.networkId !== networkId)
         throw new CodecError('out-of-range', 'request batch: of another network')
-      return { user, content, untilSeq, ...opened }
+      return opened
     }
     const { key, proof } = users[index] as ProposalUser
     if (signature !== undefined) return { user: key, content, untilSeq, ...openSignedInput(content, signature) }
@@ -180,6 +180,19 @@ export function indexInputs({ users, inputs }: Selection): ForwardPayload['input
       ? { user: index.get(user) as number, ordinal, content, signature }
       : { user: 0, ordinal: 0, content, signature, key: hexToBytes(user, KEY_BYTES, 'user key') }
   })
+}
+
+/** Converts an input of this node's queue to what its peers make of the wire form. */
+export function toProposalInput(input: PendingInput): ProposalInput {
+  const { user, id, content } = input
+  switch (input.kind) {
+    case 'batch':
+      return { kind: 'batch', user, id, content, untilSeq: 0, batch: input.batch }
+    case 'signed':
+      return { kind: 'signed', user, id, content, untilSeq: 0, signed: input.signed }
+    case 'unsigned':
+      return { kind: 'unsigned', user, id, content, untilSeq: 0 }
+  }
 }
 
 export function contentBytesOf(inputs: readonly { content: Uint8Array }[]): number {

@@ -35,7 +35,7 @@ import { saltOf } from '../../codec/ledger-secret.js'
 import type { Signer } from '../../crypto/index.js'
 import type { ConfigApproval, ExecutionResult, Hash, Proposal, ProposalUser, PublicKey } from '../../model/index.js'
 import { ApprovalBook } from './approval-book.js'
-import { contentBytesOf, ForwardBook, identifyInputs, indexInputs } from './forward-book.js'
+import { contentBytesOf, ForwardBook, identifyInputs, indexInputs, toProposalInput } from './forward-book.js'
 import type { ProposalContent } from './proposal-content.js'
 import { capUsers, checkForwards, hasAllParts, openProposal, partNamesOf, toProposal } from './proposal-parts.js'
 import { UserProofs } from './user-proofs.js'
@@ -161,8 +161,7 @@ export class ProposalPool {
     }
     const signed = signPayload(SIGNING_DOMAINS.proposal, encodeProposalPayload(payload), signer)
     const whole = { signed, parts: [usersPart.part, inputsPart, ...forwards.map(({ part }) => part)] }
-    const own = inputs.map(({ ordinal: _, ...input }) => ({ ...input, untilSeq: 0 }))
-    const proposal = toProposal(payload, whole, users, own, forwards)
+    const proposal = toProposal(payload, whole, users, inputs.map(toProposalInput), forwards)
     this.#checked.set(proposal.hash, { proposal, whole })
     return { proposal, whole, gossip: this.#forGossip(whole, payload) }
   }

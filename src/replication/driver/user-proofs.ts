@@ -20,8 +20,11 @@ const PROOFS_PER_YIELD = 50
 export class UserProofs {
   readonly #networkId: Hash
   readonly #known = new BoundedMap<string, true>(PROOFS_REMEMBERED)
-  /** An input comes again when its user sent it to several nodes, or its proposal missed a ledger. */
-  readonly #inputs = new BoundedMap<string, true>(PROPOSAL_LIMITS.inputs)
+  /**
+   * The valid signature of each input, or the hash of it. An input comes again when its user sent it to several nodes, or its
+   * proposal missed a ledger.
+   */
+  readonly #inputs = new BoundedMap<string, string>(PROPOSAL_LIMITS.inputs)
 
   constructor(networkId: Hash) {
     this.#networkId = networkId
@@ -51,31 +54,39 @@ export class UserProofs {
   async checkInputs(inputs: readonly ProposalInput[]): Promise<void> {
     let checked = 0
     for (const input of inputs) {
-      if (isUnsigned(input)) continue
-      const name = cacheKeyOf(input)
-      if (this.#inputs.has(name)) continue
-      if (isForged(input)) throw new CodecError('malformed', `input ${input.id} is not signed by user ${input.user}`)
-      this.#inputs.set(name, true)
+      const finding = isUnsigned(input) ? 'known' : this.#verify(input, false)
+      if (finding === 'known') continue
+      if (finding === 'forged')
+        throw new CodecError('malformed', `input ${input.id} is not signed by user ${input.user}`)
       checked++
       if (checked % PROOFS_PER_YIELD === 0) await new Promise((resolve) => setImmediate(resolve))
     }
   }
 
-  /** Checks an input that comes straight from its user. Proposals that bring it later need no further check. */
-  isAuthentic(input: ProposalInput): boolean {
+  /**
+   * Checks an input that comes straight from its user. Proposals that bring it later need no further check.
+   *
+   * @param isVerified this node has made or verified the signature already, so it is only remembered
+   */
+  isAuthentic(input: ProposalInput, isVerified = false): boolean {
+    return this.#verify(input, isVerified) !== 'forged'
+  }
+
+  #verify(input: ProposalInput, isVerified: boolean): 'known' | 'valid' | 'forged' {
     const name = cacheKeyOf(input)
-    if (this.#inputs.has(name)) return true
-    if (isForged(input)) return false
-    this.#inputs.set(name, true)
-    return true
+    const signature = isBatch(input) ? toHex(input.batch.signature) : input.id
+    if (this.#inputs.get(name) === signature) return 'known'
+    if (!isVerified && isForged(input)) return 'forged'
+    this.#inputs.set(name, signature)
+    return 'valid'
   }
 }
 
 /**
- * Returns a cache key that covers user, content and signature. A signed input's id is the hash of its signature, and a
- * batch's id is the hash of its user and content.
+ * Returns a cache key that covers user and content. A batch's id is the hash of these two, whereas a signed input's id
+ * is the hash of its signature.
  */
 function cacheKeyOf(input: ProposalInput): string {
   const { user, id } = input
-  return isBatch(input) ? id + toHex(input.batch.signature) : user + id + blake3Hex(input.content)
+  return isBatch(input) ? id : user + id + blake3Hex(input.content)
 }

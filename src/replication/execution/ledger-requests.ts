@@ -104,7 +104,7 @@ export function orderOf(ledger: Ledger, config: ConsensusConfig): number[] | und
   const senders = new Set(workOf(ledger).map(({ user }) => user))
   if (senders.size < 2) return undefined
   const places = new Map(ledger.users.map((key, place) => [key, place]))
-  return [...senders].flatMap((user) => places.get(user) ?? [])
+  return [...senders].map((user) => places.get(user)).filter((place) => place !== undefined)
 }
 
 /**
@@ -141,7 +141,8 @@ function recordUser(
   const framed: AnswerFrame[] = []
   let raw: { form: number; hash: Uint8Array } | undefined
   // The raw batches come last, because their answer is what the others leave.
-  for (const { content, messages, first, isRaw } of batches.toSorted((a, b) => Number(a.isRaw) - Number(b.isRaw))) {
+  const ordered = batches.length === 1 ? batches : batches.toSorted((a, b) => Number(a.isRaw) - Number(b.isRaw))
+  for (const { content, messages, first, isRaw } of ordered) {
     const secret = answerHashes.secret(user, content)
     if (isRaw && raw === undefined) {
       const answer = rawAnswerOf(withoutFrames(output, framed), config)
@@ -170,6 +171,7 @@ function groupByUser<Batch extends BatchPlace>(batches: Iterable<Batch>): Map<Pu
 }
 
 function withoutFrames(output: Uint8Array, frames: { start: number; end: number }[]): Uint8Array {
+  if (frames[0]?.start === 0 && frames[0].end === output.length) return NO_PAYLOAD
   const parts: Uint8Array[] = []
   let taken = 0
   for (const { start, end } of frames.filter(({ end }) => end > 0).sort((a, b) => a.start - b.start)) {
@@ -212,8 +214,9 @@ export class RecordedAnswers {
       if (!isBatch(input)) this.#mixed.add(input.user)
       else {
         const { id, user, batch } = input
-        const idempotent = batch.claim !== undefined && { idempotent: { id, nonce: batch.nonce } }
-        this.batches.set(loggedIdOf({ id, batch }), { user, first, count: batch.requests, ...idempotent })
+        const place: BatchPlace = { user, first, count: batch.requests }
+        if (batch.claim !== undefined) place.idempotent = { id, nonce: batch.nonce }
+        this.batches.set(loggedIdOf(input), place)
         first += batch.requests
       }
     }

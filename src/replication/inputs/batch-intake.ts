@@ -113,7 +113,7 @@ export interface BatchIntakeOptions {
 export interface BatchPartners {
   /** Its tip is ahead of the store while a ledger is being written. */
   driver: { readonly tip: { taken: DedupLog; timeMs: number } }
-  proofs: { isAuthentic(input: BatchInput): boolean }
+  proofs: { isAuthentic(input: BatchInput, isVerified: boolean): boolean }
 }
 
 interface Waiting {
@@ -166,19 +166,28 @@ export class BatchIntake {
    * @param address the client's network address
    * @param isOneTime the node signed the batch with a one-time key, for an unsigned HTTP request. Such keys cost the
    * caller nothing, so the batch counts against its address's share of a proposal.
+   * @param isVerified this node has made or verified the signature already
    */
-  offer(user: PublicKey, content: Uint8Array, signature: Uint8Array, address: string, isOneTime = false): OfferResult {
+  offer(
+    user: PublicKey,
+    content: Uint8Array,
+    signature: Uint8Array,
+    address: string,
+    isOneTime = false,
+    isVerified = false
+  ): OfferResult {
     const origin = addressGroupOf(address)
     let input: BatchInput
     try {
-      input = { user, content, untilSeq: 0, ...openBatch(user, content, signature) }
+      input = openBatch(user, content, signature)
     } catch (error) {
       if (error instanceof CodecError) return refuse('malformed', error.message)
       throw error
     }
     const { batch } = input
     const id = loggedIdOf(input)
-    const offered = { id, ...(batch.claim !== undefined && { idempotent: { id: input.id, nonce: batch.nonce } }) }
+    const queued: OfferResult = { status: 'queued', id }
+    if (batch.claim !== undefined) queued.idempotent = { id: input.id, nonce: batch.nonce }
     const { networkId } = this.#options
     if (batch.networkId !== networkId) {
       return refuse('other_network', `the batch is signed for the network ${batch.networkId}, and this is ${networkId}`)
@@ -188,14 +197,14 @@ export class BatchIntake {
     const isNew = !isOver && !this.#waiting.has(id)
     const refusal = isNew ? this.#checkAdmission(input, origin, isOneTime) : null
     if (refusal !== null) return refusal
-    if (!this.#partners.proofs.isAuthentic(input)) {
+    if (!this.#partners.proofs.isAuthentic(input, isVerified)) {
       return refuse('bad_signature', `the signature does not match the user ${user} and these bytes`)
     }
     if (isNew) {
       this.#options.pending.costs.arrived(user, address)
-      return this.#queue(input, origin, isOneTime) ?? { status: 'queued', ...offered }
+      return this.#queue(input, origin, isOneTime) ?? queued
     }
-    return known.status === 'open' ? { status: 'queued', ...offered } : { ...known, ...offered }
+    return known.status === 'open' ? queued : { ...queued, ...known }
   }
 
   /** Looks a batch up in the stored ledgers. The answer `expired` holds only if `expiryMs` is really the batch's. */
@@ -253,7 +262,7 @@ export class BatchIntake {
 
   #queue(input: BatchInput, origin: string, isOneTime: boolean): OfferResult | null {
     const { kind, user, id, content, batch } = input
-    const pending = { kind, user, ordinal: 0, id, content, batch, ...(isOneTime && { account: origin }) }
+    const pending = { kind, user, ordinal: 0, id, content, batch, account: isOneTime ? origin : user }
     const admission = this.#shedder.admit(input, origin)
     if (!('charge' in admission)) return { status: 'refused', code: 'busy', reason: OVERLOADED, ...admission }
     const { charge } = admission

@@ -162,6 +162,7 @@ export class JobClock {
       isRaw: true,
       messages: [Buffer.from('\n')]
     })
-    return { user: CLOCK_KEY, content, ordinal: 0, ...openBatch(CLOCK_KEY, content, this.#signer.sign(content)) }
+    const { kind, id, batch } = openBatch(CLOCK_KEY, content, this.#signer.sign(content))
+    return { kind, user: CLOCK_KEY, ordinal: 0, id, content, batch }
   }
 }

@@ -112,7 +112,10 @@ export class UserInputs {
 
   get requestTerms(): RequestTerms {
     const { networkId, chain, config, wire } = this.#options
-    const { messageBytes, messagesPerMinute } = { ...DEFAULT_USER_LIMITS, ...config.users.limits }
+    const {
+      messageBytes = DEFAULT_USER_LIMITS.messageBytes,
+      messagesPerMinute = DEFAULT_USER_LIMITS.messagesPerMinute
+    } = config.users.limits ?? {}
     return {
       networkId,
       timeMs: this.batches.nowMs,

@@ -9,6 +9,7 @@
  */
 
 import type { Logger } from 'pino'
+import { toAbortSignal } from '../../base/light-signal.js'
 import { addressGroupOf } from '../../base/rates/address.js'
 import { messageOf } from '../../base/thrown.js'
 import { openBatch } from '../../codec/index.js'
@@ -140,7 +141,8 @@ export class NoEffectProofs implements Requests {
     const { unl, threshold, recoveredAt = 0 } = config
     const quorum = quorumOf(unl.length, threshold)
     const lineage = await proofs.proveValidators(config)
-    const signed = await this.#gather({ id, expiryMs: batch.expiryMs, recoveredAt }, unl, quorum, submission)
+    const asker = { origin: submission.origin, signal: toAbortSignal(submission.signal) }
+    const signed = await this.#gather({ id, expiryMs: batch.expiryMs, recoveredAt }, unl, quorum, asker)
     if (signed.size <= Math.max(0, safeFaults(unl.length, quorum))) return outcome
     return { ...outcome, verdict: { ...lineage, signatures: unl.map((key) => signed.get(key) ?? '') } }
   }
@@ -150,7 +152,7 @@ export class NoEffectProofs implements Requests {
     claim: Claim,
     unl: readonly PublicKey[],
     quorum: number,
-    { origin, signal }: Pick<Submission, 'origin' | 'signal'>
+    { origin, signal }: { origin: string; signal: AbortSignal }
   ): Promise<Map<PublicKey, string>> {
     const { networkId, signer, network, peers } = this.#options
     const reached = new Set([signer.publicKey, ...peers.validators()])

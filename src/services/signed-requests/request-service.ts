@@ -17,6 +17,7 @@
 
 import type { Logger } from 'pino'
 import { BoundedMap } from '../../base/collections/index.js'
+import type { Signal } from '../../base/light-signal.js'
 import { addressGroupOf } from '../../base/rates/address.js'
 import { TimeShare } from '../../base/rates/time-share.js'
 import { messageOf } from '../../base/thrown.js'
@@ -119,10 +120,11 @@ export class RequestService implements Requests, LedgerListener {
   }
 
   submit(submission: Submission): Promise<Outcome> {
-    const { user, content, signature, wantsReceipts, origin: address, isOneTime, signal } = submission
+    const { user, content, signature, wantsReceipts, origin: address, isOneTime, isVerified, signal } = submission
     const origin = addressGroupOf(address)
     const offered =
-      this.#checkAdmission(origin) ?? this.#options.intake.offer(user, content, signature, address, isOneTime)
+      this.#checkAdmission(origin) ??
+      this.#options.intake.offer(user, content, signature, address, isOneTime, isVerified)
     if (offered.status === 'refused') return Promise.resolve(offered)
     if (offered.status === 'expired') return Promise.resolve(EXPIRED)
     if (offered.status === 'unknown') return Promise.resolve(FORGOTTEN)
@@ -158,14 +160,21 @@ export class RequestService implements Requests, LedgerListener {
     return { status: 'refused', code: 'busy', reason: 'too many requests wait for their answers here: try again soon' }
   }
 
-  #admit(facts: Omit<Waiter, 'leave' | 'end'>, signal: AbortSignal): { waiter: Waiter; outcome: Promise<Outcome> } {
+  #admit(
+    { id, idempotent, origin, secret, isResend }: Omit<Waiter, 'leave' | 'end'>,
+    signal: Signal
+  ): { waiter: Waiter; outcome: Promise<Outcome> } {
     let resolve: (outcome: Outcome) => void
     const outcome = new Promise<Outcome>((resolver) => {
       resolve = resolver
     })
     const cancel = (): void => interrupt(waiter, 'cancelled', CANCELLED)
     const waiter: Waiter = {
-      ...facts,
+      id,
+      idempotent,
+      origin,
+      secret,
+      isResend,
       leave: () => {},
       end: (result) => {
         if (!this.#waiters.delete(waiter)) return

@@ -2,7 +2,9 @@
  * Serves a subscription to contract events as a streaming call on a user's WebSocket. It parses the call and sends the
  * messages as its parts; `EventHub` decides what to send. See protocols/events.md.
  */
+
 import { tryParseJson } from '../../base/json.js'
+import { toAbortSignal } from '../../base/light-signal.js'
 import type { Call, CallService } from '../websocket/calls.js'
 import { checkRequest, type SubscriptionRequest } from './request.js'
 import type { EventService, Refusal, StreamFormat } from './types.js'
@@ -31,7 +33,8 @@ export function createSubscribeCalls(events: EventService): CallService {
     const request = parseCallBody(body)
     if (typeof request === 'string') return void refuse({ code: 'bad_request', reason: request, isFinal: true })
     const { patterns, cursor, read, listens, after } = request
-    const { link, user, signal } = call
+    const { link, user } = call
+    const signal = toAbortSignal(call.signal)
     const refusal = events.subscribe({
       address: link.address,
       user,

@@ -4,6 +4,7 @@
  */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import { createGunzip } from 'node:zlib'
+import type { Signal } from '../../base/light-signal.js'
 import { messageOf } from '../../base/thrown.js'
 import { fragmentsMax, type UserLimits } from '../limits.js'
 import { badRequest, HttpError } from './errors.js'
@@ -11,7 +12,7 @@ import { badRequest, HttpError } from './errors.js'
 export interface BodyOptions {
   limits: UserLimits
   /** Ends the reading with its reason. */
-  signal: AbortSignal
+  signal: Signal
   /** Called whenever the body takes more memory. */
   onGrown(bytes: number): void
 }
@@ -20,6 +21,7 @@ export interface BodyOptions {
  * After a grace period, a body must arrive at least this fast. A fixed timeout would reject large bodies on slow links.
  */
 const BYTES_PER_MS = 16
+const NO_BYTES = Buffer.alloc(0)
 
 const tooLarge = (bytes: number) =>
   new HttpError(413, 'too_large', `a body may have at most ${bytes} bytes at this node (pubmaxsize): send less`)
@@ -60,7 +62,7 @@ export function readBody(request: IncomingMessage, { limits, signal, onGrown }: 
   const most = Number(request.headers['content-length'] ?? messageBytes)
   return new Promise((resolve, reject) => {
     signal.throwIfAborted()
-    let body = Buffer.alloc(0)
+    let body = NO_BYTES
     let length = 0
     let pieces = 0
     const end = (error?: unknown): void => {

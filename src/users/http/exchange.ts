@@ -4,6 +4,7 @@
  * count against the memory limit of all users. `HttpFront` creates an exchange, and ends it after its handler.
  */
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
+import { LightSignal, type Signal, toAbortSignal } from '../../base/light-signal.js'
 import type { UserLimits } from '../limits.js'
 import { checkBodyHeaders, isGzip, readBody, unpackBody } from './body.js'
 import { HttpError } from './errors.js'
@@ -47,7 +48,8 @@ export class Exchange implements Caller {
   parameters: ReadonlyMap<string, Buffer> = new Map()
   readonly #response: ServerResponse
   readonly #context: ExchangeContext
-  readonly #abort = new AbortController()
+  readonly #ending = new LightSignal()
+  #signal: AbortSignal | undefined
   readonly #unsent = new Set<(isSent: boolean) => void>()
   #body: Promise<Buffer> | null = null
   #heldBytes = 0
@@ -67,8 +69,14 @@ export class Exchange implements Caller {
   }
 
   /** Aborted with an HttpError when the caller has gone or the node stops. */
+  get ending(): Signal {
+    return this.#ending
+  }
+
+  /** The same as a real signal, which is costly and therefore made on demand. */
   get signal(): AbortSignal {
-    return this.#abort.signal
+    this.#signal ??= toAbortSignal(this.#ending)
+    return this.#signal
   }
 
   get method(): string {
@@ -112,8 +120,14 @@ export class Exchange implements Caller {
   async send(status: number, headers: OutgoingHttpHeaders, body: Uint8Array | string = ''): Promise<void> {
     const bytes = typeof body === 'string' ? Buffer.from(body) : body
     const isBodiless = status === 204 || status === 304
-    this.begin(status, isBodiless ? headers : { ...headers, 'Content-Length': bytes.length })
-    if (!isBodiless) await this.write(bytes)
+    this.begin(status, isBodiless ? headers : Object.assign({}, headers, { 'Content-Length': bytes.length }))
+    if (isBodiless) return
+    const isOnePiece = bytes.length <= PIECE_BYTES && this.method !== 'HEAD'
+    if (!isOnePiece || this.#hasUnreadBody || this.#isOver) return void (await this.write(bytes))
+    // Ending the response separately would take a second write to the socket.
+    this.#hold(bytes.length)
+    await this.#whenSent((done) => this.#response.end(bytes, done))
+    this.#hold(-bytes.length)
   }
 
   sendJson(status: number, value: unknown, headers: OutgoingHttpHeaders = {}): Promise<void> {
@@ -144,7 +158,7 @@ export class Exchange implements Caller {
 
   /** Asks the handler to end. It can still answer. */
   interrupt(reason: HttpError): void {
-    this.#abort.abort(reason)
+    this.#ending.abort(reason)
   }
 
   /** Destroys the connection without a response. */
@@ -164,7 +178,7 @@ export class Exchange implements Caller {
   /** For the router: ends the response after its handler, and frees its memory. */
   async end(): Promise<void> {
     if (this.#hasUnreadBody && !this.#isOver) await this.#linger()
-    if (!this.#isOver) await this.#whenSent((done) => this.#response.end(done))
+    if (!this.#isOver && !this.#response.writableEnded) await this.#whenSent((done) => this.#response.end(done))
     this.#hold(-this.#heldBytes)
     this.#isOver = true
   }
@@ -175,7 +189,7 @@ export class Exchange implements Caller {
   }
 
   async #readBody(): Promise<Buffer> {
-    const { request, limits, signal } = this
+    const { request, limits, ending: signal } = this
     checkBodyHeaders(request, limits)
     if (request.httpVersion === '1.1' && this.header('expect') !== undefined) this.#response.writeContinue()
     const sent = await readBody(request, { limits, signal, onGrown: (bytes) => this.#hold(bytes) })

@@ -171,7 +171,7 @@ export class HttpFront {
       exchange.setHeader('Connection', 'close')
       throw refusal
     }
-    exchange.signal.throwIfAborted()
+    exchange.ending.throwIfAborted()
     this.#context.shares.countCall(exchange.address)
     this.#options.origins.check(exchange.request.headers)
     if (!/^(100-continue)?$/i.test(exchange.header('expect') ?? ''))

@@ -16,14 +16,14 @@ export const INERT_HEADERS = {
 
 /** Any origin may call the API. It uses no cookies, so a page cannot borrow the credentials of its visitor. */
 const CORS_HEADERS = { 'Access-Control-Allow-Origin': '*', 'Access-Control-Expose-Headers': '*' }
+const API_HEADERS = Object.entries({ ...INERT_HEADERS, ...CORS_HEADERS })
 const PREFLIGHT_HEADERS = { 'Access-Control-Allow-Headers': '*', 'Access-Control-Max-Age': 7200 }
 const NO_PAGE = `the program has no web page; this port speaks WebSocket, and has the HTTP routes that ${API_PREFIX}openapi.json lists\n`
 
 /** Reads the target, and sets the headers that even a refusal of this request has. @throws HttpError */
 export function prepareExchange(exchange: Exchange): void {
   Object.assign(exchange, parseTarget(exchange.request.url ?? ''))
-  if (exchange.path.startsWith(API_PREFIX))
-    for (const [name, value] of Object.entries({ ...INERT_HEADERS, ...CORS_HEADERS })) exchange.setHeader(name, value)
+  if (exchange.path.startsWith(API_PREFIX)) for (const [name, value] of API_HEADERS) exchange.setHeader(name, value)
   if (!hasOneHost(exchange.request)) throw badRequest(ONE_HOST)
 }
 
@@ -39,11 +39,12 @@ export async function route({ routes, fallbacks }: HttpService, exchange: Exchan
 }
 
 async function serveRoute(route: HttpRoute, exchange: Exchange): Promise<void> {
-  const methods: string[] = route.methods.flatMap((method) => (method === 'GET' ? ['GET', 'HEAD'] : method))
-  const allow = [...methods, 'OPTIONS'].join(', ')
-  if (exchange.method === 'OPTIONS')
-    return await exchange.send(204, { Allow: allow, 'Access-Control-Allow-Methods': allow, ...PREFLIGHT_HEADERS })
-  if (!methods.includes(exchange.method)) {
+  const asked = exchange.method === 'HEAD' ? 'GET' : exchange.method
+  if (!route.methods.some((method) => method === asked)) {
+    const methods = route.methods.flatMap((method) => (method === 'GET' ? ['GET', 'HEAD'] : method))
+    const allow = [...methods, 'OPTIONS'].join(', ')
+    if (asked === 'OPTIONS')
+      return await exchange.send(204, { Allow: allow, 'Access-Control-Allow-Methods': allow, ...PREFLIGHT_HEADERS })
     const reason = `${route.path} does not accept ${exchange.method}: use ${route.methods.join(' or ')}`
     throw new HttpError(405, 'wrong_method', reason, { headers: { Allow: allow } })
   }

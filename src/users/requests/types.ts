@@ -2,6 +2,7 @@
  * The interface through which the WebSocket and HTTP transports submit batches of signed requests, and the four
  * outcomes that a batch can have. `src/services/signed-requests` implements it.
  */
+import type { Signal } from '../../base/light-signal.js'
 import type { BatchProof, PublicKey, RequestAnswer } from '../../model/index.js'
 import type { NoEffectProof } from '../../model/no-effect-proof.js'
 
@@ -18,8 +19,10 @@ export interface Submission {
   origin: string
   /** The node made the user's key for this batch. The one-time users of an origin have one user's share of a proposal. */
   isOneTime?: boolean
+  /** The transport has itself made or verified the signature, so it is not verified again. */
+  isVerified?: boolean
   /** Ends the wait, with the outcome `unknown`. The batch may still run. */
-  signal: AbortSignal
+  signal: Signal
 }
 
 export interface Answered {

@@ -5,6 +5,7 @@
  * matches replies to calls. A call may stream any number of parts, and ends with an answer, a refusal or a
  * cancellation. See protocols/users.md, "Calls".
  */
+import { LightSignal, type Signal } from '../../base/light-signal.js'
 import type { PublicKey } from '../../model/index.js'
 import { CloseCode } from '../close-codes.js'
 import type { ProtocolLink, UserNotice } from '../user-protocol.js'
@@ -37,7 +38,7 @@ export interface CallService {
 export class Call {
   readonly #head: Uint8Array
   readonly #forget: () => void
-  readonly #ending = new AbortController()
+  readonly #ending = new LightSignal()
   #isOpen = true
 
   constructor(
@@ -51,8 +52,8 @@ export class Call {
   }
 
   /** Aborted if the user cancels the open call, or leaves. */
-  get signal(): AbortSignal {
-    return this.#ending.signal
+  get signal(): Signal {
+    return this.#ending
   }
 
   /**

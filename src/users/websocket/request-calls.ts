@@ -4,7 +4,7 @@
  * requests".
  */
 import { CodecError } from '../../codec/error.js'
-import { decodeRequestBatch, REQUEST_BATCH } from '../../codec/request-batch.js'
+import { REQUEST_BATCH, scanRequestBatch } from '../../codec/request-batch.js'
 import type { Hash, PublicKey } from '../../model/index.js'
 import type { Answered, Outcome, Requests } from '../requests/types.js'
 import type { Call, CallService } from './calls.js'
@@ -87,7 +87,7 @@ export class RequestCalls implements CallService {
       return { code: 'malformed', reason: `the flags ${flags} of a call are not known` }
     let count: number
     try {
-      count = decodeRequestBatch(body.subarray(BATCH_AT, endOfBatch(body))).messages.length
+      count = scanRequestBatch(body.subarray(BATCH_AT, endOfBatch(body))).count
     } catch (error) {
       if (!(error instanceof CodecError)) throw error
       return { code: 'malformed', reason: error.message }

@@ -45,7 +45,7 @@ async function answerBatch(): Promise<{ batch: SignedBatch; reply: Buffer; truth
   const parts = { network: network.id, nodeMs: 0, lifeMs: 1, isRaw: false, wantsReceipts: true, messages: MESSAGES }
   const batch = makeBatch(parts, false)
   const { content } = batch
-  const input = { user: USER, content, untilSeq: 0, ...openBatch(USER, content, new Uint8Array(64)) }
+  const input = openBatch(USER, content, new Uint8Array(64))
   const { ledger, answers: record } = network.run([input])
   network.close()
   const place = record.batches.get(input.id)!

@@ -200,5 +200,5 @@ export class BatchUsers {
 }
 
 function inputOf(user: string, content: Uint8Array, signature: Uint8Array): BatchInput {
-  return { user, content, untilSeq: 0, ...openBatch(user, content, signature) }
+  return openBatch(user, content, signature)
 }

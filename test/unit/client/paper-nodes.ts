@@ -35,7 +35,7 @@ export class PaperNodes {
   readonly run = async (submission: Submission): Promise<Answered> => {
     const { user, content, signature, wantsReceipts } = submission
     if (!verifySignature(user, content, signature)) throw new Error('the signature is false')
-    const input = { user, content, untilSeq: 0, ...openBatch(user, content, signature) }
+    const input = openBatch(user, content, signature)
     if (!this.#ran.has(input.id)) {
       this.#ran.set(input.id, this.network.run([input], {}, this.contract))
       this.network.close()

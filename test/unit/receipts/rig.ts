@@ -99,7 +99,7 @@ export class PaperNetwork implements ProofLedgers {
       isRaw,
       messages: messages.map(utf8)
     })
-    return { user, content, untilSeq: 0, ...openBatch(user, content, new Uint8Array(64)) }
+    return openBatch(user, content, new Uint8Array(64))
   }
 
   /** Closes a ledger that agrees on the last execution. */

@@ -7,9 +7,10 @@
  * therefore runs at most once, and gets the recorded answer.
  */
 import { BoundedMap } from '../../../base/collections/index.js'
+import { LightSignal } from '../../../base/light-signal.js'
 import { CodecError } from '../../../codec/error.js'
 import { decodeRequestBatch, REQUEST_BATCH, type RequestBatch } from '../../../codec/request-batch.js'
-import { createKeyPair, toHex } from '../../../crypto/index.js'
+import { createKeyPair, type Signer, toHex } from '../../../crypto/index.js'
 import type { PublicKey } from '../../../model/index.js'
 import { ReadError } from '../../reads.js'
 import type { Answered } from '../../requests/types.js'
@@ -19,7 +20,7 @@ import { afterOf } from './after.js'
 import { type Credentials, checkSignature, isLink } from './credentials.js'
 import {
   createRetryKey,
-  idempotentUserOf,
+  idempotentSignerOf,
   type RetryKey,
   type SignedBatch,
   signIdempotent,
@@ -53,7 +54,7 @@ export interface RequestOptions {
 }
 
 export type AnsweredBatch = Answered & SignedBatch
-type SubmitOnce = (expiryMs: number, isIdempotent: boolean) => Promise<AnsweredBatch>
+type SubmitOnce = (expiryMs: number, isIdempotent: boolean, signer?: Signer) => Promise<AnsweredBatch>
 
 const hasCode = (error: unknown, code: string): boolean => error instanceof HttpError && error.code === code
 
@@ -85,21 +86,22 @@ export class HttpCalls {
       throw new HttpError(413, 'too_large', `a message may have at most ${most} bytes at this node: send less`)
     const { isRaw = false, wantsReceipts = false, fingerprint, remedy, key = createRetryKey(now(), false) } = options
     if (remedy === undefined) exchange.setHeader('Idempotency-Key', key.text)
-    const submit = (expiryMs: number, isIdempotent: boolean): Promise<AnsweredBatch> => {
+    const submit: SubmitOnce = (expiryMs, isIdempotent, signer) => {
       const alike =
         isIdempotent || fingerprint === undefined
           ? ''
           : ', and with the same Host, headers and bytes, or it is a new request'
       const repeat =
         remedy ?? `repeat it, here or at another node, with the header "Idempotency-Key: ${key.text}"${alike}`
+      const dated = { text: key.text, expiryMs, isLine: key.isLine }
       const batch = isIdempotent
-        ? signIdempotent(networkId, { ...key, expiryMs }, { message, isRaw, fingerprint })
-        : signOnce(networkId, { ...key, expiryMs }, { message: options.olderMessage?.() ?? message, isRaw })
+        ? signIdempotent(networkId, dated, { message, isRaw, fingerprint }, signer)
+        : signOnce(networkId, dated, { message: options.olderMessage?.() ?? message, isRaw })
       return this.#submit(exchange, batch, wantsReceipts, repeat)
     }
     return await exchange.shares.withPlace(exchange.address, 1, () =>
       key.expiryMs === null
-        ? this.#submitUndated(idempotentUserOf(key), submit)
+        ? this.#submitUndated(idempotentSignerOf(key), submit)
         : this.#submitDated(key.expiryMs, submit)
     )
   }
@@ -117,10 +119,10 @@ export class HttpCalls {
    * Submits a request whose key is a UUID, and so has no expiry of its own. The expiry that the node chooses may be
    * only a moment away. Once it has passed and no ledger has the batch, a retry with the next expiry is safe.
    */
-  async #submitUndated(user: PublicKey, submit: SubmitOnce): Promise<AnsweredBatch> {
+  async #submitUndated(signer: Signer, submit: SubmitOnce): Promise<AnsweredBatch> {
     for (let count = 0; count < EXPIRIES_TRIED; count++) {
       try {
-        return await submit(await this.#node.expiryOf(user), true)
+        return await submit(await this.#node.expiryOf(signer.publicKey), true, signer)
       } catch (error) {
         if (!hasCode(error, 'expired')) throw error
       }
@@ -149,7 +151,12 @@ export class HttpCalls {
       isNew ? messages.length : 1,
       () => {
         this.#seenSignatures.set(name, true)
-        return this.#submit(exchange, { ...credentials, content }, wantsReceipts, repeat)
+        return this.#submit(
+          exchange,
+          { user: credentials.user, content, signature: credentials.signature },
+          wantsReceipts,
+          repeat
+        )
       }
     )
   }
@@ -182,28 +189,39 @@ export class HttpCalls {
   /**
    * The wait continues if the caller disconnects. Disconnecting would otherwise free its slot while the batch is still
    * queued.
+   *
+   * @param batch this node has made or verified its signature
    */
   async #submit(
     exchange: Exchange,
-    batch: SignedBatch,
+    { user, content, signature, isOneTime = false }: SignedBatch,
     wantsReceipts: boolean,
     repeat: string
   ): Promise<AnsweredBatch> {
-    const waiting = new AbortController()
+    const waiting = new LightSignal()
     const timer = setTimeout(() => waiting.abort(), ANSWER_WAIT_MS)
     const interrupt = (): void => {
-      if ((exchange.signal.reason as HttpError).code === 'stopping') waiting.abort()
+      if ((exchange.ending.reason as HttpError).code === 'stopping') waiting.abort()
     }
-    exchange.signal.addEventListener('abort', interrupt)
+    exchange.ending.addEventListener('abort', interrupt)
     timer.unref()
-    const submission = { ...batch, wantsReceipts, origin: exchange.address, signal: waiting.signal }
+    const submission = {
+      user,
+      content,
+      signature,
+      isOneTime,
+      isVerified: true,
+      wantsReceipts,
+      origin: exchange.address,
+      signal: waiting
+    }
     const outcome = await this.#node.requests.submit(submission).finally(() => clearTimeout(timer))
     if (outcome.status === 'answered') {
       exchange.setHeader('HP-Ledger', outcome.seq)
-      return { ...outcome, ...batch }
+      return { user, content, signature, ...outcome }
     }
     if (outcome.status !== 'unknown' || outcome.code !== 'cancelled') throw errorOfOutcome(outcome, repeat)
-    const reason = exchange.signal.aborted ? 'the node stops' : `no answer came within ${ANSWER_WAIT_MS / 1000} s`
+    const reason = exchange.ending.aborted ? 'the node stops' : `no answer came within ${ANSWER_WAIT_MS / 1000} s`
     throw errorOfOutcome({ ...outcome, reason }, repeat)
   }
 }

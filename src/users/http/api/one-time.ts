@@ -6,10 +6,10 @@
  * idempotent batch of that user and expiry. The nonce is a hash of the request's fingerprint, which reveals a key that
  * is reused for another request. See protocols/http.md, "Unsigned requests".
  */
-import { createHash, randomBytes } from 'node:crypto'
+import { hash, randomUUID } from 'node:crypto'
 import { encodeRequestBatch, REQUEST_BATCH } from '../../../codec/request-batch.js'
-import { createKeyPair, Signer } from '../../../crypto/index.js'
-import type { Hash, PublicKey } from '../../../model/index.js'
+import { Signer } from '../../../crypto/index.js'
+import type { Hash } from '../../../model/index.js'
 import type { Submission } from '../../requests/types.js'
 import { badRequest } from '../errors.js'
 
@@ -17,7 +17,6 @@ import { badRequest } from '../errors.js'
 const ONE_TIME_LIFE_MS = 120_000
 const KEY = /^(\d{10})-[\w-]{16,100}(\.line)?$/
 const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}(\.line)?$/i
-const NOTHING = new Uint8Array(0)
 
 export type SignedBatch = Pick<Submission, 'user' | 'content' | 'signature' | 'isOneTime'>
 
@@ -46,7 +45,8 @@ export function parseRetryKey(header: string): RetryKey {
 
 export function createRetryKey(nowMs: number, isLine: boolean): RetryKey {
   const seconds = String(Math.floor(nowMs / 1000)).padStart(10, '0')
-  return parseRetryKey(`${seconds}-${randomBytes(16).toString('hex')}${isLine ? '.line' : ''}`)
+  // Node.js draws the random bytes for many UUIDs at once, which is much cheaper than a draw for each request.
+  return parseRetryKey(`${seconds}-${randomUUID().replaceAll('-', '')}${isLine ? '.line' : ''}`)
 }
 
 export interface OneTimeRequest {
@@ -56,24 +56,30 @@ export interface OneTimeRequest {
   fingerprint?: Uint8Array | undefined
 }
 
-const sha256 = (text: string, bytes: Uint8Array = NOTHING): Buffer =>
-  createHash('sha256').update(text).update(bytes).digest()
+const sha256 = (text: string, bytes?: Uint8Array): Buffer =>
+  Buffer.from(hash('sha256', bytes === undefined ? text : Buffer.concat([Buffer.from(text), bytes])), 'hex')
 
-function sign(seed: Uint8Array, content: Uint8Array): SignedBatch {
-  const signer = new Signer(createKeyPair(seed))
+function sign(signer: Signer, content: Uint8Array): SignedBatch {
   return { user: signer.publicKey, content, signature: signer.sign(content), isOneTime: true }
 }
 
 const idempotentNameOf = (key: RetryKey): string => key.text.replace(/\.line$/, '')
-const idempotentSeedOf = (key: RetryKey): Buffer => sha256(`hp-p2p/one-time/2 ${idempotentNameOf(key)}`)
 
-export const idempotentUserOf = (key: RetryKey): PublicKey => createKeyPair(idempotentSeedOf(key)).publicKey
+export const idempotentSignerOf = (key: RetryKey): Signer =>
+  new Signer(sha256(`hp-p2p/one-time/2 ${idempotentNameOf(key)}`))
 
 /**
  * Signs an idempotent batch. Its user depends on the key alone, so ledgers execute only one batch per key, whatever its
  * content.
+ *
+ * @param signer spares a caller who has derived it a second derivation
  */
-export function signIdempotent(networkId: Hash, key: DatedKey, request: OneTimeRequest): SignedBatch {
+export function signIdempotent(
+  networkId: Hash,
+  key: DatedKey,
+  request: OneTimeRequest,
+  signer = idempotentSignerOf(key)
+): SignedBatch {
   const { message, isRaw, fingerprint = message } = request
   const nonce = sha256(`hp-p2p/one-time-nonce/1 ${idempotentNameOf(key)} ${Number(isRaw)}`, fingerprint).subarray(
     0,
@@ -81,7 +87,7 @@ export function signIdempotent(networkId: Hash, key: DatedKey, request: OneTimeR
   )
   const { expiryMs } = key
   const content = encodeRequestBatch({ networkId, expiryMs, nonce, isRaw, isIdempotent: true, messages: [message] })
-  return sign(idempotentSeedOf(key), content)
+  return sign(signer, content)
 }
 
 /**
@@ -91,5 +97,5 @@ export function signIdempotent(networkId: Hash, key: DatedKey, request: OneTimeR
 export function signOnce(networkId: Hash, key: DatedKey, { message, isRaw }: OneTimeRequest): SignedBatch {
   const nonce = new Uint8Array(REQUEST_BATCH.nonceBytes)
   const content = encodeRequestBatch({ networkId, expiryMs: key.expiryMs, nonce, isRaw, messages: [message] })
-  return sign(sha256(`hp-p2p/one-time/1 ${key.text} `, content), content)
+  return sign(new Signer(sha256(`hp-p2p/one-time/1 ${key.text} `, content)), content)
 }

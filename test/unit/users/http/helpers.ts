@@ -3,6 +3,7 @@ import { type IncomingHttpHeaders, type OutgoingHttpHeaders, request } from 'nod
 import { request as requestTls } from 'node:https'
 import { connect } from 'node:net'
 import { onTestFinished } from 'vitest'
+import { toAbortSignal } from '../../../../src/base/light-signal.js'
 import { answerOfRead } from '../../../../src/codec/frames.js'
 import { decodeRequestBatch, encodeRequestBatch } from '../../../../src/codec/request-batch.js'
 import { createKeyPair, Signer, toHex } from '../../../../src/crypto/index.js'
@@ -74,7 +75,7 @@ export class FakeNode implements ApiNode {
   /** No request is answered until the front stops waiting. */
   stall(): void {
     this.decide = async ({ signal }) => {
-      await once(signal, 'abort')
+      await once(toAbortSignal(signal), 'abort')
       return { status: 'unknown', code: 'cancelled', reason: 'cancelled' }
     }
   }
