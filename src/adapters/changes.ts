@@ -34,9 +34,16 @@ export async function nextFileTime(): Promise<bigint> {
 export const isMadeByReading = (path: string, size: bigint | undefined): boolean =>
   path.endsWith('-shm') || (path.endsWith('-wal') && (size ?? 0n) === 0n)
 
+const LOG_NAME = /(^|\/)logs?\/|(^|[/._-])log(\.txt|[.-]\d[\d._-]*)?$/i
+const LOG_SAMPLE_BYTES = 512
+/** Tab, the line ends and the escape that begins a colour. */
+const TEXT_CONTROLS = [9, 10, 13, 27]
+
 export class FileChanges {
   /** The path that was found last. A program mostly writes the same file again, so checking it first saves the walk. */
   #last = ''
+  /** The inode of each folder, as `listSince` has last seen it. */
+  #folders = new Map<string, bigint>()
 
   /** @param isIgnored tells the paths whose changes do not count */
   constructor(
@@ -46,19 +53,81 @@ export class FileChanges {
 
   /** Returns a path that was written at this time or later, or null. A folder stands for its added and removed entries. */
   findSince(timeNs: bigint): string | null {
-    if (this.#last !== '' && this.#isNew(this.#last, timeNs)) return this.#last
+    return this.#find(timeNs, () => false)
+  }
+
+  /** The same without logs, which say nothing about whether a server has saved its data. */
+  findDataSince(timeNs: bigint): string | null {
+    return this.#find(timeNs, (path) => this.isLog(path))
+  }
+
+  /**
+   * Lists all that was written at this time or later, each folder before its content. Folders end with a slash. What lies
+   * in a folder that was moved keeps its times, and is listed too.
+   */
+  listSince(timeNs: bigint): string[] {
+    const found: string[] = []
+    const inodes = new Map<string, bigint>()
+    const folders = [{ folder: './', isInMoved: false }]
+    for (const { folder, isInMoved } of folders) {
+      const stats = this.#statOf(folder)
+      if (stats === undefined) continue
+      inodes.set(folder, stats.ino)
+      const isNew = isSince(stats, timeNs)
+      const isMoved = isInMoved || (isNew && folder !== './' && this.#folders.get(folder) !== stats.ino)
+      if (isNew || isMoved) found.push(folder)
+      for (const { path, isFolder } of this.#list(folder)) {
+        if (isFolder) folders.push({ folder: `${path}/`, isInMoved: isMoved })
+        else if (isMoved || this.#isNew(path, timeNs)) found.push(path)
+      }
+    }
+    this.#folders = inodes
+    return found
+  }
+
+  /** True for a text file that is named like a log. Databases such as LevelDB keep their data in a binary `.log`. */
+  isLog(path: string): boolean {
+    return LOG_NAME.test(path) && this.readText(path, LOG_SAMPLE_BYTES) !== null
+  }
+
+  /** Returns the start of a file, or null if that is no text. */
+  readText(path: string, bytesMax: number): string | null {
+    const buffer = Buffer.allocUnsafe(bytesMax)
+    let fd: number | undefined
+    try {
+      fd = fs.openSync(`${this.root}/${path}`, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK)
+      const bytes = buffer.subarray(0, fs.readSync(fd, buffer))
+      return bytes.every((byte) => byte >= 32 || TEXT_CONTROLS.includes(byte)) ? bytes.toString('latin1') : null
+    } catch {
+      // It is gone already, or is no ordinary file.
+      return null
+    } finally {
+      if (fd !== undefined) fs.closeSync(fd)
+    }
+  }
+
+  #find(timeNs: bigint, isLeftOut: (path: string) => boolean): string | null {
+    if (this.#last !== '' && this.#isNew(this.#last, timeNs) && !isLeftOut(this.#last)) return this.#last
     let folderFound: string | null = null
     const folders = ['./']
     for (const folder of folders) {
-      for (const entry of listOrNothing(`${this.root}/${folder}`)) {
-        const path = (folder === './' ? '' : folder) + entry.name
-        if (this.isIgnored(path)) continue
-        if (entry.isDirectory()) folders.push(`${path}/`)
-        else if (this.#isNew(path, timeNs)) return this.#remember(path)
+      let hasLeftOut = false
+      for (const { path, isFolder } of this.#list(folder)) {
+        if (isFolder) folders.push(`${path}/`)
+        if (isFolder || !this.#isNew(path, timeNs)) continue
+        if (!isLeftOut(path)) return this.#remember(path)
+        hasLeftOut = true
       }
-      if (folderFound === null && this.#isNew(folder, timeNs)) folderFound = folder
+      // A log's first line changes its folder too.
+      if (folderFound === null && !hasLeftOut && this.#isNew(folder, timeNs)) folderFound = folder
     }
     return folderFound
+  }
+
+  #list(folder: string): { path: string; isFolder: boolean }[] {
+    return listOrNothing(`${this.root}/${folder}`)
+      .map((entry) => ({ path: (folder === './' ? '' : folder) + entry.name, isFolder: entry.isDirectory() }))
+      .filter(({ path }) => !this.isIgnored(path))
   }
 
   #remember(path: string): string {
@@ -66,13 +135,19 @@ export class FileChanges {
     return path
   }
 
+  #statOf(path: string): fs.BigIntStats | undefined {
+    return fs.lstatSync(`${this.root}/${path}`, { bigint: true, throwIfNoEntry: false })
+  }
+
   #isNew(path: string, timeNs: bigint): boolean {
-    const stats = fs.lstatSync(`${this.root}/${path}`, { bigint: true, throwIfNoEntry: false })
-    if (stats === undefined || isMadeByReading(path, stats.size)) return false
-    // Some file systems keep only whole seconds.
-    return stats.ctimeNs >= (stats.ctimeNs % SECOND_NS === 0n ? timeNs - SECOND_NS : timeNs)
+    const stats = this.#statOf(path)
+    return stats !== undefined && !isMadeByReading(path, stats.size) && isSince(stats, timeNs)
   }
 }
+
+/** Some file systems keep only whole seconds. */
+const isSince = ({ ctimeNs }: fs.BigIntStats, timeNs: bigint): boolean =>
+  ctimeNs >= (ctimeNs % SECOND_NS === 0n ? timeNs - SECOND_NS : timeNs)
 
 /** A running program may remove a folder at any time. Its parent then shows the change. */
 function listOrNothing(folder: string): fs.Dirent[] {

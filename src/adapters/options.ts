@@ -15,6 +15,9 @@ export type AdapterName = (typeof ADAPTER_NAMES)[number]
 export const ADAPTER_FILE = 'bin/hp-adapter.mjs'
 /** The folder beside the state that holds the mirror of bin/ for ledgers, if /tmp has no room. Each adapter makes it anew. */
 export const MIRROR_FOLDER = 'adapter-program'
+/** The folder beside the state that holds a copy of a server's late writes, during one execution. */
+export const LATE_FOLDER = 'adapter-late-writes'
+export const LINGER_MS_MAX = 20_000
 /** A server gets this many times `timeout` to start. */
 export const START_FACTOR = 3
 
@@ -77,7 +80,7 @@ export const openRequestsOf = (requests: number): number => requests - Math.floo
 export const OPTION_RANGES = new Map([
   ['timeout', [1, 3600]],
   ['requests', [1, 65_536]],
-  ['linger', [0, 20_000]],
+  ['linger', [0, LINGER_MS_MAX]],
   ['port', [1, 65_535]]
 ])
 const SWITCHES = ['stderr', 'restart', 'shutdown', 'world', 'bytecode']

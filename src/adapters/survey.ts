@@ -5,15 +5,28 @@
 import { writeFileSync } from 'node:fs'
 import type { HttpRequest, HttpResponse } from './http/message.js'
 
+/** A file that the server has written by a timer, after it had responded and gone quiet. */
+export interface LateSave {
+  path: string
+  /** The longest time from a response to this write. For a periodic save, that is the period. */
+  afterMs: number
+  /** It may as well be a background job: the timer is long, and the server has saved other requests at once. */
+  isDoubtful?: boolean
+  /** Whether the server also saves when it is stopped. Undefined if that could not be tried. */
+  isSavedAtEnd?: boolean
+}
+
 export interface Survey {
   /** What the program has written beside its code, other than data. Folders end with a slash. */
   beside: string[]
-  /** The last write after the server had responded and gone quiet. */
-  late?: { path: string; afterMs: number } | null
-  /** True if a request was acknowledged, and nothing was written for it while the server ran. */
+  late?: LateSave[]
+  /** True if a request was acknowledged, and nothing but logs was written for it while the server ran. */
   hasTraceless?: boolean
-  /** A path that the server wrote when it was stopped. */
-  atShutdown?: string | null
+  /**
+   * The files that the server wrote when it was stopped. One is doubtful unless nothing else has written it, and some
+   * request seems unsaved.
+   */
+  atShutdown?: { path: string; isDoubtful: boolean }[]
   /** The server's TCP ports, the likeliest for requests first. */
   ports?: number[]
   /** The default of the variable `PORT`, and the ports that the command names. */
@@ -24,9 +37,6 @@ export interface Survey {
   startMs?: number
   requestMs?: number
 }
-
-/** A survey waits this long for late writes and late ports, to find the timers that the adapter's guess would miss. */
-export const SURVEY_MS = 5000
 
 /** The adapter leaves its findings in this file of the state, where no flood of the program's log can hide them. */
 export const SURVEY_FILE = '.hp-survey.json'

@@ -20,6 +20,11 @@ export const retries = {
     return marks.facts.undone !== undefined
   },
 
+  /** True if the node has rolled the state back, and runs this execution again. */
+  get isRepeated(): boolean {
+    return (marks.facts.undone?.length ?? 0) > 0
+  },
+
   /** What the adapter has noted when the current request failed in an earlier run of this execution. */
   noted<Note>(): Note | undefined {
     const { user, index } = marks.current
@@ -29,7 +34,7 @@ export const retries = {
 
   /** Asks the node to undo the current request. It never resolves, because the node kills this process. */
   undo(note: object): Promise<never> {
-    // A late write of an earlier ledger is taken back too, and the operator must hear of it.
+    // The next run does not repeat the warnings of late writes.
     flushWarnings()
     const text = JSON.stringify(note)
     writeFileSync(TO_NODE, `undo - ${Buffer.byteLength(text)}\n${text}`)

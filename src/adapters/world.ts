@@ -13,7 +13,6 @@
 import { readdirSync, readlinkSync, writeSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { running } from '../sdk/node/ledger-secrets.js'
-import { runningNow } from '../sdk/node/running-clock.js'
 import { hasOwnNetwork } from './machine.js'
 import { deriveSeed } from './secret.js'
 
@@ -68,9 +67,13 @@ class TracedWorld {
   #requests = 0
   /** Whether the tracer has granted the second edition. Undefined until the first moment. */
   #isLogical: boolean | undefined
-  #passedMs = 0
   /** The real time for which the tracer may wait until the timers of one order have done their work. */
   patienceMs = 0
+
+  /** True if the program's timers run only when this file lets them. */
+  get isLogical(): boolean {
+    return this.#isLogical === true
+  }
 
   /** Turns the agreed world off, for the option `world: false`. */
   leave(): void {
@@ -120,13 +123,7 @@ class TracedWorld {
 
   /** The same without the real time, for a caller that has waited already. */
   skip(ms: number): void {
-    this.#passedMs += ms
     this.#runTimers(ORDERS.passTime, toNs(ms))
-  }
-
-  /** A stopwatch for the time that the server has seen pass between its requests. */
-  elapsedMs(): number {
-    return this.#isLogical ? this.#passedMs : runningNow()
   }
 
   /** Lets the timers run by themselves again, for a server that is to shut down. */

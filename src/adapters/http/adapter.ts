@@ -92,12 +92,12 @@ export class HttpAdapter {
     return toAnswer(response)
   }
 
-  async endLedger({ hash }: Pick<Ledger, 'hash'>): Promise<void> {
+  async endLedger({ hash, time }: Pick<Ledger, 'hash' | 'time'>): Promise<void> {
     if (this.#writer.isOnTrial) await this.#writer.prove()
-    else if (this.#budget === null) return this.#writer.endIdleLedger()
+    else if (this.#budget === null) return await this.#writer.endIdleLedger(hash, time)
     this.#writer.isOnTrial = false
     this.#budget = null
-    await this.#writer.endLedger(hash)
+    await this.#writer.endLedger(hash, time)
   }
 
   /** Called when the node has no more work. */

@@ -1,90 +1,94 @@
 /**
- * Handles late writes: data that a server saves by a timer, after it has responded and gone quiet. Such a write must
- * happen before the ledger ends, or it can be lost or differ between nodes.
+ * Handles late writes: data that a server saves by a timer, after it has responded and gone quiet. Only a write within
+ * its own ledger is as safe as the response, so the ledger's end waits for it. Nobody can see that a timer is going to
+ * save, and so the wait follows these signs:
  *
- * The option `linger` sets a fixed wait. Without it, the adapter guesses. A request is traceless if it has an unsafe
- * method and succeeds, but has written nothing. After such a request, the end of the ledger waits for a second. If two
- * such waits on a route see no write, the adapter stops waiting on that route until it restarts. Once it has seen a
- * late write, it waits in every ledger that has a successful unsafe request.
+ * - The option `linger` sets the least wait. Without it, that is a second, and only after a sign.
+ * - A request is traceless if it has an unsafe method and succeeds, but has written nothing except logs.
+ * - If the server is known to save late, by `linger` or because it has done so, a ledger with a traceless request goes
+ *   on waiting until the write comes. A `linger` that is too short then loses nothing.
+ *
+ * Logins and searches may be traceless too, so fruitless waits are limited for each start of the server. A write that
+ * still comes too late is protected by late-copy.ts.
  */
 
-import { fileClock } from '../changes.js'
-import type { AdapterOptions } from '../options.js'
+import { fileClock, nextFileTime } from '../changes.js'
+import { type AdapterOptions, LINGER_MS_MAX } from '../options.js'
 import { warnOperator } from '../program.js'
-import { SURVEY_MS } from '../survey.js'
 import { world } from '../world.js'
 import { type HttpRequest, isSafe } from './message.js'
 
-/** Without the option `linger`, a ledger waits this long if a request was acknowledged and has written nothing. */
 const GUESS_MS = 1000
-/** Searches by POST write nothing either. These are the limits on fruitless waits, for one route and in total. */
-const IN_VAIN_MAX = { route: 2, all: 16 }
+/** How much longer a ledger waits for the write of a server that is known to save late. */
+const OVERTIME_MS = 5000
+/** The limits on fruitless waiting, for one route and in total. */
+const IN_VAIN_MS_MAX = { route: 2 * GUESS_MS, all: 16 * GUESS_MS }
 const POLL_MS = 50
 
 const REMEDY = 'run `hp-p2p check`, and set the option `linger` or `shutdown` in "adapteroptions" of contract.json'
 
-export interface LateWrite {
-  path: string
-  /** Since the last response. */
-  afterMs: number
-}
-
 interface Writes {
-  /** Returns a path of the state that was written at this time or later. */
-  findSince(timeNs: bigint): string | null
+  /** Returns a path of the state, other than a log, that was written at this time or later. */
+  findDataSince(timeNs: bigint): string | null
   /** Brings into the state what has been saved beside the code. */
   collect(): Promise<unknown>
 }
 
+export const isAcknowledged = ({ method }: HttpRequest, status: number): boolean => !isSafe(method) && status < 400
+
 export class LateWrites {
-  readonly #inVain = new Map<string, number>()
-  #allInVain = 0
-  /** The routes of this ledger's requests that were acknowledged and have left no trace. */
+  readonly #inVainMs = new Map<string, number>()
+  #allInVainMs = 0
+  /** The routes of this ledger's traceless requests that are worth a wait. */
   readonly #traceless = new Set<string>()
   #hasAcknowledged = false
-  #savesLate = false
+  #hasSavedLate = false
+  /** True from a traceless request until the next late write. */
+  mayHoldUnsaved = false
 
   constructor(
     private readonly options: AdapterOptions,
     private readonly writes: Writes
   ) {}
 
-  /** True if a request of this ledger was acknowledged, and nothing has been written for it. */
-  get hasTraceless(): boolean {
-    return this.#traceless.size > 0
+  /** True if the server is known to save by a timer. */
+  get savesLate(): boolean {
+    const { linger } = this.options
+    return linger === undefined ? this.#hasSavedLate : linger > 0
   }
 
   /** Records a response. Call it once the server is quiet. */
-  noteResponse({ method, target }: HttpRequest, status: number, beganNs: bigint): void {
-    if (isSafe(method) || status >= 400) return
+  noteResponse(request: HttpRequest, status: number, beganNs: bigint): void {
+    if (!isAcknowledged(request, status)) return
     this.#hasAcknowledged = true
-    const route = `${method} ${/^\/[^/?\d]*/.exec(target)?.[0]}`
-    const isOpen = (this.#inVain.get(route) ?? 0) < IN_VAIN_MAX.route && this.#allInVain < IN_VAIN_MAX.all
-    const isWanted = this.options.survey || (this.options.linger === undefined && !this.options.shutdown)
-    if (isWanted && isOpen && !this.#traceless.has(route) && this.writes.findSince(beganNs) === null)
-      this.#traceless.add(route)
+    if (this.options.linger === 0 || this.options.shutdown) return
+    const route = `${request.method} ${/^\/[^/?\d]*/.exec(request.target)?.[0]}`
+    const isOpen = (this.#inVainMs.get(route) ?? 0) < IN_VAIN_MS_MAX.route && this.#allInVainMs < IN_VAIN_MS_MAX.all
+    // The search may walk the whole state.
+    const isKnown = isOpen ? this.#traceless.has(route) : this.mayHoldUnsaved
+    if (isKnown || this.writes.findDataSince(beganNs) !== null) return
+    this.mayHoldUnsaved = true
+    if (isOpen) this.#traceless.add(route)
   }
 
-  /** Waits after a ledger's last request, and returns the last write of that time. */
-  async linger(): Promise<LateWrite | null> {
-    const { linger, survey } = this.options
-    if (!survey && linger !== undefined) return await world.pass(linger).then(() => null)
-    const isDue = this.#hasAcknowledged && (survey || this.#savesLate || this.hasTraceless)
-    // A survey also looks for ports that open late.
-    if (survey && !isDue) await world.pass(SURVEY_MS)
-    const late = isDue ? await this.#watch(survey ? Math.max(SURVEY_MS, linger ?? 0) : GUESS_MS) : null
-    if (late === null) {
-      for (const route of this.#traceless) this.#inVain.set(route, (this.#inVain.get(route) ?? 0) + 1)
-      if (this.hasTraceless) this.#allInVain++
-      return null
+  /** Waits after a ledger's last request. */
+  async linger(): Promise<void> {
+    const { linger, timeout } = this.options
+    if (this.#traceless.size === 0) {
+      const waitMs = linger ?? (this.#hasAcknowledged && this.#hasSavedLate ? GUESS_MS : undefined)
+      if (waitMs !== undefined) await world.pass(waitMs)
+      return
     }
-    if (!this.#savesLate)
+    const leastMs = linger ?? GUESS_MS
+    const overtimeMs = this.savesLate ? Math.min(OVERTIME_MS, 1000 * timeout, LINGER_MS_MAX - leastMs) : 0
+    const late = await this.#watch(leastMs, leastMs + overtimeMs)
+    if (late === null) return this.#noteInVain(leastMs + overtimeMs - (linger ?? 0))
+    if (!this.#hasSavedLate && late.afterMs > (linger ?? 0))
       warnOperator(
         `the server wrote ${late.path} ${late.afterMs} ms after its response. That write is kept, but a later one may be lost: ${REMEDY}`
       )
-    this.#savesLate = true
-    this.#traceless.clear()
-    return late
+    this.#hasSavedLate ||= late.afterMs > (linger ?? 0)
+    this.mayHoldUnsaved = false
   }
 
   endLedger(): void {
@@ -94,22 +98,36 @@ export class LateWrites {
 
   /** Warns of a write that came after its ledger had ended. */
   noteOverdue(path: string, when: string): void {
-    this.#savesLate = true
+    // The earlier waits were only too short.
+    if (!this.#hasSavedLate) {
+      this.#inVainMs.clear()
+      this.#allInVainMs = 0
+    }
+    this.#hasSavedLate = true
+    this.mayHoldUnsaved = false
     warnOperator(`the server wrote ${path} ${when}. Such a write can be lost, or make the nodes differ: ${REMEDY}`)
   }
 
-  async #watch(waitMs: number): Promise<LateWrite | null> {
-    const startMs = world.elapsedMs()
-    let sinceNs = fileClock() + 1n
-    let late: LateWrite | null = null
-    while (world.elapsedMs() - startMs < waitMs) {
-      await world.pass(POLL_MS)
+  #noteInVain(ms: number): void {
+    for (const route of this.#traceless) this.#inVainMs.set(route, (this.#inVainMs.get(route) ?? 0) + ms)
+    this.#allInVainMs += ms
+  }
+
+  /** Lets `leastMs` pass, and then up to `mostMs` until a save has come and ended. Returns its last write. */
+  async #watch(leastMs: number, mostMs: number): Promise<{ path: string; afterMs: number } | null> {
+    let sinceNs = await nextFileTime()
+    let afterMs = 0
+    let late: { path: string; afterMs: number } | null = null
+    for (let stepMs = this.options.linger ?? POLL_MS; ; stepMs = POLL_MS) {
+      await world.pass(stepMs)
       await this.writes.collect()
-      const nowNs = fileClock()
-      const path = this.writes.findSince(sinceNs)
-      if (path !== null) late = { path, afterMs: Math.round(world.elapsedMs() - startMs) }
-      sinceNs = nowNs
+      afterMs += stepMs
+      const path = this.writes.findDataSince(sinceNs)
+      // The timers stand still until the next step, which waits for longer than a tick of this clock.
+      sinceNs = fileClock() + (world.isLogical ? 1n : 0n)
+      if (path !== null) late = { path, afterMs }
+      const isSaved = late !== null && (path === null || afterMs <= leastMs)
+      if (afterMs >= (isSaved ? leastMs : mostMs)) return late
     }
-    return late
   }
 }

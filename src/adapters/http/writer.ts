@@ -4,13 +4,13 @@
  * The server stays alive across ledgers, but a node can restart at any time. A node with an old server and a node with
  * a new one must still produce the same responses and files. Hence these rules:
  *
- * - The server starts with the first request that needs it, or in the trial of a deploy, so an idle ledger never
- *   changes the state.
+ * - The server starts with the first request that needs it, or in the trial of a deploy, and never for an idle ledger.
  * - Requests run one at a time, and each waits until the server is quiet (../quiet.ts).
  * - A request that gets no valid response has no effect. The server is killed, and the node executes the ledger again
  *   with that request answered by an error (../undo-request.ts).
  * - A ledger ends only after late writes have arrived (late-writes.ts) and SQLite's logs are checkpointed
  *   (state-logs.ts).
+ * - What the server writes later still is copied before any request runs, so that no undo takes it back (late-copy.ts).
  *
  * For example, an old server may be dying of an earlier request, and drop the connection. A node with a new server
  * would not see that. So the request is undone and tried once more on a new server, and only a second failure gives
@@ -31,7 +31,9 @@ import { CANNOT_UNDO, retries } from '../undo-request.js'
 import { world } from '../world.js'
 import { withAgreedSource } from './connection.js'
 import { exchange } from './exchange.js'
-import { type LateWrite, LateWrites } from './late-writes.js'
+import { LateCopy } from './late-copy.js'
+import { LateSurvey } from './late-survey.js'
+import { LateWrites } from './late-writes.js'
 import { type HttpRequest, parseResponse } from './message.js'
 import { describeMiss, ownResponse, toMessage } from './responses.js'
 import { StartFailure, WebServer } from './server.js'
@@ -39,8 +41,13 @@ import { StateLogs } from './state-logs.js'
 
 /** At a ledger's end, the server must be idle for this long. That catches deferred work, such as `setTimeout(save)`. */
 const HOLD_MS = 5
-/** A server is stopped before the next ledger's time is known. Its timers of up to this length still run, as they may save. */
-const FAREWELL_MS = 5000
+/**
+ * A server is stopped before the next ledger's time is known. Its timers of up to this length still run, as they may save.
+ * The longer time is for a server that has yet to write something for a request.
+ */
+const FAREWELL_MS = { usual: 5000, unsaved: 65_000 }
+/** For this long after a request, idle ledgers run the server's timers. A late write then need not wait for the next user. */
+const AFTERCARE_S = 300
 
 /** How a request has failed. `again` gives it a second try on a new server, and `start` holds for the rest of the ledger. */
 interface Failure {
@@ -61,6 +68,8 @@ export class LedgerServer {
   readonly #changes: FileChanges
   readonly #local: LocalFiles
   readonly #late: LateWrites
+  readonly #lateCopy: LateCopy
+  readonly #lateSurvey: LateSurvey | null
   readonly #logs: StateLogs
   #server: WebServer | null = null
   /**
@@ -72,6 +81,8 @@ export class LedgerServer {
   #startFailure: string | null = null
   /** Between ledgers, the file time at which the last one ended. Any later write is overdue. Null within a ledger. */
   #restsSinceNs: bigint | null = null
+  /** The ledger time up to which idle ledgers run the timers, or null. The first one after it is the last to do so. */
+  #aftercareEndsS: number | null = null
   /** When the last start of the server began. */
   #beganNs = 0n
   /** What a survey reports about the server itself. */
@@ -93,16 +104,16 @@ export class LedgerServer {
     this.#local = new LocalFiles(options, stateDir)
     this.#changes = new FileChanges(stateDir, (path) => this.#local.has(path))
     this.#logs = new StateLogs(stateDir)
-    this.#late = new LateWrites(options, {
-      findSince: (timeNs) => this.#changes.findSince(timeNs),
-      // The server may be in the middle of a save, and must not replace a file between its copy and its link.
-      collect: async () =>
-        this.#mirror.isChanged() && (await whileStopped(this.#server?.pids() ?? [], () => this.#collect()))
-    })
+    // The server may be in the middle of a save, and must not replace a file between its copy and its link.
+    const collect = async () => this.#mirror.isChanged() && (await this.#whilePaused(() => this.#collect()))
+    this.#late = new LateWrites(options, { findDataSince: (timeNs) => this.#changes.findDataSince(timeNs), collect })
+    this.#lateCopy = new LateCopy(stateDir)
+    const repeat = (request: HttpRequest) => this.#repeat(request)
+    this.#lateSurvey = options.survey ? new LateSurvey(this.#changes, { collect, repeat }, options.linger) : null
   }
 
   async serve(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer> {
-    await this.#wake()
+    await this.#beginLedger()
     let result: Buffer | Failure | undefined = retries.noted<Failure>()
     if (result === undefined) result = await this.#try(request, user, budget)
     else if (result.kind === 'again') await marks.uncounted(this.#retire())
@@ -123,35 +134,40 @@ export class LedgerServer {
 
   /** Starts the server without a request. Many servers migrate their data then, and one that cannot must fail its trial. */
   async prove(): Promise<void> {
+    this.#lateCopy.begin(retries.isRepeated)
     const server = this.#server ?? (await this.#start())
     if (typeof server === 'string') failLedger(server)
   }
 
-  /** Leaves the state with all that the server has acknowledged, and in a form that is the same on all nodes. */
-  async endLedger(ledgerHash: string): Promise<void> {
-    const { shutdown, survey } = this.options
-    const server = this.#server
+  /**
+   * Leaves the state with all that the server has acknowledged, and in a form that is the same on all nodes.
+   *
+   * @param timeS the ledger's time
+   */
+  async endLedger(ledgerHash: string, timeS = 0): Promise<void> {
     const hadRequests = this.#restsSinceNs === null
     this.#startFailure = null
-    await this.#wake()
-    if (server !== null && hadRequests) {
-      const late = await this.#awaitSaves(server)
-      if (survey) return await this.#endSurvey(late)
-      if (shutdown || this.#isForOneLedger) await this.#shutDown()
-    } else if (survey && hadRequests) return await this.#endSurvey(null)
-    this.#mirror.fillCopiedLinks()
-    const stray = this.#collect()
-    if (stray !== null) this.#late.noteOverdue(stray, 'beside its code')
+    await this.#beginLedger()
+    if (hadRequests && this.#lateSurvey !== null) return await this.#endSurvey(this.#lateSurvey)
+    if (hadRequests && this.#server !== null) {
+      await this.#awaitSaves(this.#server)
+      if (this.options.shutdown || this.#isForOneLedger) await this.#shutDown()
+      this.#aftercareEndsS = timeS + AFTERCARE_S
+    }
     this.#logs.advance(ledgerHash)
-    await this.#checkpointLogs()
-    this.#local.remove()
-    this.#late.endLedger()
-    this.#restsSinceNs = fileClock() + 1n
+    await this.#rest()
   }
 
-  /** The server runs on in a ledger without requests, and its timers may write local files. */
-  endIdleLedger(): void {
-    if (this.#server !== null) this.#local.remove()
+  /** Lets a server save what it has acknowledged in the last minutes. Without the agreed world, its timers run anyway. */
+  async endIdleLedger(ledgerHash: string, timeS: number): Promise<void> {
+    this.#lateCopy.begin(retries.isRepeated)
+    this.#lateCopy.drop()
+    if (this.#server === null) return
+    if (this.#aftercareEndsS === null || !world.isLogical) return this.#local.remove()
+    if (timeS >= this.#aftercareEndsS) this.#aftercareEndsS = null
+    // If nothing was written, the state must stay as it is on a node that has no server.
+    if ((await this.#wake()).length > 0) this.#logs.advance(ledgerHash)
+    await this.#rest()
   }
 
   /**
@@ -160,13 +176,15 @@ export class LedgerServer {
    */
   async stop(): Promise<void> {
     if (this.#server === null) return
-    await this.#wake(FAREWELL_MS)
+    const sinceNs = this.#restsSinceNs
+    const woken = await this.#wake(this.#late.mayHoldUnsaved ? FAREWELL_MS.unsaved : FAREWELL_MS.usual)
     const beganNs = await nextFileTime()
     await this.#shutDown()
     const path = this.#changes.findSince(beganNs)
     if (path?.endsWith('/') === false) this.#late.noteOverdue(path, 'when it was stopped')
     await this.#checkpointLogs()
     this.#local.remove()
+    if (sinceNs !== null) this.#lateCopy.save([...woken, ...this.#changes.listSince(sinceNs)])
   }
 
   async #try(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer | Failure> {
@@ -176,7 +194,10 @@ export class LedgerServer {
     const isKept = this.#server !== null
     const server = this.#server ?? (await asStart(() => this.#start()))
     if (typeof server === 'string') return await this.#fail({ kind: 'start', status: 503, text: server }, this.#beganNs)
-    const beganNs = retries.areOffered ? fileClock() : await nextFileTime()
+    // A save for an earlier request must not pass for this one's. Telling them apart takes milliseconds.
+    const isExact = !retries.areOffered || this.#late.savesLate || this.#lateSurvey !== null
+    if (isExact) world.catchUp()
+    const beganNs = isExact ? await nextFileTime() : fileClock()
     const beganMs = runningNow()
     const endMs = beganMs + timeout * 1000
     // The server may close the connection late or never, and its timers must not run for that real time.
@@ -196,7 +217,8 @@ export class LedgerServer {
     const stray = this.#collect()
     if (stray !== null) return await this.#fail({ kind: 'other', status: 502, text: describeStray(stray) }, beganNs)
     if (!budget.book(user, result)) return await this.#fail({ kind: 'other', status: 503, text: NO_ROOM }, beganNs)
-    this.#late.noteResponse(request, parseResponse(result).status, beganNs)
+    const watcher = this.#lateSurvey ?? this.#late
+    watcher.noteResponse(request, parseResponse(result).status, beganNs)
     return result
   }
 
@@ -240,7 +262,9 @@ export class LedgerServer {
     const stray = this.#collect()
     if (stray !== null) return describeStray(stray)
     this.#local.noteStart()
-    this.#isForOneLedger = !retries.areOffered && this.#changes.findSince(this.#beganNs) !== null
+    // This also tells the folders that are there now from those that a late write moves.
+    const written = this.#changes.listSince(this.#beganNs)
+    this.#isForOneLedger = !retries.areOffered && written.length > 0
     return server
   }
 
@@ -248,24 +272,54 @@ export class LedgerServer {
     return this.#mirror.collect(() => this.#server?.pids() ?? [])
   }
 
-  /** The server has been paused since the last ledger. This lets its due timers run, and warns if they write. */
-  async #wake(beyondMs = 0): Promise<void> {
-    const sinceNs = this.#restsSinceNs
-    this.#restsSinceNs = null
-    if (sinceNs === null || this.#server === null) return
-    await this.#server.settle(this.options.timeout * 1000)
-    world.catchUp(beyondMs)
-    this.#collect()
-    const path = this.#changes.findSince(sinceNs)
-    if (path !== null) this.#late.noteOverdue(path, 'after the ledger of its last request had ended')
+  #whilePaused<Result>(work: () => Result): Promise<Result> {
+    return whileStopped(this.#server?.pids() ?? [], work)
   }
 
-  async #awaitSaves(server: WebServer): Promise<LateWrite | null> {
+  /** Secures the late writes of earlier ledgers, before a request of this one can fail. Further calls do nothing. */
+  async #beginLedger(): Promise<void> {
+    this.#lateCopy.begin(retries.isRepeated)
+    const sinceNs = this.#restsSinceNs
+    const woken = await this.#wake()
+    if (sinceNs === null || woken.length === 0 || !retries.areOffered) return
+    // Without the agreed world, a timer may have written more since.
+    const save = () => this.#lateCopy.save([...woken, ...this.#changes.listSince(sinceNs)])
+    await asStart(() => this.#whilePaused(save))
+  }
+
+  /** The server has been paused since the last ledger. This lets its due timers run, and returns what they have written. */
+  async #wake(beyondMs = 0): Promise<string[]> {
+    const sinceNs = this.#restsSinceNs
+    this.#restsSinceNs = null
+    if (sinceNs === null || this.#server === null) return []
+    await this.#server.settle(this.options.timeout * 1000)
+    // A node that catches up may get here within the tick of the last ledger's writes.
+    if (fileClock() < sinceNs) await nextFileTime()
+    world.catchUp(beyondMs)
+    this.#collect()
+    const written = this.#changes.listSince(sinceNs)
+    const path = written.length === 0 ? null : this.#changes.findDataSince(sinceNs)
+    if (path !== null) this.#late.noteOverdue(path, 'after the ledger of its last request had ended')
+    return written
+  }
+
+  /** Gives the state its agreed form. Any write from now on is overdue. */
+  async #rest(): Promise<void> {
+    this.#mirror.fillCopiedLinks()
+    const stray = this.#collect()
+    if (stray !== null) this.#late.noteOverdue(stray, 'beside its code')
+    await this.#checkpointLogs()
+    this.#local.remove()
+    this.#late.endLedger()
+    this.#lateCopy.drop()
+    this.#restsSinceNs = fileClock() + 1n
+  }
+
+  async #awaitSaves(server: WebServer): Promise<void> {
     await server.settle(this.options.timeout * 1000, HOLD_MS)
     world.skip(HOLD_MS)
-    const late = await this.#late.linger()
+    if (this.#lateSurvey === null) await this.#late.linger()
     await server.settle(this.options.timeout * 1000)
-    return late
   }
 
   /** Stops the server within a ledger. It may have yet to save what it has acknowledged there. */
@@ -302,19 +356,25 @@ export class LedgerServer {
     if (address && 'port' in address) this.#seen.usedPort = address.port
   }
 
-  async #endSurvey(late: LateWrite | null): Promise<void> {
+  /** Sends a request of a survey again. Its response does not matter. */
+  async #repeat(request: HttpRequest): Promise<void> {
+    const [server, limitMs] = [this.#server, this.options.timeout * 1000]
+    if (!server?.address || server.hasEnded) return
+    world.releaseTimers()
+    await exchange(withAgreedSource(server.address), request, limitMs, { onResponse: () => world.endRequest() })
+    world.endRequest()
+    await server.settle(limitMs)
+    this.#collect()
+  }
+
+  async #endSurvey(survey: LateSurvey): Promise<void> {
+    if (this.#server !== null) {
+      await this.#awaitSaves(this.#server)
+      await survey.watch()
+    }
     this.#notePorts()
-    const { hasTraceless } = this.#late
-    const beganNs = await nextFileTime()
     const beside = this.#mirror.survey()
-    await this.#shutDown()
-    const atShutdown = this.#changes.findSince(beganNs)
-    saveSurvey(this.stateDir, {
-      beside: [...new Set([...beside, ...this.#mirror.survey()])],
-      late,
-      hasTraceless,
-      atShutdown,
-      ...this.#seen
-    })
+    const saves = await survey.finish(() => this.#shutDown())
+    saveSurvey(this.stateDir, { beside: [...new Set([...beside, ...this.#mirror.survey()])], ...saves, ...this.#seen })
   }
 }

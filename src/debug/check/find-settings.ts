@@ -14,6 +14,7 @@ import { CONFIG_RANGES } from '../../codec/limits.js'
 import { type CheckReport, checkContract } from './check.js'
 import { isCrashing, listGuesses, proposeTimeout, TIMED_OUT } from './guesses.js'
 import { adaptedCommandOf, type Subject } from './lab.js'
+import { judgeLateSaves } from './late-saves.js'
 import { type Need, type Settings, settingsFor } from './needs.js'
 import { judgeSurvey, type Surveyed, surveyProgram } from './survey.js'
 
@@ -21,8 +22,6 @@ import { judgeSurvey, type Surveyed, surveyProgram } from './survey.js'
 const CHANGES_MAX = 16
 /** A run that takes this share of its time limit would exceed it on a machine that is a little slower. */
 const NEAR_LIMIT = 2 / 3
-/** The longest timer whose `linger`, with its margin, is still allowed. */
-const LONG_TIMER_MS = 13_000
 /** The check puts many requests into one ledger, which a node would spread over several. */
 const EXEC_TIMEOUT_MS = 900_000
 
@@ -94,9 +93,9 @@ export class SettingsSearch {
       // Further rounds would show nothing new of a program that cannot keep its data.
       const rounds = this.#unmet.length > 0 ? 1 : this.run.rounds
       const report = await checkContract(this.subject, this.inputs, { ...this.run, rounds, isHotPocket: false })
-      const needs = report.needs ?? (await this.#explain(report))
+      const needs = report.needs ?? this.#explain(report, surveyed)
       if (!(await this.#adopt(needs))) return this.#conclude(report, surveyed)
-      // A late write of data can hide behind one of a log.
+      // A temporary file that a request writes can pass for its data, and so hide a late write.
       if (needs.some(({ key }) => key === 'local')) surveyed = await this.#settle()
     }
   }
@@ -146,7 +145,7 @@ export class SettingsSearch {
   }
 
   /** Looks for a setting behind a failure of the check proper. */
-  async #explain({ ledgers, leaks }: CheckReport): Promise<Need[]> {
+  #explain({ ledgers, leaks }: CheckReport, { survey }: Surveyed): Need[] {
     const { command } = this.#current
     const timedOut = ledgers.map(({ failure }) => TIMED_OUT.exec(failure?.reason ?? '')?.[0]).find(Boolean)
     // The surveys have tried longer timeouts for a request that always fails.
@@ -157,9 +156,7 @@ export class SettingsSearch {
     if (timedOut !== undefined) return wasTried || crashes ? [] : proposeTimeout(command, timedOut)
     if (command.name !== 'http' || !leaks.some(({ cause }) => cause === 'memory')) return []
     // What a restart loses may only have waited for a long timer. Such a wait is too dear to propose without that loss.
-    const patient = { ...command, options: { ...command.options, linger: LONG_TIMER_MS } }
-    const { survey } = await this.#survey({ ...this.#current, command: patient })
-    return survey === null ? [] : judgeSurvey(survey, command.options).needs
+    return survey === null ? [] : judgeLateSaves(survey, command.options, true).needs
   }
 
   /** Returns false if there is nothing to apply, or if it cannot be applied. */

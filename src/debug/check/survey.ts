@@ -15,15 +15,22 @@ import { encodeFrame, isFrame, splitFrames } from '../../codec/frames.js'
 import type { ScratchRun } from '../scratch-node.js'
 import { responseOf } from './browser.js'
 import { Lab, type Subject } from './lab.js'
-import { findDisposable, type Need, needOf, proposeLocal, withoutCovered } from './needs.js'
+import { judgeLateSaves } from './late-saves.js'
+import { findDisposable, type Need, needOf, withoutCovered } from './needs.js'
 import { planScenario } from './scenario.js'
 import { FIRST_WORLD } from './world.js'
 
+const LATE_SAVE = v.object({
+  path: v.string(),
+  afterMs: v.number(),
+  isDoubtful: v.optional(v.boolean()),
+  isSavedAtEnd: v.optional(v.boolean())
+})
 const SURVEY = v.object({
   beside: v.array(v.string()),
-  late: v.optional(v.nullable(v.object({ path: v.string(), afterMs: v.number() }))),
+  late: v.optional(v.array(LATE_SAVE)),
   hasTraceless: v.optional(v.boolean()),
-  atShutdown: v.optional(v.nullable(v.string())),
+  atShutdown: v.optional(v.array(v.object({ path: v.string(), isDoubtful: v.boolean() }))),
   ports: v.optional(v.array(v.number())),
   likelyPorts: v.optional(v.array(v.number())),
   usedPort: v.optional(v.nullable(v.number())),
@@ -31,9 +38,6 @@ const SURVEY = v.object({
   requestMs: v.optional(v.number())
 })
 const VISITOR_SOURCE = join(PACKAGE_DIR, 'dist', 'program', VISITOR_FILE)
-/** A proposed wait is this many times the one that was seen, for machines that are slower. */
-const LINGER_FACTOR = 1.5
-const LINGER_MS_MAX = 20_000
 /** An error's message comes early in an answer. */
 const QUOTED_BYTES_MAX = 16_384
 const UNKNOWN = [400, 404, 405, 501]
@@ -98,33 +102,14 @@ export async function surveyProgram(
 
 /** @param hasLocal false for the stdio adapter, which lacks the option `local` */
 export function judgeSurvey(
-  { beside, late, hasTraceless, atShutdown }: Survey,
+  survey: Survey,
   options: Partial<AdapterOptions>,
   hasLocal = true
 ): { needs: Need[]; notes: string[] } {
-  const needs = proposePlaces(beside, options, hasLocal)
-  const savesLate = late && !options.shutdown && late.afterMs > (options.linger ?? 0)
-  const savesAtEnd = hasTraceless && atShutdown && !atShutdown.endsWith('/') && !options.shutdown
-  const overdue = [savesLate ? late.path : [], savesAtEnd ? atShutdown : []].flat().map((path) => `state/${path}`)
-  // A log that is flushed late is not worth a wait in every ledger. It may hide other late writes until the next survey.
-  const local = needs.find(({ key }) => key === 'local')?.value as string[] | undefined
-  const logs = proposeLocal(overdue, { ...options, ...(local && { local }) }, 'are written late')
-  if (logs.length > 0) return { needs: [...needs, ...logs], notes: [] }
-  if (savesLate) {
-    const linger = Math.min(LINGER_MS_MAX, Math.ceil((LINGER_FACTOR * late.afterMs) / 100) * 100)
-    const problem = `the server wrote ${late.path} ${late.afterMs} ms after its last response, so an acknowledged write can be lost`
-    const need = needOf('linger', linger, problem)
-    needs.push({ ...need, remedy: `${need.remedy}, or turn off the timer with which it writes` })
-  }
-  // What is saved beside the code reaches the state only once it is data.
-  if (savesAtEnd && beside.length === 0) {
-    const problem = `the server wrote ${atShutdown} only when it was stopped, so an acknowledged write can be lost`
-    needs.push(needOf('shutdown', true, problem))
-  }
-  const isLost = hasTraceless && !atShutdown && needs.length === 0
-  const note =
-    'an input was acknowledged, and wrote nothing within 5 s: if it should change data, then that change is lost'
-  return { needs, notes: isLost ? [note] : [] }
+  const places = proposePlaces(survey.beside, options, hasLocal)
+  const local = places.find(({ key }) => key === 'local')?.value as string[] | undefined
+  const { needs, notes } = judgeLateSaves(survey, { ...options, ...(local && { local }) })
+  return { needs: [...places, ...needs], notes: places.length === 0 ? notes : [] }
 }
 
 /** Divides what a program writes beside its code into `data` and `local`. */

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { parseContractJson } from '../../../src/cli/project/contract-json.js'
 import { prepareProgram } from '../../../src/cli/project/prepare.js'
+import { judgeLateSaves } from '../../../src/debug/check/late-saves.js'
 import { judgeSurvey } from '../../../src/debug/check/survey.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { type Tree, writeTree } from '../../helpers/trees.js'
@@ -80,14 +81,32 @@ describe('a survey', () => {
   })
 
   it('asks for a wait or a shutdown until the project has it', () => {
-    const late = { beside: [], late: { path: 'db', afterMs: 1000 } }
+    const late = { beside: [], late: [{ path: 'db', afterMs: 1000 }] }
     expect(remediesOf(late, { linger: 500 })).toEqual([expect.stringContaining('"linger": 1500')])
     expect(remediesOf(late, { linger: 1500 })).toEqual([])
-    const atEnd = { beside: [], hasTraceless: true, atShutdown: 'db' }
+    const atEnd = { beside: [], hasTraceless: true, atShutdown: [{ path: 'db', isDoubtful: false }] }
     expect(remediesOf(atEnd, {})).toEqual([expect.stringContaining('"shutdown": true')])
-    expect([remediesOf(atEnd, { shutdown: true }), remediesOf({ ...atEnd, hasTraceless: false }, {})]).toEqual([[], []])
+    expect(judgeSurvey(atEnd, { shutdown: true })).toEqual({ needs: [], notes: [] })
     expect(judgeSurvey({ beside: [], hasTraceless: true }, {}).notes).toEqual([
       expect.stringContaining('wrote nothing')
     ])
+  })
+
+  it('asks for a shutdown if no wait is long enough, and for a wait if a shutdown saves nothing', () => {
+    const saving = (afterMs: number, isSavedAtEnd: boolean) => ({
+      beside: [],
+      late: [{ path: 'db', afterMs, isSavedAtEnd }]
+    })
+    expect(remediesOf(saving(30_000, true), {})).toEqual([expect.stringContaining('"shutdown": true')])
+    expect(remediesOf(saving(30_000, true), { shutdown: true })).toEqual([])
+    expect(remediesOf(saving(30_000, false), {})).toEqual([expect.stringContaining('make the server save')])
+    expect(remediesOf(saving(2000, false), { shutdown: true })).toEqual([expect.stringContaining('"linger": 3000')])
+  })
+
+  it('asks for nothing in a doubtful case, until a restart has lost something', () => {
+    const late = [{ path: 'index', afterMs: 10_000, isDoubtful: true }]
+    const survey = { beside: [], late, atShutdown: [{ path: 'dump', isDoubtful: true }] }
+    expect(judgeSurvey(survey, {})).toEqual({ needs: [], notes: [expect.stringContaining('writes dump when it is')] })
+    expect(judgeLateSaves(survey, {}, true).needs.map(({ key }) => key)).toEqual(['linger', 'shutdown'])
   })
 })

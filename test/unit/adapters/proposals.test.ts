@@ -29,7 +29,7 @@ describe('the settings that check proposes', () => {
   })
 
   it('make a log that is flushed late local, rather than wait for it', () => {
-    const { needs } = judgeSurvey({ beside: [], late: { path: 'log/app', afterMs: 1000 } }, { local: ['bin/tmp/'] })
+    const { needs } = judgeSurvey({ beside: [], late: [{ path: 'log/app', afterMs: 1000 }] }, { local: ['bin/tmp/'] })
     expect(valuesOf(needs)).toEqual({ local: ['bin/tmp/', 'state/log/'] })
   })
 

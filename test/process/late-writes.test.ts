@@ -1,0 +1,103 @@
+/** A server that answers first and saves later: with a wrong setting on a node, and in the survey of `check`. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { type AdaptedCommand, LATE_FOLDER } from '../../src/adapters/options.js'
+import { adaptedCommandOf } from '../../src/debug/check/lab.js'
+import { judgeSurvey, surveyProgram } from '../../src/debug/check/survey.js'
+import { brief, openAdapted, prepareAdapted } from '../helpers/adapted.js'
+import { makeTempDir } from '../helpers/cluster.js'
+import { skipFor } from '../helpers/needs.js'
+import { findTracingLack } from '../helpers/tracing-lack.js'
+
+const NEEDS_WORLD = skipFor(findTracingLack())
+const DAY = 24 * 60
+
+/** Each path adds a note in memory, once. `saving` decides when `save` runs. */
+const notesServer = (saving: string, onRequest = '') => ({
+  'bin/app.js': `
+const fs = require('fs')
+let notes = fs.existsSync('notes') ? fs.readFileSync('notes', 'utf8') : ''
+let saved = notes
+const save = () => {
+  if (saved === notes) return
+  fs.writeFileSync('notes.new', saved = notes)
+  fs.renameSync('notes.new', 'notes')
+}
+${saving}
+require('http').createServer(({ url }, response) => {
+  if (url === '/crash') fs.writeFileSync('notes', 'damaged'), process.exit(1)
+  ${onRequest}
+  response.end(notes += url)
+}).listen(3000)`
+})
+const AT_END = "process.on('SIGTERM', () => { save(); process.exit() })"
+const jsonOf = (adapteroptions: object) => ({
+  adapter: 'http',
+  binary: 'node',
+  binargs: ['bin/app.js'],
+  adapteroptions
+})
+const statusesOf = ({ answers }: { answers: string[] }) => answers.map((answer) => brief(answer).slice(0, 3))
+
+describe('an answered write, with a wrong setting,', NEEDS_WORLD, () => {
+  it('is in its own ledger although `linger` is shorter than the period, and although the request is logged', async () => {
+    const files = notesServer('setInterval(save, 700)', "fs.appendFileSync('app.log', url + '\\n')")
+    const { send, fileOf } = await openAdapted(jsonOf({ linger: 20 }), files)
+    await send(['POST /a'])
+    expect(fileOf('notes')).toBe('/a')
+    // The timer is due just before this request, whose own save is then a whole period away.
+    await send(['POST /b'], { minutes: 1 })
+    expect(fileOf('notes')).toBe('/a/b')
+  })
+
+  it('survives a failed request of the ledger in which it is saved', async () => {
+    const { send, fileOf, dir } = await openAdapted(jsonOf({ linger: 0 }), notesServer('setInterval(save, 20_000)'))
+    await send(['POST /a'])
+    expect(existsSync(join(dir, 'state/notes'))).toBe(false)
+    expect(statusesOf(await send(['POST /crash'], { minutes: 1 }))).toEqual(['502'])
+    expect([fileOf('notes'), existsSync(join(dir, LATE_FOLDER))]).toEqual(['/a', false])
+  })
+
+  it('survives a failed request just after the restart at which it is saved', async () => {
+    const { send, fileOf } = await openAdapted(jsonOf({ linger: 0 }), notesServer(AT_END))
+    await send(['POST /a'])
+    expect(statusesOf(await send(['POST /crash'], { minutes: DAY }))).toEqual(['502'])
+    expect(fileOf('notes')).toBe('/a')
+  })
+
+  it('is saved by a long timer in an idle ledger, and before a restart', async () => {
+    const { send, fileOf } = await openAdapted(jsonOf({}), notesServer('setInterval(save, 50_000)'))
+    await send(['POST /a'])
+    await send([], { minutes: 1 })
+    expect(fileOf('notes')).toBe('/a')
+    await send(['POST /b'], { minutes: DAY })
+    await send([], { minutes: DAY, renews: true })
+    expect(fileOf('notes')).toBe('/a/b')
+  })
+})
+
+describe('the survey', NEEDS_WORLD, () => {
+  async function survey(files: Record<string, string>) {
+    const { binary, binargs, keys, install } = (await prepareAdapted(jsonOf({}), files)).contract
+    const subject = { binary, binargs, extra: { ...keys, exectimeout: 300_000 }, install }
+    const command = adaptedCommandOf(subject) as AdaptedCommand
+    const run = { workDir: await makeTempDir(), signal: new AbortController().signal }
+    const found = (await surveyProgram(subject, command, [Buffer.from('POST /a')], run)).survey ?? { beside: [] }
+    const { needs } = judgeSurvey(found, command.options)
+    return { ...found, settings: Object.fromEntries(needs.map(({ key, value }) => [key, value])) }
+  }
+
+  it('measures the period of a save, also if a repeated request changes nothing', async () => {
+    const { late, settings } = await survey(notesServer(`setInterval(save, 2500); ${AT_END}`))
+    expect(late?.[0]?.afterMs).toBeGreaterThan(2400)
+    expect(settings).toEqual({ linger: expect.toSatisfy((ms: number) => ms > 2500 && ms < 4000) })
+    const once = await survey(notesServer('setInterval(save, 2500)', 'if (notes) return response.end()'))
+    expect(once.settings.linger).toBeGreaterThan(2500)
+  })
+
+  it('finds the need for `shutdown` behind a log of any name', async () => {
+    const files = notesServer(AT_END, "fs.appendFileSync('access.txt', url + '\\n')")
+    expect((await survey(files)).settings).toEqual({ shutdown: true })
+  })
+})
