@@ -24,6 +24,7 @@ const OVERTIME_MS = 5000
 /** The limits on fruitless waiting, for one route and in total. */
 const IN_VAIN_MS_MAX = { route: 2 * GUESS_MS, all: 16 * GUESS_MS }
 const POLL_MS = 50
+const ROUTES_MAX = 256
 
 const REMEDY = 'run `hp-p2p check`, and set the option `linger` or `shutdown` in "adapteroptions" of contract.json'
 
@@ -36,7 +37,11 @@ interface Writes {
 
 export const isAcknowledged = ({ method }: HttpRequest, status: number): boolean => !isSafe(method) && status < 400
 
+const routeOf = ({ method, target }: HttpRequest): string => `${method} ${/^\/[^/?\d]*/.exec(target)?.[0]}`
+
 export class LateWrites {
+  /** The routes at which a request has been saved at once. */
+  readonly #prompt = new Set<string>()
   readonly #inVainMs = new Map<string, number>()
   #allInVainMs = 0
   /** The routes of this ledger's traceless requests that are worth a wait. */
@@ -51,24 +56,28 @@ export class LateWrites {
     private readonly writes: Writes
   ) {}
 
-  /** True if the server is known to save by a timer. */
-  get savesLate(): boolean {
-    const { linger } = this.options
-    return linger === undefined ? this.#hasSavedLate : linger > 0
+  /**
+   * True if this request may well be traceless. An earlier write in the same tick of the files' clock must then not pass
+   * for its own, on some nodes only. Waiting for the next tick takes milliseconds, which the other requests are spared.
+   */
+  isInDoubt(request: HttpRequest): boolean {
+    if (isSafe(request.method) || !this.#isWatching) return false
+    const route = routeOf(request)
+    return this.#isOpen(route) && (this.#savesLate || !this.#prompt.has(route))
   }
 
   /** Records a response. Call it once the server is quiet. */
   noteResponse(request: HttpRequest, status: number, beganNs: bigint): void {
     if (!isAcknowledged(request, status)) return
     this.#hasAcknowledged = true
-    if (this.options.linger === 0 || this.options.shutdown) return
-    const route = `${request.method} ${/^\/[^/?\d]*/.exec(request.target)?.[0]}`
-    const isOpen = (this.#inVainMs.get(route) ?? 0) < IN_VAIN_MS_MAX.route && this.#allInVainMs < IN_VAIN_MS_MAX.all
+    const route = routeOf(request)
+    const isOpen = this.#isOpen(route)
     // The search may walk the whole state.
-    const isKnown = isOpen ? this.#traceless.has(route) : this.mayHoldUnsaved
-    if (isKnown || this.writes.findDataSince(beganNs) !== null) return
-    this.mayHoldUnsaved = true
-    if (isOpen) this.#traceless.add(route)
+    if (!this.#isWatching || (isOpen ? this.#traceless.has(route) : this.mayHoldUnsaved)) return
+    if (this.writes.findDataSince(beganNs) === null) {
+      this.mayHoldUnsaved = true
+      if (isOpen) this.#traceless.add(route)
+    } else if (this.#prompt.size < ROUTES_MAX) this.#prompt.add(route)
   }
 
   /** Waits after a ledger's last request. */
@@ -80,7 +89,7 @@ export class LateWrites {
       return
     }
     const leastMs = linger ?? GUESS_MS
-    const overtimeMs = this.savesLate ? Math.min(OVERTIME_MS, 1000 * timeout, LINGER_MS_MAX - leastMs) : 0
+    const overtimeMs = this.#savesLate ? Math.min(OVERTIME_MS, 1000 * timeout, LINGER_MS_MAX - leastMs) : 0
     const late = await this.#watch(leastMs, leastMs + overtimeMs)
     if (late === null) return this.#noteInVain(leastMs + overtimeMs - (linger ?? 0))
     if (!this.#hasSavedLate && late.afterMs > (linger ?? 0))
@@ -106,6 +115,19 @@ export class LateWrites {
     this.#hasSavedLate = true
     this.mayHoldUnsaved = false
     warnOperator(`the server wrote ${path} ${when}. Such a write can be lost, or make the nodes differ: ${REMEDY}`)
+  }
+
+  get #isWatching(): boolean {
+    return this.options.linger !== 0 && !this.options.shutdown
+  }
+
+  /** True if the server is known to save by a timer. */
+  get #savesLate(): boolean {
+    return this.options.linger !== undefined || this.#hasSavedLate
+  }
+
+  #isOpen(route: string): boolean {
+    return (this.#inVainMs.get(route) ?? 0) < IN_VAIN_MS_MAX.route && this.#allInVainMs < IN_VAIN_MS_MAX.all
   }
 
   #noteInVain(ms: number): void {

@@ -194,8 +194,8 @@ export class LedgerServer {
     const isKept = this.#server !== null
     const server = this.#server ?? (await asStart(() => this.#start()))
     if (typeof server === 'string') return await this.#fail({ kind: 'start', status: 503, text: server }, this.#beganNs)
-    // A save for an earlier request must not pass for this one's. Telling them apart takes milliseconds.
-    const isExact = !retries.areOffered || this.#late.savesLate || this.#lateSurvey !== null
+    const isExact = !retries.areOffered || this.#lateSurvey !== null || this.#late.isInDoubt(request)
+    // A timer that is due now saves for an earlier request.
     if (isExact) world.catchUp()
     const beganNs = isExact ? await nextFileTime() : fileClock()
     const beganMs = runningNow()
