@@ -97,9 +97,9 @@ async function tryProgram(row: Row, dir: string): Promise<void> {
   if (parts.includes('bare')) await visitBare(visit, place, async () => {})
   if (parts.includes('check')) {
     row.checked = await checkSettings(project, dir, { rounds, timeout })
-    const { isPassed, printed, proposed, missing } = row.checked
+    const { isPassed, printed, proposed, missing, starts, seconds } = row.checked
     if (values.verbose || !isPassed) say(printed)
-    say(`check proposes ${proposed.join(', ') || 'nothing'}`)
+    say(`check proposes ${proposed.join(', ') || 'nothing'}, after ${starts} starts and ${seconds} s`)
     if (missing.length > 0) say(`contract.json lacks ${missing.join(', ')}`)
   }
   if (parts.includes('network')) {
@@ -129,6 +129,8 @@ const COLUMNS: Record<string, (row: Row) => string | number | undefined> = {
   'At a node': ({ outcome }) => outcome?.timing && `${outcome.timing.nodeMs.toFixed(1)} ms`,
   Ratio: ({ outcome }) => outcome?.timing?.ratio.toFixed(1),
   '`check`': ({ checked }) => checked && (checked.isPassed ? 'passes' : 'refuses'),
+  'Its starts': ({ checked }) => checked?.starts,
+  'Its seconds': ({ checked }) => checked?.seconds,
   'Set by hand': ({ visit, checked }) => [visit.departure ?? [], checked?.extra ?? []].flat().join(', ')
 }
 const formatCells = (cells: unknown[]): string => `| ${cells.join(' | ')} |`

@@ -64,7 +64,12 @@ export interface AdapterOptions {
   portrule?: PortRule
   /** `check` sets this for the run in which it finds out what the program needs. */
   survey?: boolean
+  /** `check` sets this to count the server's starts. */
+  announce?: boolean
 }
+
+/** With the option `announce`, the adapter prints this line before each start of a server. */
+export const ANNOUNCEMENT = '[adapter] The server starts.'
 
 export const DEFAULT_OPTIONS: AdapterOptions = { timeout: 5, requests: 1024, stderr: false, restart: false }
 
@@ -177,7 +182,7 @@ export function parseArguments([given, ...rest]: readonly string[]): AdaptedComm
       continue
     }
     const value = text === 'true' || text === 'false' ? text === 'true' : Number(text)
-    if (pair !== 'survey=true' && checkOption(key, value) !== null) return null
+    if (!['survey=true', 'announce=true'].includes(pair) && checkOption(key, value) !== null) return null
     options[key] = value
   }
   return { name, options, words: rest.slice(end + 1) }

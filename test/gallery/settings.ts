@@ -25,6 +25,9 @@ export interface Checked {
   extra: string[]
   /** The proposed ones that it lacks. */
   missing: string[]
+  /** How often `check` has started the server, and how long it took. */
+  starts: number
+  seconds: number
   /** The whole report. */
   printed: string
 }
@@ -44,9 +47,11 @@ export async function checkSettings(project: string, dir: string, { rounds, time
   await writeFile(join(copy, 'contract.json'), JSON.stringify(contract, PROGRAM_KEYS))
   if (timeout !== undefined) await setRequestTimeout(copy, timeout)
   const args = ['check', copy, '--json', ...(rounds === undefined ? [] : ['--rounds', String(rounds)])]
+  const beganMs = performance.now()
   const { stdout, stderr } = await runCli(args, CHECK_TIMEOUT_MS)
+  const seconds = Math.round((performance.now() - beganMs) / 1000)
   if (stdout === '') throw new Error(`check gave no report: ${stderr}`)
-  const report: { okWithSettings: boolean; settings: Contract } = JSON.parse(stdout)
+  const report: { okWithSettings: boolean; settings: Contract; starts: number } = JSON.parse(stdout)
   const given = listSettings(contract)
   // The report repeats the options that the copy already has.
   const proposed = listSettings(report.settings).filter((setting) => setting !== `"timeout": ${timeout}`)
@@ -56,6 +61,8 @@ export async function checkSettings(project: string, dir: string, { rounds, time
     extra: given.filter((setting) => !proposed.includes(setting)),
     // A slow or busy machine is told to raise the timeout of any program.
     missing: proposed.filter((setting) => !given.includes(setting) && !setting.startsWith('"timeout"')),
+    starts: report.starts,
+    seconds,
     printed: stdout + stderr
   }
 }

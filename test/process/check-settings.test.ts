@@ -1,11 +1,12 @@
-// Slow: each check starts a web server a dozen times.
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+// Slow: each check starts a web server several times.
+import { execFileSync } from 'node:child_process'
+import { closeSync, constants, existsSync, mkdirSync, openSync, readFileSync, readSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import type { SettingsReport } from '../../src/debug/check/find-settings.js'
 import { prepareAdapted } from '../helpers/adapted.js'
 import { callCli } from '../helpers/call-cli.js'
-import { Cluster } from '../helpers/cluster.js'
+import { Cluster, makeTempDir } from '../helpers/cluster.js'
 import { ONLY_LONG } from '../helpers/long.js'
 import { NEEDS_PYTHON, skipFor } from '../helpers/needs.js'
 import { findTracingLack } from '../helpers/tracing-lack.js'
@@ -86,6 +87,26 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
     expect(settings).toEqual({ adapteroptions: { timeout: 60, linger: 0, writes: ['/*'] } })
     paste(project, settings)
     expect([okWithSettings, await visit()]).toEqual([true, 'ada'])
+  })
+
+  it('starts a server that needs no setting at most eight times, and says how far it is', async () => {
+    // A pipe is the one thing outside that the sandbox lets a server write to.
+    const folder = await makeTempDir()
+    const pipe = join(folder, 'starts')
+    execFileSync('mkfifo', [pipe])
+    const starts = openSync(pipe, constants.O_RDWR | constants.O_NONBLOCK)
+    onTestFinished(() => closeSync(starts))
+    const app = serverOf(
+      `fs.writeSync(fs.openSync('${pipe}', fs.constants.O_WRONLY), '.')`,
+      `if (body) fs.appendFileSync('notes', body + ' at ' + Date.now() + ' ')
+      return load('notes') + ' nonce ' + require('crypto').randomUUID() + ' took ' + process.uptime().toFixed(0)`
+    )
+    const project = await makeProject(['POST / milk', 'GET /'], app, { sandboxpaths: [folder] })
+    const { code, stdout, stderr } = await callCli(['check', project, '--json'])
+    const counted = readSync(starts, Buffer.alloc(100))
+    expect([code, JSON.parse(stdout)]).toMatchObject([0, { ok: true, starts: counted }])
+    expect(counted).toBeLessThanOrEqual(8)
+    expect(stderr).toMatch(/^\[step 1 of 4, .*^\[step 3 of 4, [^\]]* starts\] comparing two machines$/ms)
   })
 
   it('passes a program with data whose code is too large for /tmp', ONLY_LONG, async () => {

@@ -1,7 +1,7 @@
 import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { CheckReport } from '../../src/debug/check/check.js'
+import type { CheckReport } from '../../src/debug/check/report.js'
 import { callCli } from '../helpers/call-cli.js'
 import { runCli } from '../helpers/cli.js'
 import { makeTempDir } from '../helpers/cluster.js'

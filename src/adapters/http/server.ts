@@ -19,6 +19,7 @@ import {
   type TcpListener,
   withDescendants
 } from '../machine.js'
+import { ANNOUNCEMENT } from '../options.js'
 import { NOT_FOUND, startProgram, warnOperator } from '../program.js'
 import { endProcesses, Quiet } from '../quiet.js'
 import type { Address } from './connection.js'
@@ -51,6 +52,7 @@ interface ServerOptions {
   portrule?: PortRule | undefined
   /** A survey only reports the ports, and so takes any. */
   survey?: boolean | undefined
+  announce?: boolean | undefined
 }
 
 const placeOf = (address: Address): string | number => ('path' in address ? address.path : address.port)
@@ -103,6 +105,7 @@ export class WebServer {
       // Express would put stack traces, with this node's paths, into its error pages.
       NODE_ENV: 'production'
     }
+    if (options.announce) console.error(ANNOUNCEMENT)
     this.#child = startProgram(words, { stateDir, bin, env, stdio: ['ignore', 'inherit', 'inherit'] })
       .on('error', () => (this.#exit ??= 'could not be started'))
       .on('exit', (code, signal) => {

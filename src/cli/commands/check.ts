@@ -10,12 +10,12 @@ import type { Command } from 'commander'
 import { formatCount } from '../../base/format.js'
 import { describeStaleRead } from '../../compare/stale-read.js'
 import { ConfigError } from '../../config/index.js'
-import type { CheckReport } from '../../debug/check/check.js'
 import { describeCoverage, isAllRefused } from '../../debug/check/coverage.js'
 import { describeLeak } from '../../debug/check/describe-leak.js'
 import type { SettingsReport } from '../../debug/check/find-settings.js'
 import type { Subject } from '../../debug/check/lab.js'
 import type { Need, Settings } from '../../debug/check/needs.js'
+import type { CheckReport } from '../../debug/check/report.js'
 import { type Contract, prepareContract } from '../devnet/contract.js'
 import { isDevkitFolder, readDevkitFolder, type Seed } from '../devnet/devkit.js'
 import { CliError } from '../errors.js'
@@ -27,6 +27,7 @@ import { type AdapterFlags, adapterOption, binargsOption } from '../project/adap
 import { describeEmptyFolders, listEmptyFolders } from '../project/adapters/empty-folders.js'
 import { CONTRACT_JSON, parseContractJson, readContractJson } from '../project/contract-json.js'
 import { findProjectEdition } from '../project/libraries.js'
+import { CheckProgress } from '../terminal/check-progress.js'
 import { printable, printableLines, printLine, printNote, printValue } from '../terminal/output.js'
 import { resolveUser } from '../user/named-user.js'
 import { inWorkFolder } from '../work-folder.js'
@@ -42,15 +43,13 @@ interface CheckOptions extends AdapterFlags {
   user?: string[]
   inputs?: string
   interface?: 'fdlist' | 'hotpocket'
-  rounds: number
+  rounds?: number
   json?: boolean
 }
 
 type Prepared = Seed & Pick<Contract, 'root'>
 type Report = CheckReport & Partial<SettingsReport>
 
-/** A Go map of two entries has the same order in three of four comparisons, so one round could miss it. */
-const ROUNDS = 4
 const PRINTED_LINE_MAX = 400
 
 async function readInputFile(path: string): Promise<string[]> {
@@ -144,8 +143,9 @@ async function checkAdapted(
     senders,
     workDir,
     signal,
-    options
-  }: { senders: string[]; workDir: string; signal: AbortSignal; options: CheckOptions }
+    options,
+    shown
+  }: { senders: string[]; workDir: string; signal: AbortSignal; options: CheckOptions; shown: CheckProgress }
 ): Promise<SettingsReport> {
   const { SettingsSearch } = await import('../../debug/check/find-settings.js')
   const { adaptedCommandOf, settingsOf } = await import('../../debug/check/lab.js')
@@ -170,8 +170,14 @@ async function checkAdapted(
     amend,
     listEmptyFolders: async (covered: string[]) => (root === undefined ? [] : await listEmptyFolders(root, covered))
   }
-  const onTry = ({ key, value }: Need) => printNote(printable(`trying "${key}": ${JSON.stringify(value)}`))
-  const search = new SettingsSearch(project, inputs, { rounds: options.rounds, workDir, signal, onTry })
+  const onTry = ({ key, value }: Need) => shown.note(printable(`trying "${key}": ${JSON.stringify(value)}`))
+  const search = new SettingsSearch(project, inputs, {
+    rounds: options.rounds,
+    workDir,
+    signal,
+    progress: shown.progress,
+    onTry
+  })
   const report = await search.find()
   const { words: [program = '', ...args] = [], options: { data = [], local = [] } = {} } =
     adaptedCommandOf(search.subject) ?? {}
@@ -189,6 +195,7 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
   const { checkContract } = await import('../../debug/check/check.js')
   const { adaptedCommandOf } = await import('../../debug/check/lab.js')
   let settings: unknown
+  const shown = new CheckProgress()
   const report = await untilSignal((signal) =>
     inWorkFolder('check', async (workDir): Promise<Report> => {
       const seed = await prepare(named, isHotPocket, workDir, signal, options)
@@ -199,10 +206,11 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
       if (seed.note !== null) printNote(seed.note)
       const inputs = sent.map(({ text }) => Buffer.from(text))
       if (!isHotPocket && adaptedCommandOf(subject) !== null)
-        return await checkAdapted(named, seed, inputs, { senders, workDir, signal, options })
-      return await checkContract(subject, inputs, { rounds: options.rounds, isHotPocket, workDir, signal })
+        return await checkAdapted(named, seed, inputs, { senders, workDir, signal, options, shown })
+      const { progress } = shown
+      return await checkContract(subject, inputs, { rounds: options.rounds, isHotPocket, workDir, signal, progress })
     })
-  )
+  ).finally(() => shown.end())
   const isEmpty = report.ok && isAllRefused(report)
   if (options.json) printValue(isEmpty ? { ...report, ok: false } : report)
   else printLine(printableLines(formatReport(report, settings).join('\n')))
@@ -243,9 +251,8 @@ export function addCheckCommand(program: Command): void {
     .addOption(binargsOption())
     .option(
       '--rounds <n>',
-      'how often to run the check, each time with other random bytes',
-      wholeNumber(1, 100),
-      ROUNDS
+      'how often to run the check, each time with new processes and other random bytes (default: 4, for which a web server keeps running)',
+      wholeNumber(1, 100)
     )
     .option('--json', 'print JSON')
     .addHelpText(

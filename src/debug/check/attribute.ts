@@ -36,6 +36,7 @@ type Trial = (change: Partial<World>) => Promise<[ScratchRun, ScratchRun]>
  * @param found how that ledger differed when everything was changed
  */
 export async function findLeaks(lab: Lab, steps: Step[], found: Comparison, usesPartyLine: boolean): Promise<Leak[]> {
+  lab.progress.begin(`ledger ${steps.at(-1)?.seq} differs: changing one thing at a time to find the cause`)
   const trial = usesPartyLine ? pairedTrial(lab, steps) : await soloTrial(lab, steps)
   // Without the tracer and the sandbox, more than timing differs between two runs in one world.
   const residual = lab.hasTracer && lab.sandbox?.active === true ? 'timing' : null

@@ -29,17 +29,22 @@ export const requestOf = (message: Uint8Array): HttpRequest | null => tryParse(p
 
 export const responseOf = (answer: Uint8Array): HttpResponse | null => tryParse(parseResponse, answer)
 
+/** Stands for a response that did not come. */
+export const failureOf = (text: string): HttpResponse => ({ status: 502, headers: [], body: Buffer.from(text) })
+
 export function responsesOf(outputs: readonly Pick<UserOutput, 'content'>[]): HttpResponse[] {
   const frames = outputs.flatMap(({ content }) => splitFrames(content)).filter(isFrame)
   return frames.flatMap(({ payload }) => responseOf(payload) ?? [])
 }
 
 export class Browser {
-  readonly #visitor = new Visitor()
+  readonly #visitors = [new Visitor(), new Visitor()] as const
+  #visitor = this.#visitors[0]
   /** The target of the last request. */
   #page = '/'
 
-  withCookies(users: Execution['users']): Execution['users'] {
+  withCookies(users: Execution['users'], isSecondUser = false): Execution['users'] {
+    this.#visitor = this.#visitors[isSecondUser ? 1 : 0]
     return users.map((user) => ({ ...user, inputs: user.inputs.map((input) => this.#addCookies(input)) }))
   }
 

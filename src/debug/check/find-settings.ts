@@ -11,11 +11,12 @@
  */
 import { type AdaptedCommand, budgetMsOf, DEFAULT_OPTIONS, START_FACTOR } from '../../adapters/options.js'
 import { CONFIG_RANGES } from '../../codec/limits.js'
-import { type CheckReport, checkContract } from './check.js'
+import { type CheckRun, checkContract, countSteps } from './check.js'
 import { isCrashing, listGuesses, proposeTimeout, TIMED_OUT } from './guesses.js'
 import { adaptedCommandOf, type Subject } from './lab.js'
 import { judgeLateSaves } from './late-saves.js'
 import { type Need, type Settings, settingsFor } from './needs.js'
+import type { CheckReport } from './report.js'
 import { judgeSurvey, type Surveyed, surveyProgram } from './survey.js'
 
 /** Bounds the search for a program that asks for something new in every run. */
@@ -42,12 +43,11 @@ export interface SettingsReport extends CheckReport {
   okWithSettings: boolean
   /** The limit that a network for this program needs, if the default is too short. It is no key of contract.json. */
   exectimeout?: number
+  /** How often the check has started a web server. */
+  starts?: number
 }
 
-interface Run {
-  rounds: number
-  workDir: string
-  signal: AbortSignal
+interface Run extends CheckRun {
   /** Hears of each setting that is tried, because the search can take minutes. */
   onTry(need: Need): void
 }
@@ -110,6 +110,9 @@ export class SettingsSearch {
   }
 
   #survey({ subject, command }: Candidate): Promise<Surveyed> {
+    const { progress, rounds } = this.run
+    progress.enter(1, countSteps(subject, rounds))
+    progress.begin('watching where and when the program writes')
     return surveyProgram(subject, command, this.inputs, this.run)
   }
 
@@ -202,7 +205,8 @@ export class SettingsSearch {
       ...(needs.length > 0 && { needs }),
       settings: settingsFor(applied, this.project.given),
       okWithSettings,
-      ...(exectimeout !== null && { exectimeout })
+      ...(exectimeout !== null && { exectimeout }),
+      ...(command.name === 'http' && { starts: this.run.progress.starts })
     }
   }
 }

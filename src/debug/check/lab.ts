@@ -5,7 +5,13 @@
  */
 import { join } from 'node:path'
 import { ADAPTER_FILE, type AdaptedCommand, MIRROR_FOLDER, parseArguments } from '../../adapters/options.js'
-import { type CreateOptions, createContractDir, loadConfig, type NodeConfig } from '../../config/index.js'
+import {
+  type CreateOptions,
+  contractPaths,
+  createContractDir,
+  loadConfig,
+  type NodeConfig
+} from '../../config/index.js'
 import type { Execution, SandboxFact } from '../../contract/index.js'
 import { listOwnFiles } from '../../contract/run/own-files.js'
 import type { ConsensusConfig, PublicKey } from '../../model/index.js'
@@ -13,7 +19,9 @@ import { WIRE } from '../../model/wire.js'
 import { removeTree } from '../../state/disk/files.js'
 import { ScratchNode, type ScratchRun } from '../scratch-node.js'
 import { Browser } from './browser.js'
+import { Progress } from './progress.js'
 import { keysOf, type Step } from './scenario.js'
+import { announcingStarts, takePrinted } from './server-starts.js'
 import { startInWorld } from './start-in-world.js'
 import { SEEDS, type World } from './world.js'
 
@@ -67,6 +75,8 @@ interface Participant {
   installed: string[]
   /** Each world gives out its own session ids. */
   browser: Browser | null
+  /** What the contract has printed in the last ledger. */
+  printed?: string
 }
 
 /** Runs a contract from its first state in one world, or in two that share a party line. */
@@ -85,18 +95,19 @@ export class Lab {
     readonly dir: string,
     /** Each round of a check has other random bytes. */
     readonly round: number,
-    readonly signal: AbortSignal
+    readonly signal: AbortSignal,
+    readonly progress = new Progress()
   ) {}
 
   /**
-   * Yields each ledger's results. Their changed content stays readable after the experiment. The caller may append to
-   * `steps` meanwhile.
+   * Yields each ledger's results. Their changed content stays readable after the experiment. A step is taken only when the
+   * caller has seen the results before it.
    *
    * @param onBegin gets the node of the first world before the first ledger
    */
   async *run(
     worlds: readonly World[],
-    steps: readonly Step[],
+    steps: Iterable<Step>,
     onBegin?: (node: ScratchNode) => void
   ): AsyncGenerator<StepResults> {
     const participants: Participant[] = []
@@ -118,7 +129,8 @@ export class Lab {
         // No directory may be removed while the other contract still runs.
         await Promise.allSettled(pending)
         const runs = await Promise.all(pending)
-        yield { step, execution, node: first, runs, printed: await first.takePrinted() }
+        this.progress.advance()
+        yield { step, execution, node: first, runs, printed: participants[0]?.printed ?? '' }
         config = runs[0]?.result.parts.config ?? config
       }
     } finally {
@@ -173,18 +185,17 @@ export class Lab {
 
   async #create({ senders: _, ...subject }: Subject, dir: string, node: 0 | 1): Promise<NodeConfig> {
     const unl = this.validators.map(({ publicKey }) => publicKey)
-    await createContractDir(dir, { ...subject, keys: this.validators[node], unl })
+    const counted = isWebServer(subject) && adaptedCommandOf(subject) && { binargs: announcingStarts(subject.binargs) }
+    await createContractDir(dir, { ...subject, ...counted, keys: this.validators[node], unl })
     await subject.install(dir, node)
     return await loadConfig(dir)
   }
 
-  async #execute(
-    { world, node, installed, browser }: Participant,
-    execution: Execution,
-    isKept = true
-  ): Promise<ScratchRun> {
-    const users = browser?.withCookies(execution.users) ?? execution.users
+  async #execute(participant: Participant, execution: Execution, isKept = true): Promise<ScratchRun> {
+    const { world, node, installed, browser } = participant
+    const users = browser?.withCookies(execution.users, this.#step.isSecondUser) ?? execution.users
     const run = await node.execute({ ...execution, users, ...(world.isCold && { continues: false }) }, this.signal)
+    participant.printed = await takePrinted(node, contractPaths(node.dir).log, this.progress)
     browser?.take(run.outcome.outputs)
     await run.result.save(node.state.stateDir)
     await (run.status === 'ok' && isKept ? node.state.commit(run.stateRoot) : node.state.rollback())

@@ -18,9 +18,11 @@ export interface MemoryFindings {
   notes: string[]
 }
 
-export async function findServerMemory(visits: Visits): Promise<MemoryFindings> {
-  const restarted = await visits.play({ restartsAt: [visits.secondUserAt] })
-  const gaps = (await visits.findGaps(restarted)).filter(({ at }) => at >= visits.secondUserAt)
+/** @param given a visit that has sent everything through ledgers, with that restart */
+export async function findServerMemory(visits: Visits, given?: Answer[]): Promise<MemoryFindings> {
+  const way = { about: 'trying what a restart loses', restartsAt: [visits.secondUserAt] }
+  const restarted = given ?? (await visits.play(way))
+  const gaps = await visits.findGaps(restarted, (all) => all.filter(({ at }) => at >= visits.secondUserAt))
   const { stored, unstored } = sortWrites(visits, await visits.reference())
   const storesNothing = stored.size === 0 && unstored.size > 0
   const lost = gaps.find(({ isNumeric, call }) => !isNumeric || storesNothing || unstored.has(call.input))
@@ -39,7 +41,7 @@ export async function findServerMemory(visits: Visits): Promise<MemoryFindings> 
 function sortWrites({ calls }: Visits, answers: Answer[]): { stored: Set<number>; unstored: Set<number> } {
   const inputsWith = (test: (answer: Answer) => boolean) =>
     calls.flatMap(({ input, request }, at) => (!isSafe(request.method) && test(answers[at] as Answer) ? input : []))
-  const stored = new Set(inputsWith(({ hasWritten }) => hasWritten))
+  const stored = new Set(inputsWith(({ written }) => Boolean(written?.length)))
   const logins = inputsWith(({ headers }) => headerOf(headers, 'set-cookie') !== undefined)
   const acknowledged = inputsWith(({ status }) => status < 400)
   return { stored, unstored: new Set(acknowledged.filter((input) => !stored.has(input) && !logins.includes(input))) }

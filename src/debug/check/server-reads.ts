@@ -1,20 +1,21 @@
 /**
  * The part of `hp-p2p check` that tests a web server's reads. A node sends a GET to a second server, which shares no memory
  * with the one for ledgers and whose writes are thrown away. A visit that is routed so (visits.ts) must get the same
- * answers as one server would give.
+ * answers as one server would give. As on a node, a read that has written something asks for a ledger, and then needs no
+ * setting.
  *
  * A read may differ for harmless reasons, such as a measured duration. So a setting is proposed only if an experiment that
  * isolates its cause shows the same gap:
  *
  * | The gap                                              | The cause                        | The setting    |
  * | also opens if the server restarts before the request | sessions or a key in memory      | writes: ["/*"] |
- * | also opens if one GET's writes are rolled back       | a GET that writes                | writes: [path] |
+ * | also opens if one GET's writes are rolled back       | a write that got no ledger       | writes: [path] |
  * | closes if each read gets a new server                | a read server caches the data    | restart        |
  */
 import { DEFAULT_GRANTS, parseSettings } from '../../config/index.js'
 import { settingsOf } from './lab.js'
 import { type Need, needOf } from './needs.js'
-import { type Answer, type Gap, isSameGap, type Visits } from './visits.js'
+import { type Answer, type Gap, isSameGap, type Visits, type Way } from './visits.js'
 
 /** Each costs a start of the server, or a visit. */
 const RESTARTS_MAX = 3
@@ -28,17 +29,33 @@ export interface ReadFindings {
   notes: string[]
 }
 
-export async function checkServerReads(visits: Visits): Promise<ReadFindings> {
+/**
+ * Leaves out the numbers that are merely new in each read, such as durations. No experiment below could blame them on
+ * anything, and to learn that they vary would cost starts.
+ */
+export async function findReadGaps(visits: Visits, answers: Answer[]): Promise<Gap[]> {
+  const reference = await visits.reference()
+  const lostAt = answers.findIndex(({ written }, at) => written === null && reference[at]?.written?.length)
+  return await visits.findGaps(answers, (gaps) => {
+    const isAlsoEarly = ({ call }: Gap) => gaps.some((gap) => gap.call === call && gap.at < visits.secondUserAt)
+    const mayBeData = (gap: Gap) =>
+      (lostAt >= 0 && lostAt < gap.at) || isOutdated(visits, gap, answers, reference) || !isAlsoEarly(gap)
+    return gaps.filter((gap) => !gap.isNumeric || gap.found.written !== null || mayBeData(gap))
+  })
+}
+
+export const hasOtherStatus = ({ missing }: Gap): boolean => missing.some((word) => word.startsWith('status '))
+
+/** @param answers of a visit with a server for reads */
+export async function checkServerReads(visits: Visits, answers: Answer[]): Promise<ReadFindings> {
   const none = { needs: [], failed: null, notes: [] }
-  if (!visits.calls.some(({ isRead }) => isRead)) return none
-  const answers = await visits.play({ readers: 'kept' })
-  const gaps = await visits.findGaps(answers)
+  const gaps = await findReadGaps(visits, answers)
   if (gaps.length === 0) return none
   for (const find of [findSharedMemory, findWritingReads, findCache, findSmallCopy]) {
     const needs = await find(visits, gaps, answers)
     if (needs.length > 0) return { ...none, needs }
   }
-  const broken = gaps.find(({ missing }) => missing.some((word) => word.startsWith('status ')))
+  const broken = gaps.find(hasOtherStatus)
   if (broken !== undefined) {
     const { call, expected, found } = broken
     const reason = `it gets the status ${found.status} in place of ${expected.status} when reads go to a server of their own`
@@ -50,33 +67,41 @@ export async function checkServerReads(visits: Visits): Promise<ReadFindings> {
   return { ...none, notes: [...inputs].map(describe) }
 }
 
+/** Returns the gaps that a visit in this way has too. */
+async function findAgain(visits: Visits, gaps: Gap[], way: Way): Promise<Gap[]> {
+  const answers = await visits.play({ ...way, lastAt: gaps.at(-1)?.at ?? 0 })
+  const again = await visits.findGaps(answers, (all) => all.filter((one) => gaps.some((gap) => isSameGap(gap, one))))
+  return gaps.filter((gap) => again.some((one) => isSameGap(gap, one)))
+}
+
 async function findSharedMemory(visits: Visits, all: Gap[]): Promise<Need[]> {
   const gaps = all.filter(({ isNumeric }) => !isNumeric).slice(0, RESTARTS_MAX)
   if (gaps.length === 0) return []
-  const restarted = await visits.findGaps(await visits.play({ restartsAt: gaps.map(({ at }) => at) }))
-  const gap = gaps.find((each) => restarted.some((other) => isSameGap(each, other)))
+  const way = { about: 'trying whether the server keeps sessions in memory', restartsAt: gaps.map(({ at }) => at) }
+  const [gap] = await findAgain(visits, gaps, way)
   if (gap === undefined) return []
   // Any page may depend on that memory, and not only those among the inputs.
   const problem = `the answer to input ${gap.call.input + 1} depends on the server's memory, as with sessions or a key that it draws at its start. Reads do not share that memory, and a restart clears it`
   return [needOf('writes', ['/*'], problem)]
 }
 
-async function findWritingReads(visits: Visits, gaps: Gap[]): Promise<Need[]> {
+async function findWritingReads(visits: Visits, gaps: Gap[], answers: Answer[]): Promise<Need[]> {
   const reference = await visits.reference()
   const lastAt = gaps.at(-1)?.at ?? 0
   const reads = visits.calls.filter(({ isRead }) => isRead).map(({ request }) => request.target)
   const writing = visits.calls.flatMap((call, at) =>
-    call.isRead && at < lastAt && reference[at]?.hasWritten ? { ...call, at } : []
+    answers[at]?.written === null && at < lastAt && reference[at]?.written?.length ? { ...call, at } : []
   )
   const blamed: string[] = []
   for (const discards of [...new Set(writing.map(({ request }) => request.target))].slice(0, TARGETS_MAX)) {
-    const opened = await visits.findGaps(await visits.play({ discards }))
-    const suspects = gaps.filter((gap) => opened.some((other) => isSameGap(gap, other)))
+    const about = `trying whether later answers need what a read of ${discards} writes`
+    const suspects = await findAgain(visits, gaps, { about, discards })
     if (suspects.length === 0) continue
     // A rollback also restarts the server, which alone resets a counter in its memory.
-    const restartsAt = writing.flatMap((call) => (call.request.target === discards ? call.at + 1 : []))
-    const control = await visits.findGaps(await visits.play({ restartsAt }))
-    if (suspects.some((gap) => !control.some((other) => isSameGap(gap, other)))) blamed.push(discards)
+    const restartsAt = visits.calls.flatMap(({ isRead, request }, at) =>
+      isRead && request.target === discards && reference[at]?.written?.length ? at + 1 : []
+    )
+    if ((await findAgain(visits, suspects, { about, restartsAt })).length < suspects.length) blamed.push(discards)
   }
   if (blamed.length === 0) return []
   const harmless = reads.filter((target) => !blamed.includes(target))
@@ -98,16 +123,30 @@ export function patternOf(target: string, harmless: readonly string[]): string {
   return others.length > 0 && fields.length > 0 ? `${general}?${fields.join('&')}` : general
 }
 
+/** A duration can come out right by chance, so a number must also be the one of an earlier answer, and outdated since. */
+function isOutdated(
+  { calls }: Visits,
+  { at, call, expected, found }: Gap,
+  answers: Answer[],
+  reference: Answer[]
+): boolean {
+  const isRepeated = answers
+    .slice(0, at)
+    .some(({ body }, earlier) => calls[earlier] === call && body.equals(found.body))
+  return (
+    isRepeated &&
+    reference.slice(0, at).some(({ body }, earlier) => calls[earlier] === call && !body.equals(expected.body))
+  )
+}
+
 async function findCache(visits: Visits, gaps: Gap[], answers: Answer[]): Promise<Need[]> {
-  const isRepeated = ({ at, call, found }: Gap) =>
-    answers.slice(0, at).some(({ body }, earlier) => visits.calls[earlier] === call && body.equals(found.body))
-  // A duration can come out right by chance, so a number must also be the one of an earlier answer, and outdated since.
   const reference = await visits.reference()
-  const hasChanged = ({ at, call, expected }: Gap) =>
-    reference.slice(0, at).some(({ body }, earlier) => visits.calls[earlier] === call && !body.equals(expected.body))
-  const stale = gaps.filter((gap) => gap.call.isRead && (!gap.isNumeric || (isRepeated(gap) && hasChanged(gap))))
+  const stale = gaps.filter((gap) => gap.call.isRead && (!gap.isNumeric || isOutdated(visits, gap, answers, reference)))
   if (stale.length === 0 || visits.options.restart) return []
-  const left = await visits.findGaps(await visits.play({ readers: 'fresh' }))
+  const freshAt = stale.map(({ at }) => at)
+  const about = 'trying whether the server for reads caches its data'
+  const fresh = await visits.play({ about, hasReader: true, freshAt, lastAt: Math.max(...freshAt) })
+  const left = await visits.findGaps(fresh, (all) => all.filter(({ at }) => freshAt.includes(at)))
   const gap = stale.find(({ at }) => !left.some((other) => other.at === at))
   if (gap === undefined) return []
   const problem = `the answer to input ${gap.call.input + 1} is outdated as a read, because the server caches its data`

@@ -17,6 +17,7 @@ import { responseOf } from './browser.js'
 import { Lab, type Subject } from './lab.js'
 import { judgeLateSaves } from './late-saves.js'
 import { findDisposable, type Need, needOf, withoutCovered } from './needs.js'
+import type { Progress } from './progress.js'
 import { planScenario } from './scenario.js'
 import { FIRST_WORLD } from './world.js'
 
@@ -70,7 +71,7 @@ export async function surveyProgram(
   subject: Subject,
   command: AdaptedCommand,
   inputs: readonly Uint8Array[],
-  { workDir, signal }: { workDir: string; signal: AbortSignal }
+  { workDir, signal, progress }: { workDir: string; signal: AbortSignal; progress?: Progress }
 ): Promise<Surveyed> {
   const binargs = [ADAPTER_FILE, ...toArguments({ ...command, options: { ...command.options, survey: true } })]
   const frames = inputs.map((payload, index) => encodeFrame({ id: `${index}`, kind: 'request', payload }))
@@ -79,7 +80,7 @@ export async function surveyProgram(
     await subject.install(dir, node)
     await copyFile(VISITOR_SOURCE, join(dir, dirname(ADAPTER_FILE), VISITOR_FILE))
   }
-  const lab = new Lab({ ...subject, binargs, install }, workDir, 0, signal)
+  const lab = new Lab({ ...subject, binargs, install }, workDir, 0, signal, progress)
   for await (const { node, runs, printed } of lab.run([FIRST_WORLD], steps)) {
     const { outcome, result } = runs[0] as ScratchRun
     const text = await ifThere(readFile(join(node.state.stateDir, SURVEY_FILE), 'utf8'))

@@ -6,25 +6,19 @@
  * answers is what a user would miss on a network.
  *
  * Answers hold random ids and times, so they are compared as bags of words. A word counts only if it is stable: references
- * with other random bytes and times must have it equally often. These run only while some word is missing.
+ * with other random bytes and times must have it equally often. Each of those costs a start, so they run only while some
+ * word is missing that matters. For the same reason, visits give their ledgers the same times where they can.
  */
-import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
-import { pino } from 'pino'
-import { listEntries } from '../../adapters/files.js'
 import { headerOf } from '../../adapters/http/headers.js'
-import { encodeRequest, type HttpRequest, type HttpResponse, isSafe, STARTING } from '../../adapters/http/message.js'
+import { encodeRequest, type HttpRequest, type HttpResponse, isSafe } from '../../adapters/http/message.js'
+import { findPromotion, isServed, withoutLedger } from '../../adapters/http/promotion.js'
 import type { AdapterOptions } from '../../adapters/options.js'
-import { answerOfRead, encodeFrame } from '../../codec/frames.js'
 import { ITEMS } from '../../compare/result.js'
-import { contractPaths } from '../../config/index.js'
-import type { ContractRunner } from '../../contract/index.js'
-import { createRunner } from '../../replication/runner.js'
-import { Replica } from '../../state/index.js'
-import { DEFAULT_READS } from '../../users/limits.js'
-import { requestOf, responseOf, responsesOf } from './browser.js'
-import { adaptedCommandOf, type Bench, type Lab } from './lab.js'
-import { keysOf, numberLedger, type Step } from './scenario.js'
+import type { ScratchRun } from '../scratch-node.js'
+import { failureOf, requestOf, responsesOf } from './browser.js'
+import { adaptedCommandOf, type Lab } from './lab.js'
+import { numberLedger, type Step, senderOf, toRequest } from './scenario.js'
+import { type ReadAnswer, VisitReader } from './visit-reader.js'
 import { Visitor } from './visitor/visitor.js'
 import { isRead } from './web-notes.js'
 import { FIRST_WORLD, SEEDS } from './world.js'
@@ -34,40 +28,52 @@ const DAY_MS = 86_400_000
 const LATER_MS = 90_301_001
 /** The ledgers of a varied reference lie this far apart, so that a page's "just now" is not stable. */
 const VARIED_GAP_MS = 61_000
+/** Leaves room for the calls of a visit, each a millisecond after the last. */
+const BEFORE_MIDNIGHT_MS = 1000
+const NEWLINE = Buffer.from('\n')
 const VARIANTS_MIN = 2
 const SEPARATORS = /[^\w.+/=\x80-\xff-]+/
-/** A reader's start is spread over several reads. This many of them outlast the slowest start that a ledger allows. */
-const READS_FOR_A_START = 64
-const START_PAUSE_MS = 100
-const USER = keysOf('user 0').publicKey
-const log = pino({ level: 'silent' })
 
 /** One request of a visit. */
 export interface Call {
   /** The index of its input. */
   input: number
   request: HttpRequest
-  /** A node would answer it alone. */
+  /** A node would ask its server for reads first. */
   isRead: boolean
 }
 
-export interface Answer extends HttpResponse {
-  /** True if its ledger has changed the state. */
-  hasWritten: boolean
-  /** For a read that has failed: what its server has printed, and the size of the state. */
-  trouble?: { printed: string; stateBytes: number }
+export interface Answer extends ReadAnswer {
+  /** The paths of the state that its ledger has changed. Null if a server for reads has answered. */
+  written: string[] | null
+  /** Its read has asked for a ledger. */
+  isPromoted?: boolean
+  /** What a ledger has answered to the same request. See `Way.isCombined`. */
+  probe?: Answer
 }
 
 /** How a visit differs from the reference. */
 export interface Way {
-  /** Reads go to a read server that stays, or to a new one each time. */
-  readers?: 'kept' | 'fresh'
-  /** The server restarts before these calls. */
+  /** What the user of `check` is told. */
+  about: string
+  /** Reads go to a server of their own, and on to a ledger if they ask for one. */
+  hasReader?: boolean
+  /** The server for reads restarts before these calls. */
+  freshAt?: number[]
+  /** The server for ledgers restarts before these calls. */
   restartsAt?: number[]
   /** What the requests for this target write is rolled back. */
   discards?: string
   /** From 1 on, the visit has other random bytes and times. */
   variant?: number
+  /** The visit ends with this call. */
+  lastAt?: number
+  /**
+   * It stands for two visits, one with a restart between the users and one with a server for reads. So the second user's
+   * look goes to both servers. His later reads go to the ledgers if they would only restart the server for reads again,
+   * because a new server has no cache that could be outdated.
+   */
+  isCombined?: boolean
 }
 
 /** What an answer lacks of the reference's. */
@@ -85,7 +91,7 @@ export interface Gap {
 type Bag = Map<string, number>
 
 /** Headers other than `Location` describe the server, as a rate limit's do, rather than its data. */
-function bagOf({ status, headers, body }: HttpResponse): Bag {
+export function bagOf({ status, headers, body }: HttpResponse): Bag {
   const words = `${headerOf(headers, 'location') ?? ''} ${body.toString('latin1')}`.split(SEPARATORS).filter(Boolean)
   const bag: Bag = new Map([[`status ${status}`, 1]])
   for (const word of words) bag.set(word, (bag.get(word) ?? 0) + 1)
@@ -95,7 +101,6 @@ function bagOf({ status, headers, body }: HttpResponse): Bag {
 const isNumber = (word: string): boolean => /\d/.test(word) && !word.startsWith('status ')
 const countNumbers = (bag: Bag): number =>
   [...bag].reduce((sum, [word, count]) => sum + (isNumber(word) ? count : 0), 0)
-const failure = (text: string): HttpResponse => ({ status: 502, headers: [], body: Buffer.from(text) })
 
 /** True if two visits lack some of the same at one call. */
 export const isSameGap = (one: Gap, other: Gap): boolean =>
@@ -107,17 +112,26 @@ export class Visits {
    * user, without the first one's cookies, looks at the same pages and then sends all inputs too.
    */
   readonly calls: Call[]
-  /** The index of the second user's first call. */
+  /** The indexes of the first user's look, and of the second user's look and inputs. */
+  readonly firstLookAt: number
   readonly secondUserAt: number
+  readonly secondPassAt: number
   readonly options: Partial<AdapterOptions>
+  /** The inputs whose ledgers would be void, so that their reads gain nothing by asking for one. */
+  readonly voided = new Set<number>()
+  /** The first ledgers of the first visit, by number, as long as its server has got all that the reference's gets. */
+  readonly firstRuns = new Map<number, ScratchRun>()
   #reference: Answer[] | undefined
   #variants = 0
+  /** The time of each call in the first visit. */
+  readonly #timesMs: number[] = []
+  readonly #clock = realClock()
   /** For each input, the words of its answers that depend on chance or the time. */
   readonly #unstable = new Map<number, Set<string>>()
 
   constructor(
     readonly lab: Lab,
-    inputs: readonly Uint8Array[]
+    readonly inputs: readonly Uint8Array[]
   ) {
     this.options = adaptedCommandOf(lab.subject)?.options ?? {}
     const all = inputs.flatMap((bytes, input) => {
@@ -126,23 +140,44 @@ export class Visits {
     })
     const safe = all.filter(({ request }) => isSafe(request.method))
     this.calls = [...all, ...safe, ...safe, ...all]
+    this.firstLookAt = all.length
     this.secondUserAt = all.length + safe.length
+    this.secondPassAt = this.secondUserAt + safe.length
+  }
+
+  /** The ledger of a call. Each input first has the ledger of its own number, also if others are no HTTP requests. */
+  seqOf(at: number): number {
+    return 1 + (at < this.firstLookAt ? (this.calls[at] as Call).input : this.inputs.length + at - this.firstLookAt)
+  }
+
+  /** The time that the call had in the first visit that made it. */
+  timeOf(at: number): number {
+    this.#timesMs[at] ??= Math.max(this.#clock(), (this.#timesMs[at - 1] ?? 0) + 1)
+    return this.#timesMs[at]
+  }
+
+  /** Saves the reference's own start, if another experiment has executed its ledgers. */
+  async adoptReference(runs: ReadonlyMap<number, ScratchRun>): Promise<void> {
+    this.#reference = await Promise.all(this.calls.map((_, at) => answerOf(runs.get(this.seqOf(at)) as ScratchRun)))
   }
 
   async reference(): Promise<Answer[]> {
-    this.#reference ??= await this.play({})
+    this.#reference ??= await this.play({ about: 'visiting one server that never restarts' })
     return this.#reference
   }
 
-  /** Lists the stable words that these answers lack. */
-  async findGaps(answers: Answer[]): Promise<Gap[]> {
+  /** Lists the stable words that these answers lack. `select` keeps the gaps that matter. */
+  async findGaps(answers: Answer[], select = (gaps: Gap[]) => gaps): Promise<Gap[]> {
     const reference = await this.reference()
     for (;;) {
-      const gaps = answers.flatMap((found, at) => this.#compare(at, reference[at] as Answer, found) ?? [])
+      const gaps = select(answers.flatMap((found, at) => this.#compare(at, reference[at] as Answer, found) ?? []))
       // A choice among few values may come out the same by chance, above all in an answer that is known to vary.
       const mayVary = gaps.some(({ call }) => this.#unstable.get(call.input)?.size)
       if (gaps.length === 0 || this.#variants >= (mayVary ? SEEDS : VARIANTS_MIN)) return gaps
-      const varied = await this.play({ variant: ++this.#variants })
+      const varied = await this.play({
+        about: 'learning which words of the answers depend on chance',
+        variant: ++this.#variants
+      })
       for (const [at, { input }] of this.calls.entries()) {
         const other = bagOf(varied[at] as Answer)
         const unstable = this.#unstable.get(input) ?? new Set()
@@ -169,27 +204,72 @@ export class Visits {
   }
 
   /** Makes one visit to a new node, and returns the answer to each call. */
-  play({ readers, restartsAt = [], discards, variant = 0 }: Way): Promise<Answer[]> {
-    return this.lab.withNode(FIRST_WORLD, async (bench) => {
-      const reader = readers && new Reader(bench, this.lab.signal, readers === 'kept')
-      const clock = clockOf(variant)
+  async play(way: Way): Promise<Answer[]> {
+    return await this.#play(way, false)
+  }
+
+  /**
+   * Makes the visit that comes before all other experiments. Reads see the real time, so their visit cannot take its times
+   * from another. Returns null as soon as the server fails, which the comparison of two machines then reports.
+   */
+  async playFirst(way: Way): Promise<Answer[] | null> {
+    const answers = await this.#play(way, true)
+    return answers.length === this.calls.length ? answers : null
+  }
+
+  #play(way: Way, isFirst: boolean): Promise<Answer[]> {
+    const { restartsAt = [], freshAt = [], discards, variant = 0, lastAt = this.calls.length - 1 } = way
+    const { lab } = this
+    lab.progress.begin(way.about, lastAt + 1)
+    const clock = variant > 0 ? variedClock(variant) : way.hasReader && !isFirst ? realClock() : this.timeOf.bind(this)
+    return lab.withNode(FIRST_WORLD, async (bench) => {
+      const reader = way.hasReader && this.calls.some(({ isRead }) => isRead) ? new VisitReader(bench, lab) : null
       const answers: Answer[] = []
       let visitor = new Visitor()
+      let restarts = false
+      let ledgers = 0
       try {
-        for (const [at, call] of this.calls.entries()) {
+        for (const [at, call] of this.calls.slice(0, lastAt + 1).entries()) {
           if (at === this.secondUserAt) visitor = new Visitor()
+          restarts ||= restartsAt.includes(at)
           const { target } = call.request
           const message = encodeRequest(visitor.addTo(call.request))
-          const ledger = { about: '', ...numberLedger(at + 1, ` visit ${variant}`), timeMs: clock(at) }
-          const key = this.lab.subject.senders?.[call.input] ?? USER
-          const stepOf = (input: Uint8Array): Step => ({ ...ledger, users: [{ key, inputs: [input] }] })
-          const how = { restarts: restartsAt.includes(at), isKept: !call.isRead || target !== discards }
+          const key = senderOf(lab.subject.senders, call.input)
+          const ledger = numberLedger(this.seqOf(at), variant > 0 ? ` visit ${variant}` : '')
+          const timeMs = clock(at)
+          const stepOf = (input: Uint8Array): Step => ({
+            ...ledger,
+            about: '',
+            timeMs,
+            users: [{ key, inputs: [input] }]
+          })
+          const send = async (isKept: boolean): Promise<Answer> => {
+            const run = await bench.execute(stepOf(toRequest(message, call.input)), { restarts, isKept })
+            if (isFirst && ++ledgers === ledger.seq && at < this.firstLookAt) this.firstRuns.set(ledger.seq, run)
+            restarts = false
+            const answer = await answerOf(run)
+            reader?.noteChanges(answer.written ?? [])
+            return answer
+          }
+          const read = async (from: VisitReader): Promise<Answer> => {
+            const response = await from.read(stepOf(Buffer.concat([message, NEWLINE])), freshAt.includes(at))
+            const answer = { ...response, written: null }
+            const isProbed = way.isCombined && at >= this.secondUserAt && at < this.secondPassAt
+            if (findPromotion(response) === null) return isProbed ? { ...answer, probe: await send(true) } : answer
+            const isVoid = this.voided.has(call.input)
+            const sent = await send(!isVoid)
+            return {
+              ...(isServed(sent) && !isVoid ? sent : { ...answer, ...withoutLedger(response) }),
+              isPromoted: true
+            }
+          }
+          const isSpared = way.isCombined && at >= this.secondPassAt && (await reader?.wouldRestartAgain())
           const answer =
-            reader && call.isRead
-              ? await reader.read(stepOf(Buffer.concat([message, Buffer.from('\n')])))
-              : await send(bench, stepOf(encodeFrame({ id: `${at}`, kind: 'request', payload: message })), how)
+            reader && call.isRead && !isSpared ? await read(reader) : await send(!call.isRead || target !== discards)
+          if (isFirst && at < this.firstLookAt && answer.written !== null && answer.status >= 500) break
           visitor.take(target, answer)
           answers.push(answer)
+          lab.progress.advance()
         }
         return answers
       } finally {
@@ -199,69 +279,21 @@ export class Visits {
   }
 }
 
-/** Ledgers have the real time, which reads see too. No visit crosses midnight, when servers restart. */
-function clockOf(variant: number): (at: number) => number {
-  const today = Math.floor(Date.now() / DAY_MS) * DAY_MS
-  if (variant > 0) return (at) => today + variant * LATER_MS + at * VARIED_GAP_MS
-  return () => Math.min(Date.now(), today + DAY_MS - 1)
+const todayMs = (): number => Math.floor(Date.now() / DAY_MS) * DAY_MS
+
+function variedClock(variant: number): (at: number) => number {
+  const startMs = todayMs() + variant * LATER_MS
+  return (at) => startMs + at * VARIED_GAP_MS
 }
 
-async function send(bench: Bench, step: Step, how: Parameters<Bench['execute']>[1]): Promise<Answer> {
-  const { outcome, result } = await bench.execute(step, how)
-  const hasWritten = [...(await result.summary()).changes.keys()].some((name) => name.startsWith(ITEMS.state))
-  return { ...(responsesOf(outcome.outputs)[0] ?? failure(result.parts.failure ?? 'no response')), hasWritten }
+/** Returns the real time, which reads see too. It stops before midnight, when servers restart. */
+function realClock(): () => number {
+  const endMs = todayMs() + DAY_MS - BEFORE_MIDNIGHT_MS
+  return () => Math.min(Date.now(), endMs)
 }
 
-/** A node's runner for reads, on a replica of its state. */
-class Reader {
-  readonly #replica: Replica
-  readonly #runner: ContractRunner
-  readonly #logDir: string
-
-  constructor(
-    private readonly bench: Bench,
-    private readonly signal: AbortSignal,
-    private readonly isKept: boolean
-  ) {
-    const { state, runner, config, dir } = bench.node
-    this.#replica = new Replica(state, { name: '1', isWritable: !runner.sandbox.active, log })
-    this.#logDir = join(contractPaths(dir).readLogs, '1')
-    this.#runner = createRunner(config, log, { logDir: this.#logDir, readOnly: { stateDir: this.#replica.stateDir } })
-  }
-
-  async read(step: Step): Promise<Answer> {
-    const { node } = this.bench
-    await this.#replica.update(node.state.committedTree, this.signal)
-    const response = await this.#ask(step)
-    if (response.status < 500) return { ...response, hasWritten: false }
-    const stateBytes = [...listEntries(node.state.stateDir).values()].reduce((sum, { size }) => sum + Number(size), 0)
-    return { ...response, hasWritten: false, trouble: { printed: await node.takePrinted(this.#logDir), stateBytes } }
-  }
-
-  stop(): Promise<void> {
-    return this.#runner.stop()
-  }
-
-  async #ask(step: Step): Promise<HttpResponse> {
-    const { secret: _, ...ledger } = this.bench.executionOf(step)
-    const execution = { ...ledger, isUntimed: true, stateRoot: this.bench.node.state.committedRoot }
-    const kill = () => this.#runner.kill('stopped')
-    let wasSlow = false
-    for (let count = 0; count < READS_FOR_A_START; count++) {
-      this.signal.throwIfAborted()
-      this.signal.addEventListener('abort', kill)
-      const { outputs, reason, durationMs } = await this.#runner
-        .execute({ ...execution, continues: this.isKept || count > 0 })
-        .finally(() => this.signal.removeEventListener('abort', kill))
-      this.signal.throwIfAborted()
-      const { payload } = answerOfRead(Buffer.concat(outputs.map(({ content }) => content)))
-      const response = responseOf(payload) ?? failure(reason ?? 'no response')
-      if (headerOf(response.headers, STARTING[0]) === STARTING[1]) await delay(START_PAUSE_MS)
-      else if (durationMs < DEFAULT_READS.timeoutMs) return response
-      // The first slow read may have included the end of a start.
-      else if (wasSlow) return failure(`it takes more than the ${DEFAULT_READS.timeoutMs} ms of readtimeout in hp.cfg`)
-      else wasSlow = true
-    }
-    return failure('the server for reads does not start')
-  }
+async function answerOf({ outcome, result }: ScratchRun): Promise<Answer> {
+  const changed = [...(await result.summary()).changes.keys()]
+  const written = changed.flatMap((name) => (name.startsWith(ITEMS.state) ? name.slice(ITEMS.state.length) : []))
+  return { ...(responsesOf(outcome.outputs)[0] ?? failureOf(result.parts.failure ?? 'no response')), written }
 }

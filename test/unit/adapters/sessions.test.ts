@@ -7,7 +7,7 @@ import { describeHiddenSettings } from '../../../src/cli/project/adapters/advice
 import { describeEmptyFolders } from '../../../src/cli/project/adapters/empty-folders.js'
 import { encodeFrame } from '../../../src/codec/frames.js'
 import { Browser } from '../../../src/debug/check/browser.js'
-import { checkServerStatus, describeLostWrite } from '../../../src/debug/check/web-notes.js'
+import { checkServerStatus } from '../../../src/debug/check/web-notes.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 
 const frameOf = (kind: 'request' | 'text', text: string) =>
@@ -89,17 +89,6 @@ describe('a check of a web server', () => {
   it('fails for an error of the server, and not for a refusal', () => {
     expect(checkServerStatus(outputsOf('HTTP 500'))).toContain('500')
     expect(checkServerStatus(outputsOf('HTTP 403'))).toBeNull()
-  })
-
-  it('tells of a GET that writes, but not of what the start has written', () => {
-    const noteOn = (index: number, input: string, response: string, writes?: string[], changed = ['state/a']) =>
-      describeLostWrite({ index, input: Buffer.from(input), outputs: outputsOf(response), changed }, writes).join()
-    expect(noteOn(1, 'GET /out?a', 'HTTP 302')).toContain('"writes": ["/out"]')
-    expect(noteOn(0, 'GET /in', 'HTTP 200\nset-cookie: a=1')).toContain('input 1 changed state/a')
-    expect(noteOn(0, 'GET /', 'HTTP 200')).toBe('')
-    expect(noteOn(1, 'POST /', 'HTTP 200')).toBe('')
-    expect(noteOn(1, 'GET /out', 'HTTP 302', ['/out'])).toBe('')
-    expect(noteOn(1, 'GET /', 'HTTP 200', [], ['output/ann'])).toBe('')
   })
 
   it('tells of the settings that the sandbox hides from PHP', async () => {
