@@ -1,0 +1,75 @@
+/** npm run release:check: runs the list of docs/development/releasing.md, and goes on where an earlier run has ended. */
+import { spawnSync } from 'node:child_process'
+import { homedir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import Table from 'cli-table3'
+import { parseOptions, refuse } from '../options.js'
+import { Runner, type Step } from './runner.js'
+import { PRODUCT, STEPS } from './steps.js'
+
+const USAGE = `usage: npm run release:check -- [options] [step...]
+  steps         only these; "histories" means all that begin so (default: all)
+                ${STEPS.map(({ name }) => name).join(' ')}
+  --again       also run steps that have passed on these sources
+  --status      run nothing: print the results so far, and what this machine lacks
+  --commands    run nothing: print each step's command
+  --cache DIR   keeps the logs and results (default: ~/.cache/hp-p2p-release)
+The exit code is 0 only if every chosen step has passed on these sources.`
+
+const { values, positionals } = parseOptions(USAGE, {
+  allowPositionals: true,
+  options: {
+    again: { type: 'boolean', default: false },
+    status: { type: 'boolean', default: false },
+    commands: { type: 'boolean', default: false },
+    cache: { type: 'string', default: join(homedir(), '.cache', 'hp-p2p-release') }
+  }
+})
+
+function findSteps(word: string): Step[] {
+  const exact = STEPS.filter(({ name }) => name === word)
+  const found = exact.length > 0 ? exact : STEPS.filter(({ name }) => name.startsWith(`${word}-`))
+  return found.length > 0 ? found : refuse(`there is no step ${word}\n${USAGE}`)
+}
+
+const named = positionals.flatMap(findSteps)
+const chosen = STEPS.filter((step) => named.length === 0 || named.includes(step))
+if (values.commands) {
+  for (const { name, command } of chosen) console.log(`${name}\n  ${command}`)
+  process.exit(0)
+}
+
+const root = fileURLToPath(new URL('../../', import.meta.url))
+const say = (line: string) => console.log(`${new Date().toTimeString().slice(0, 8)}  ${line}`)
+const interruption = new AbortController()
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => interruption.abort())
+const runner = new Runner({ root, product: PRODUCT, cache: resolve(values.cache), say, signal: interruption.signal })
+const hasPassed = (step: Step) => runner.resultOf(step)?.status === 'passed'
+
+const due = chosen.filter((step) => values.again || !hasPassed(step))
+// Said first, so that nobody learns of a missing program after two hours.
+for (const step of due) {
+  const lacks = runner.lacksOf(step)
+  if (lacks.length > 0) say(`${step.name} cannot run here: it needs ${lacks.join(', ')}`)
+}
+if (!values.status && due.length > 0) {
+  say(`building; the logs go to ${runner.dir}`)
+  if (spawnSync('npm', ['run', '--silent', 'build'], { cwd: root, stdio: 'inherit' }).status !== 0) process.exit(1)
+  await runner.run(due)
+}
+
+const table = new Table({
+  head: ['step', 'result', 'min', 'planned', ''],
+  style: { head: [], border: [], compact: true }
+})
+for (const step of STEPS) {
+  const result = runner.resultOf(step)
+  const minutes = result === null ? '' : (result.seconds / 60).toFixed(1)
+  table.push([step.name, result?.status ?? 'not run', minutes, step.minutes, result?.why ?? ''])
+}
+console.log(table.toString())
+console.log(
+  `${STEPS.filter(hasPassed).length} of ${STEPS.length} steps have passed on these sources. Logs: ${runner.dir}`
+)
+process.exit(chosen.every(hasPassed) && !interruption.signal.aborted ? 0 : 1)

@@ -1,0 +1,205 @@
+/**
+ * Runs the steps of a release's list, and remembers their results, so that a run of hours can be resumed.
+ *
+ * - A step's earlier result is deleted before it starts, and a new one is written only after it has ended. So even a
+ *   killed run leaves no pass behind that was not earned.
+ * - A result counts only for the product, the step's own files and the command that it ran with. These are hashed before
+ *   the build and after the step, so an edit meanwhile voids it too.
+ */
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { chmodSync, closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { delimiter, join } from 'node:path'
+import { stripVTControlCharacters } from 'node:util'
+import * as v from 'valibot'
+import { countIdleCores } from '../../test/helpers/idle-cores.js'
+import { hashSources } from './sources.js'
+
+/** Something that the machine must have. `probe` is a shell command that succeeds if it does. */
+export interface Need {
+  what: string
+  probe: string
+}
+
+export interface Step {
+  name: string
+  /** The planned time on two cores. */
+  minutes: number
+  /** For bash. `$SCRATCH` is an empty folder that is removed afterwards, and `$RESULTS` holds the logs. */
+  command: string
+  /** Pathspecs of the files that make the check. A change there voids this step's result. */
+  uses?: string[]
+  /** It may run beside another such step. All others run alone. */
+  isOneCore?: boolean
+  /** It measures times, and starts only if all cores are idle. */
+  isQuiet?: boolean
+  needs?: Need[]
+  /** For commands whose exit code can be 0 although they have left something out. */
+  mustPrint?: RegExp
+  mustNotPrint?: RegExp
+}
+
+const Result = v.object({
+  key: v.string(),
+  status: v.picklist(['passed', 'failed', 'interrupted', 'cannot run']),
+  why: v.string(),
+  seconds: v.number()
+})
+export type Result = v.InferOutput<typeof Result>
+type Verdict = Pick<Result, 'status' | 'why'>
+
+export interface RunnerOptions {
+  /** A git checkout. */
+  root: string
+  /** Pathspecs of the sources on which every result depends. */
+  product: string[]
+  /** Gets a folder for each state of those sources. */
+  cache: string
+  say(line: string): void
+  signal: AbortSignal
+}
+
+/** A step that takes this many times its planned time hangs. */
+const HANG_FACTOR = 5
+/** The time that a step gets for stopping its nodes. */
+const STOP_MS = 20_000
+const QUIET_TRIES = 30
+
+export class Runner {
+  /** Holds each step's log and result. */
+  readonly dir: string
+  readonly #options: RunnerOptions
+  readonly #productHash: string
+
+  constructor(options: RunnerOptions) {
+    this.#options = options
+    this.#productHash = hashSources(options.root, options.product)
+    this.dir = join(options.cache, this.#productHash)
+  }
+
+  /** Returns null if the step has not run on today's sources. */
+  resultOf(step: Step): Result | null {
+    try {
+      const result = v.parse(Result, JSON.parse(readFileSync(this.#pathOf(step, 'json'), 'utf8')))
+      return result.key === this.#keyOf(step) ? result : null
+    } catch {
+      return null
+    }
+  }
+
+  /** Returns what this machine lacks for a step. */
+  lacksOf({ needs = [] }: Step): string[] {
+    const isMet = ({ probe }: Need) => spawnSync('bash', ['-c', probe], { cwd: this.#options.root }).status === 0
+    return needs.filter((need) => !isMet(need)).map(({ what }) => what)
+  }
+
+  /** Starts the steps in their order. A failure does not stop the others. */
+  async run(steps: readonly Step[]): Promise<void> {
+    mkdirSync(this.dir, { recursive: true })
+    const running = new Set<Promise<unknown>>()
+    for (const step of steps) {
+      while (running.size >= (step.isOneCore ? 2 : 1)) await Promise.race(running)
+      if (this.#options.signal.aborted) break
+      const done: Promise<unknown> = this.#record(step).finally(() => running.delete(done))
+      running.add(done)
+      if (!step.isOneCore) await done
+    }
+    await Promise.all(running)
+  }
+
+  #pathOf({ name }: Step, extension: string): string {
+    return join(this.dir, `${name}.${extension}`)
+  }
+
+  #keyOf({ command, uses = [] }: Step, productHash = this.#hashProduct()): string {
+    return [productHash, uses.length > 0 && hashSources(this.#options.root, uses), command].join()
+  }
+
+  #hashProduct(): string {
+    return hashSources(this.#options.root, this.#options.product)
+  }
+
+  async #record(step: Step): Promise<void> {
+    const { say } = this.#options
+    for (const extension of ['json', 'log']) rmSync(this.#pathOf(step, extension), { force: true })
+    const [key, startMs] = [this.#keyOf(step, this.#productHash), performance.now()]
+    say(`${step.name}: begins, for about ${step.minutes} min`)
+    let verdict = await this.#judge(step)
+    if (key !== this.#keyOf(step)) verdict = { status: 'interrupted', why: 'the sources have changed' }
+    const result: Result = { key, ...verdict, seconds: Math.round((performance.now() - startMs) / 1000) }
+    writeFileSync(this.#pathOf(step, 'json'), JSON.stringify(result))
+    say(`${step.name}: ${result.status}${result.why && ` (${result.why})`}`)
+  }
+
+  async #judge(step: Step): Promise<Verdict> {
+    const lacks = this.lacksOf(step)
+    if (lacks.length > 0) return { status: 'cannot run', why: `needs ${lacks.join(', ')}` }
+    if (step.isQuiet && !(await isMachineQuiet())) return { status: 'cannot run', why: 'other programs are busy' }
+    if (this.#hashProduct() !== this.#productHash) return { status: 'interrupted', why: 'the sources have changed' }
+
+    const hang = AbortSignal.timeout(Math.round(HANG_FACTOR * step.minutes * 60_000))
+    const end = await this.#execute(step, [this.#options.signal, hang])
+    // Some commands exit with 0 after a signal.
+    if (this.#options.signal.aborted) return { status: 'interrupted', why: '' }
+    if (hang.aborted) return { status: 'failed', why: `stopped after ${HANG_FACTOR} times its planned time` }
+    if (end !== 0) return { status: 'failed', why: typeof end === 'number' ? `exit code ${end}` : end }
+
+    const log = stripVTControlCharacters(readFileSync(this.#pathOf(step, 'log'), 'utf8'))
+    const omission = step.mustNotPrint?.exec(log)?.[0]
+    if (omission !== undefined) return { status: 'cannot run', why: omission }
+    if (step.mustPrint?.test(log) === false) return { status: 'failed', why: 'it has left something out' }
+    return { status: 'passed', why: '' }
+  }
+
+  /** Returns the command's exit code, or the signal that has ended it. */
+  async #execute(step: Step, stops: AbortSignal[]): Promise<number | string> {
+    if (stops.some(({ aborted }) => aborted)) return 'not started'
+    const { root } = this.#options
+    // Root's own TMPDIR may be closed to other users.
+    const scratch = mkdtempSync('/tmp/hp-release-')
+    chmodSync(scratch, 0o755)
+    const log = openSync(this.#pathOf(step, 'log'), 'w')
+    const PATH = [join(root, 'node_modules/.bin'), process.env.PATH].join(delimiter)
+    const env = { ...process.env, PATH, SCRATCH: scratch, RESULTS: this.dir }
+    // The trap makes bash wait for its command after a signal. The process group lets that signal reach all nodes.
+    const script = `trap 'exit 143' TERM\n${step.command}`
+    const child = spawn('bash', ['-eo', 'pipefail', '-c', script], {
+      cwd: root,
+      env,
+      stdio: ['ignore', log, log],
+      detached: true
+    })
+    let deadline: NodeJS.Timeout | undefined
+    const stop = () => {
+      signalGroup(child.pid, 'SIGTERM')
+      deadline ??= setTimeout(() => signalGroup(child.pid, 'SIGKILL'), STOP_MS)
+    }
+    for (const signal of stops) signal.addEventListener('abort', stop)
+    try {
+      const [code, signal] = (await once(child, 'exit')) as [number | null, string]
+      return code ?? signal
+    } finally {
+      for (const signal of stops) signal.removeEventListener('abort', stop)
+      clearTimeout(deadline)
+      // What a step has left running would disturb the next.
+      signalGroup(child.pid, 'SIGKILL')
+      closeSync(log)
+      rmSync(scratch, { recursive: true, force: true, maxRetries: 3 })
+    }
+  }
+}
+
+function signalGroup(pid: number | undefined, signal: NodeJS.Signals): void {
+  try {
+    if (pid !== undefined) process.kill(-pid, signal)
+  } catch {
+    // The group has no process left.
+  }
+}
+
+/** Waits about half a minute, as the disk may still be busy with the previous step. */
+async function isMachineQuiet(): Promise<boolean> {
+  for (let tries = 0; tries < QUIET_TRIES; tries++) if ((await countIdleCores()) >= availableParallelism()) return true
+  return false
+}

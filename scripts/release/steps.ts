@@ -1,0 +1,169 @@
+/** The checks of a release, sized for two and a half hours on two cores. docs/development/releasing.md explains them. */
+import { PREVIOUS_RELEASE } from '../../test/helpers/old-release.js'
+import type { Need, Step } from './runner.js'
+
+/** What is built and shipped. A change here voids every result. */
+export const PRODUCT = [
+  'src',
+  'cfg',
+  'examples',
+  'templates',
+  'protocols',
+  'scripts/*.mjs',
+  'package.json',
+  'package-lock.json',
+  'tsconfig*.json'
+]
+
+const program = (name: string): Need => ({ what: name, probe: `command -v ${name}` })
+const ROOT: Need = { what: 'root', probe: '[ "$(id -u)" = 0 ]' }
+const SANDBOX: Need = { what: 'a working bubblewrap', probe: 'bwrap --unshare-all --ro-bind / / true' }
+const HISTORY: Need = { what: 'the git history', probe: `git cat-file -e ${PREVIOUS_RELEASE.commit}` }
+const COMMITTED: Need = { what: 'all changes committed', probe: 'git diff --quiet HEAD -- . ":!*.md"' }
+const PYTHON = program('python3')
+const MICROMAMBA = program('micromamba')
+
+const TESTS = ['test', 'vitest.config.ts']
+
+/** Vitest exits with 0 if a test is skipped because the machine lacks something, so the summary must name no skip. */
+function longTests(...names: string[]): Pick<Step, 'command' | 'uses' | 'mustPrint'> {
+  const files = names.map((name) => `test/${name}.test.ts`)
+  return {
+    command: `HP_LONG=1 HP_BUILT=1 vitest run ${files.join(' ')}`,
+    uses: files,
+    mustPrint: new RegExp(`^ *Test Files +${files.length} passed \\(\\d+\\)\\n +Tests +\\d+ passed \\(\\d+\\)$`, 'm')
+  }
+}
+
+/** The prefix is below /tmp, because the user nobody must be able to read it. */
+const onNode = (version: string, command: string): string =>
+  `micromamba create --yes --quiet --no-rc --prefix "$SCRATCH/node" --override-channels --channel conda-forge nodejs=${version}
+  export PATH="$SCRATCH/node/bin:$PATH"
+  ${command}`
+
+/** One seed takes minutes, most of which wait for a node's absence. */
+const histories = (variant: string): Step => ({
+  name: `histories-${variant}`,
+  minutes: 8,
+  isOneCore: true,
+  command: `tsx scripts/histories.ts --minutes 0 --variants ${variant}`,
+  uses: ['scripts/histories.ts', 'test/chaos'],
+  needs: [SANDBOX]
+})
+
+const simulator = (name: string, minutes: number, command: string): Step => ({
+  name,
+  minutes,
+  isOneCore: true,
+  command,
+  uses: ['test/sim', 'scripts/sim*.ts', 'scripts/mutants.ts', 'scripts/search.ts']
+})
+
+/** In the order of the run. Those of one core stand together, the longest first, so that no core waits at their end. */
+export const STEPS: Step[] = [
+  {
+    name: 'ci',
+    minutes: 30,
+    command: '.ci/run',
+    uses: [...TESTS, 'scripts', '.ci'],
+    needs: [ROOT, SANDBOX, HISTORY, MICROMAMBA],
+    mustNotPrint: /^.*: NOT checked.*|^Missing: .*/m
+  },
+  {
+    name: 'rolling-update',
+    minutes: 5,
+    ...longTests('process/rolling-update-load'),
+    needs: [SANDBOX, HISTORY, PYTHON]
+  },
+  {
+    name: 'old-releases',
+    minutes: 10,
+    isOneCore: true,
+    ...longTests(
+      'process/rolling-update',
+      'process/old-client-tests',
+      'process/old-library-tests',
+      'process/old-adapters'
+    ),
+    needs: [SANDBOX, HISTORY, PYTHON]
+  },
+  ...['node-state', 'python-db', 'web-server'].map(histories),
+  simulator('mutants', 6, 'tsx scripts/mutants.ts'),
+  simulator('whole-nodes', 6, 'tsx scripts/sim.ts --whole --seed 10001 --count 500'),
+  {
+    name: 'differential',
+    minutes: 5,
+    isOneCore: true,
+    command: 'tsx scripts/differential.ts --minutes 4 --nodes 2',
+    uses: ['scripts/differential.ts', 'test/differential'],
+    needs: [SANDBOX, PYTHON]
+  },
+  {
+    name: 'fuzz',
+    minutes: 4,
+    isOneCore: true,
+    command: 'tsx scripts/fuzz.ts --seed "$RANDOM" --seconds 2',
+    uses: ['scripts/fuzz.ts', 'test/fuzz']
+  },
+  {
+    name: 'fuzz-ports',
+    minutes: 4,
+    isOneCore: true,
+    command: 'tsx scripts/fuzz-ports.ts --seed "$RANDOM" --minutes 3',
+    uses: ['scripts/fuzz-ports.ts', 'test/fuzz/ports']
+  },
+  simulator('core', 3, 'tsx scripts/sim.ts --seed 10001 --count 1400'),
+  simulator('search', 2, 'tsx scripts/search.ts --games 1000'),
+  {
+    name: 'chaos',
+    minutes: 4,
+    command: 'tsx scripts/chaos.ts --seed 1 --count 3 --seconds 45',
+    uses: ['scripts/chaos.ts', 'test/chaos'],
+    // After a signal it ends early, with the exit code 0.
+    mustPrint: /^seed 3: /m
+  },
+  { name: 'soak', minutes: 7, command: 'tsx scripts/soak.ts --minutes 6', uses: ['scripts/soak.ts', 'test/chaos'] },
+  {
+    name: 'long-tests',
+    minutes: 14,
+    ...longTests(
+      ...['absence', 'disk-full', 'growing', 'hostile-users', 'procedures', 'state-damage'].map(
+        (name) => `process/${name}`
+      ),
+      'netns/delay',
+      'netns/nat'
+    ),
+    needs: [ROOT, program('nft'), program('miniupnpd')]
+  },
+  {
+    name: 'gallery',
+    minutes: 30,
+    command: 'tsx scripts/gallery.ts --writes 40',
+    uses: ['scripts/gallery.ts', 'test/gallery'],
+    needs: [SANDBOX]
+  },
+  {
+    name: 'oldest-node',
+    minutes: 4,
+    command: onNode('20.19', 'tsx scripts/check-install.ts'),
+    uses: ['scripts/check-install.ts'],
+    needs: [MICROMAMBA, COMMITTED]
+  },
+  {
+    name: 'newest-node',
+    minutes: 8,
+    command: onNode('24', 'tsx scripts/check-install.ts\n  HP_BUILT=1 vitest run test/unit test/libraries'),
+    uses: ['scripts/check-install.ts', ...TESTS],
+    needs: [MICROMAMBA, COMMITTED]
+  },
+  {
+    name: 'bank',
+    minutes: 14,
+    isQuiet: true,
+    command: `git archive ${PREVIOUS_RELEASE.commit} | tar -x -C "$SCRATCH"
+  (cd "$SCRATCH" && npm ci)
+  tsx scripts/bench/main.ts bank --before "$SCRATCH" --seconds 40 --save "$RESULTS/bank.jsonl"`,
+    uses: ['scripts/bench', 'test/fixtures/bank'],
+    needs: [SANDBOX, HISTORY, PYTHON, program('go')]
+  }
+]

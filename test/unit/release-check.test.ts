@@ -1,0 +1,127 @@
+import { execFileSync } from 'node:child_process'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { Runner, type Step } from '../../scripts/release/runner.js'
+import { STEPS } from '../../scripts/release/steps.js'
+import { needs } from '../helpers/needs.js'
+import { writeTree } from '../helpers/trees.js'
+import { waitUntil } from '../helpers/wait.js'
+
+const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
+const step = (name: string, command: string, more: Partial<Step> = {}): Step => ({ name, command, minutes: 1, ...more })
+
+function hasGit(): boolean {
+  try {
+    return execFileSync('git', ['--version']).length > 0
+  } catch {
+    return false
+  }
+}
+
+/** Each `open` stands for a new start of the command. */
+function makeCheckout() {
+  const base = mkdtempSync(join(tmpdir(), 'hp-release-test-'))
+  onTestFinished(() => rmSync(base, { recursive: true, force: true }))
+  const root = writeTree(join(base, 'checkout'), { 'src/a.ts': 'a', 'src/README.md': 'a', 'test/a.ts': 'a' })
+  execFileSync('git', ['init', '--quiet'], { cwd: root })
+  const open = (signal = new AbortController().signal) =>
+    new Runner({ root, product: ['src'], cache: join(base, 'cache'), say() {}, signal })
+  return { root, open, statusOf: (each: Step) => open().resultOf(each)?.status }
+}
+
+describe('the runner', needs('git', hasGit()), () => {
+  it('passes only a step that has run whole, and goes on after the others', async () => {
+    const { open, statusOf } = makeCheckout()
+    const steps = [
+      step('fails', 'false | cat\ntrue'),
+      step('killed', 'kill -9 $$'),
+      step('hangs', 'sleep 600', { minutes: 0.0001 }),
+      step('lacks', 'true', { needs: [{ what: 'a tool', probe: 'false' }] }),
+      step('skips', 'echo NOT checked', { mustNotPrint: /NOT checked/ }),
+      step('ends-early', 'echo seed 2', { mustPrint: /seed 3/ }),
+      step('good', 'echo seed 3; echo note >&2', { mustPrint: /seed 3/ })
+    ]
+    await open().run(steps)
+    expect(steps.map(statusOf)).toEqual(['failed', 'failed', 'failed', 'cannot run', 'cannot run', 'failed', 'passed'])
+    expect(readFileSync(join(open().dir, 'good.log'), 'utf8')).toBe('seed 3\nnote\n')
+  })
+
+  it('keeps a result for the sources and the command that it ran with, whatever the pages say', async () => {
+    const { root, open, statusOf } = makeCheckout()
+    const [plain, tested] = [step('plain', 'true'), step('tested', 'true', { uses: ['test'] })]
+    await open().run([plain, tested])
+    const after = (files: Record<string, string>) => writeTree(root, files) && [plain, tested].map(statusOf)
+    expect(after({ 'src/README.md': 'b', 'docs/new.png': 'b' })).toEqual(['passed', 'passed'])
+    expect(statusOf({ ...plain, command: 'true --longer' })).toBeUndefined()
+    expect(after({ 'test/a.ts': 'b' })).toEqual(['passed', undefined])
+    expect(after({ 'src/a.ts': 'b' })).toEqual([undefined, undefined])
+    expect(after({ 'src/a.ts': 'a', 'test/a.ts': 'a' })).toEqual(['passed', 'passed'])
+    expect(after({ 'src/new.ts': '' })).toEqual([undefined, undefined])
+  })
+
+  it('counts no step during or before which the sources were edited', async () => {
+    const { root, open, statusOf } = makeCheckout()
+    const steps = [step('edits', 'echo b > src/a.ts'), step('on-a-stale-build', 'true')]
+    await open().run(steps)
+    expect(steps.map(statusOf)).toEqual([undefined, undefined])
+    writeTree(root, { 'src/a.ts': 'a' })
+    expect(steps.map(statusOf)).toEqual(['interrupted', 'interrupted'])
+  })
+
+  it('counts no interrupted step, even if it exits with 0 and has passed before', async () => {
+    const { root, open, statusOf } = makeCheckout()
+    const waits = step(
+      'waits',
+      "[ -e hold ] || exit 0; trap 'exit 0' TERM; : > begun; while :; do sleep 0.05 || :; done"
+    )
+    const next = step('next', 'true')
+    await open().run([waits])
+    expect(statusOf(waits)).toBe('passed')
+    writeTree(root, { hold: '' })
+    const interruption = new AbortController()
+    const running = open(interruption.signal).run([waits, next])
+    await waitUntil('the step', () => existsSync(join(root, 'begun')))
+    // This is what a killed run would leave.
+    expect(statusOf(waits)).toBeUndefined()
+    interruption.abort()
+    await running
+    expect([waits, next].map(statusOf)).toEqual(['interrupted', undefined])
+  })
+
+  it('runs two steps of one core at a time, and any other alone', async () => {
+    const { root, open } = makeCheckout()
+    const until = (name: string) => `until grep -q ${name} order; do sleep 0.02; done`
+    const isOneCore = true
+    await open().run([
+      step('a', `echo a-begins >> order; ${until('c-ends')}; echo a-ends >> order`, { isOneCore }),
+      step('b', `${until('a-begins')}; echo b-ends >> order`, { isOneCore }),
+      step('c', 'echo c-ends >> order', { isOneCore }),
+      step('alone', 'echo alone-ends >> order'),
+      step('d', 'echo d-ends >> order', { isOneCore })
+    ])
+    expect(readFileSync(join(root, 'order'), 'utf8')).toBe('a-begins\nb-ends\nc-ends\na-ends\nalone-ends\nd-ends\n')
+  })
+})
+
+describe('the list', () => {
+  it('names files that exist, and flags that their scripts take', () => {
+    for (const { command } of STEPS) {
+      for (const path of command.match(/\b(?:test|scripts)\/\S+\.ts\b/g) ?? []) read(path)
+      for (const [, script = '', words = ''] of command.matchAll(/tsx (\S+)(.*)/g)) {
+        const source = read(script.replace('bench/main', 'bench/bank/index'))
+        for (const flag of words.match(/(?<=--)[\w-]+/g) ?? [])
+          expect(source, `${script} --${flag}`).toMatch(new RegExp(`\\b${flag}'?: \\{ type:`))
+      }
+    }
+  })
+
+  it('is the one of docs/development/releasing.md', () => {
+    const rows = read('docs/development/releasing.md').matchAll(/^\| (`.+`) \| (\d+)/gm)
+    const listed = [...rows].flatMap(([, names = '', minutes]) =>
+      names.split(', ').map((name) => `${name.replaceAll('`', '')} ${minutes}`)
+    )
+    expect(listed).toEqual(STEPS.map(({ name, minutes }) => `${name} ${minutes}`))
+  })
+})
