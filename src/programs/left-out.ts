@@ -5,7 +5,8 @@
  */
 
 import { open } from 'node:fs/promises'
-import { readRange, withOpen } from '../base/files.js'
+import { basename, join } from 'node:path'
+import { isFile, readRange, withOpen } from '../base/files.js'
 
 /** These hold credentials or a repository's history, wherever they lie. */
 const SECRET =
@@ -19,23 +20,45 @@ const BOOKKEEPING = [
 ]
 /** How pip begins a package's command. The second form serves a long path, or one with spaces. */
 const PIP_SCRIPT = /^#!(\/\S*python|\/bin\/sh\n'''exec')/
+const INCLUDED_BYTES_MAX = 64 * 1024
 
 /** Why a file is excluded. The user is told about a secret, whereas litter is dropped silently. */
 export type Omission = 'secret' | 'litter'
 
 /**
- * Classifies the last component of a path in bin/ or state/. Directly in bin/, every hidden name counts as a secret.
+ * A program lists the hidden entries that belong to it in this file, one path on each line. A node thus hands out the
+ * same files as the command that has made its bin/.
  */
-export function findOmission(path: string): Omission | null {
+export const INCLUDED_FILE = 'bin/hp-included'
+
+/** True for a hidden name directly in bin/ that a project may include. The usual names of secrets are never published. */
+export function isIncludable(path: string): boolean {
+  return /^bin\/\.[^/\\\p{Cc}]+$/u.test(path) && path !== 'bin/..' && findOmission(path, [path]) === null
+}
+
+/** Returns the hidden entries that the program with this bin/ includes. */
+export async function readIncluded(bin: string): Promise<string[]> {
+  const file = join(bin, basename(INCLUDED_FILE))
+  if (!(await isFile(file))) return []
+  const text = await withOpen(open(file, 'r'), (opened) => readRange(opened, 0, INCLUDED_BYTES_MAX))
+  return text.toString().split('\n').filter(isIncludable)
+}
+
+/**
+ * Classifies the last component of a path in bin/ or state/. Directly in bin/, every hidden name counts as a secret,
+ * unless it is `included`.
+ */
+export function findOmission(path: string, included: readonly string[] = []): Omission | null {
   const name = path.slice(path.lastIndexOf('/') + 1)
   if (LITTER.test(name) || (path.startsWith('bin/') && BOOKKEEPING.some((form) => form.test(path)))) return 'litter'
-  return SECRET.test(name) || (name.startsWith('.') && path === `bin/${name}`) ? 'secret' : null
+  const isHidden = name.startsWith('.') && path === `bin/${name}` && !included.includes(path)
+  return SECRET.test(name) || isHidden ? 'secret' : null
 }
 
 /** True if the path, or a folder above it, is excluded. */
-export function isLeftOut(path: string): boolean {
+export function isLeftOut(path: string, included: readonly string[] = []): boolean {
   const names = path.split('/')
-  return names.some((_, index) => index > 0 && findOmission(names.slice(0, index + 1).join('/')) !== null)
+  return names.some((_, index) => index > 0 && findOmission(names.slice(0, index + 1).join('/'), included) !== null)
 }
 
 export const hasSecretName = (path: string): boolean => path.split('/').some((name) => SECRET.test(name))

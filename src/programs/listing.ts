@@ -14,7 +14,7 @@ import { statOrNull } from '../base/files.js'
 import { NodeError } from '../base/node-error.js'
 import { errorCodeOf } from '../base/thrown.js'
 import { describeFile, forEachFile } from './files.js'
-import { findOmission, isLeftOut, isPipScript, isPipScriptFolder } from './left-out.js'
+import { findOmission, isLeftOut, isPipScript, isPipScriptFolder, readIncluded } from './left-out.js'
 import {
   byPath,
   CONTRACT_BYTES_MAX,
@@ -31,6 +31,8 @@ export interface ListingOptions {
   checkPublishable(real: string): string | null
   /** Is called for an entry that cannot belong to a program. The listing continues without it, unless this throws. */
   onProblem(words: string): void
+  /** The hidden entries of bin/ that are taken. The default is what the folder itself lists. */
+  included?: readonly string[] | undefined
   /** Only the problems and limits are of interest: no file is read, and none is listed. */
   skipsContent?: boolean
   signal?: AbortSignal | undefined
@@ -79,6 +81,7 @@ class Lister {
   /** The program's path of each real folder that is taken whole: bin/, and the folders that links bring in. */
   readonly #folders = new Map<string, string>()
   readonly #leftOut: string[] = []
+  #included: readonly string[] = []
   #bytes = 0
 
   constructor(
@@ -88,6 +91,7 @@ class Lister {
 
   async list(): Promise<Listing> {
     const found = await statOrNull(this.source)
+    this.#included = this.options.included ?? (found?.isDirectory() ? await readIncluded(this.source) : [])
     if (found?.isDirectory()) await this.#addWhole({ path: 'bin', place: await realpath(this.source) })
     else if (found !== null) await this.#addSingleFile(found)
     for (const entry of this.#waiting) await this.#addLink(entry)
@@ -129,7 +133,7 @@ class Lister {
     // The order decides which of two links to one outer folder becomes the copy.
     for (const each of found.sort((a, b) => (a.name < b.name ? -1 : 1))) {
       const entry = { path: `${folder.path}/${each.name}`, place: join(folder.place, each.name) }
-      const omission = findOmission(entry.path)
+      const omission = findOmission(entry.path, this.#included)
       if (omission === 'secret') this.#leftOut.push(entry.path)
       if (omission !== null || !this.#isNameValid(entry)) continue
       if (each.isSymbolicLink()) this.#waiting.push(entry)
@@ -172,7 +176,8 @@ class Lister {
       return refuse('leads to a folder around it: remove it')
     const refusal = this.options.checkPublishable(real)
     if (refusal !== null) return refuse(`leads to ${real}, which ${refusal}`)
-    if (link !== null && isLeftOut(link)) return refuse(`leads to ${real}, which stays behind: replace it with a copy`)
+    if (link !== null && isLeftOut(link, this.#included))
+      return refuse(`leads to ${real}, which stays behind: replace it with a copy`)
     if (link === null && real.includes('/node_modules/.pnpm/'))
       return refuse("leads to one of pnpm's packages, whose dependencies lie beside it: link the whole node_modules")
     if (link !== null) this.#links.push({ path, place, link })

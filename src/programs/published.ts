@@ -11,7 +11,7 @@ import { isAbsolute, join, relative, sep } from 'node:path'
 import { NodeError } from '../base/node-error.js'
 import { contractPaths, findOriginalRoot, type NodeConfig } from '../config/index.js'
 import { readPart } from './files.js'
-import { hasSecretName, isLeftOut } from './left-out.js'
+import { hasSecretName, isLeftOut, readIncluded } from './left-out.js'
 import { listProgram } from './listing.js'
 import { type ContractManifest, checkPath, PIECE_BYTES, type ProgramCommand } from './manifest.js'
 
@@ -30,12 +30,14 @@ async function createPublishCheck(dir: string, secrets: string[]): Promise<Publi
 }
 
 /** Returns the root of the original program, and a check that also withholds likely secrets and the TLS key. */
-async function openOriginal(config: NodeConfig): Promise<{ root: string; checkPublishable: PublishCheck }> {
+async function openOriginal(config: NodeConfig) {
   const root = await findOriginalRoot(config.dir)
   const checkPrivate = await createPublishCheck(root, config.users.tls === null ? [] : [config.users.tls.keyPath])
   const realRoot = await realpath(root).catch(() => root)
-  const checkSecret = (path: string) => (hasSecretName(path) || isLeftOut(path) ? 'may hold secrets' : null)
-  return { root, checkPublishable: (real) => checkPrivate(real) ?? checkSecret(relative(realRoot, real)) }
+  const included = await readIncluded(contractPaths(root).bin)
+  const checkSecret = (path: string) => (hasSecretName(path) || isLeftOut(path, included) ? 'may hold secrets' : null)
+  const checkPublishable: PublishCheck = (real) => checkPrivate(real) ?? checkSecret(relative(realRoot, real))
+  return { root, included, checkPublishable }
 }
 
 /**
@@ -77,9 +79,9 @@ export function commandOf(config: NodeConfig): ProgramCommand {
 
 /** Reads from files of the original program, as `readPieceBelow` does. */
 export async function readPiece(config: NodeConfig, paths: string[], offset: number): Promise<Uint8Array> {
-  const { root, checkPublishable } = await openOriginal(config)
+  const { root, included, checkPublishable } = await openOriginal(config)
   // A hidden name may be a link to a file whose own name tells nothing.
-  const hidden = paths.find(isLeftOut)
+  const hidden = paths.find((path) => isLeftOut(path, included))
   if (hidden !== undefined) throw new NodeError(`there is no file ${hidden}`)
   return await readJoined(root, paths, offset, checkPublishable)
 }

@@ -16,6 +16,7 @@ import { findJsonProblem } from '../../config/json.js'
 import { showValue, WrongValue } from '../../config/specs.js'
 import { type AdapterChoice, readAdapterOptions } from './adapters/choice.js'
 import { readDataPaths } from './adapters/data.js'
+import { readIncludedPaths } from './include.js'
 
 export const CONTRACT_JSON = 'contract.json'
 const FILE_BYTES_MAX = 1024 * 1024
@@ -33,6 +34,11 @@ export interface ContractJson extends Record<string, unknown> {
   binargs: string[]
   /** A command that fills `bin/`, such as `["make"]`. It runs in the project's folder. */
   build?: string[]
+  /**
+   * The hidden files and folders directly in `bin/` that nodes get, as in `["bin/.next/"]`. Every peer can fetch them.
+   * `.env`, `.git` and the like always stay behind, also within these.
+   */
+  include?: string[]
   /** The project's folder that holds the first state. The default is `state`. */
   state?: string
   /** The messages that `check` and `--once` send. The default is `hello`, or `GET /` under the `http` adapter. */
@@ -83,6 +89,7 @@ const KEYS = new Map<string, Read>([
       (value) => isList(value, 256) && value.every(isWord) && Boolean(value[0])
     )
   ],
+  ['include', readIncludedPaths],
   ['fallback', accept('the name of an example', isWord)],
   ['state', accept('the path of a folder in the project', isWord)],
   [

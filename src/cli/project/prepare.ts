@@ -17,7 +17,7 @@ import { messageOf } from '../../base/thrown.js'
 import { toSettings } from '../../config/index.js'
 import { copyFiles, holds } from '../../programs/files.js'
 import { emptyFolder } from '../../programs/folders.js'
-import { hasSecretName } from '../../programs/left-out.js'
+import { hasSecretName, isIncludable } from '../../programs/left-out.js'
 import { type Listing, listProgram } from '../../programs/listing.js'
 import { type ContractManifest, decodeManifest, encodeManifest, type ProgramCommand } from '../../programs/manifest.js'
 import { CliError } from '../errors.js'
@@ -40,6 +40,7 @@ import { CONTRACT_JSON, type ContractJson, nameOfFile, readContractJson } from '
 import { refuseFetched } from './fetched.js'
 import { type FirstState, listFirstState, writeFirstState } from './first-state.js'
 import { findFirstStateFaults, holdsStoreLibrary } from './first-state-faults.js'
+import { findIncluded, withIncludedFile } from './include.js'
 import { adviseOnOldPage, withPage } from './public-folder.js'
 import {
   applyOptions,
@@ -188,7 +189,10 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
   }
   const adapter = isAdapter(choice) ? { name: choice, options: adapterOptions } : null
   notes.push(...describeIdleOptions(adapter?.name ?? null, json.adapteroptions ?? {}))
-  const listing = await list(join(root, 'bin'), [root, folder], options.signal)
+  const { included, notes: ofIncluded } = await findIncluded(root, json.include ?? [], [json.binary, ...json.binargs])
+  notes.push(...ofIncluded)
+  const own = await list(join(root, 'bin'), [root, folder], options.signal, included)
+  const listing = await withIncludedFile(own, included, options.workDir)
   const written = { binary: json.binary, args: json.binargs, settings: toSettings({ ...json, adapter: 'none' }) }
   const command = await applyOptions(written, { ...options, adapter: choice ?? 'none' }, folder, listing)
   await checkStaysInProgram(command, root)
@@ -237,7 +241,8 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
         whole,
         [...data, ...local.filter((path) => path.startsWith('bin/'))],
         root,
-        options.workDir
+        options.workDir,
+        included
       )
     )),
     firstState,
@@ -249,7 +254,7 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
 const isInside = (path: string, folder: string): boolean => `${path}/`.startsWith(join(folder, '/'))
 
 /** Every peer may fetch a program, so links may lead only into `roots`, and to nothing that looks like a secret. */
-function list(source: string, roots: string[], signal: AbortSignal | undefined): Promise<Listing> {
+function list(source: string, roots: string[], signal?: AbortSignal, included?: string[]): Promise<Listing> {
   const checkPublishable = (real: string): string | null => {
     if (basename(real) === 'hp.cfg') return "holds a node's secret key: name only the program's own folder"
     const root = roots.find((each) => isInside(real, each))
@@ -262,7 +267,7 @@ function list(source: string, roots: string[], signal: AbortSignal | undefined):
   const onProblem = (words: string): never => {
     throw new CliError(words)
   }
-  return listProgram(source, { checkPublishable, onProblem, signal })
+  return listProgram(source, { checkPublishable, onProblem, signal, included })
 }
 
 async function findFirstState(root: string, { state }: ContractJson, notes: string[]): Promise<FirstState | null> {
@@ -301,7 +306,8 @@ export function listSome(paths: string[]): string {
 }
 
 function describeLeftOut(paths: string[]): string {
-  return `no node gets ${listSome(paths)}: hidden files may hold secrets, and sockets or pipes cannot be copied`
+  const remedy = paths.some(isIncludable) ? '. If the program needs one, name it in "include" of contract.json' : ''
+  return `no node gets ${listSome(paths)}: hidden files may hold secrets, and sockets or pipes cannot be copied${remedy}`
 }
 
 /** Encodes and decodes the manifest, which applies every check that peers will apply. */

@@ -6,7 +6,7 @@ import { stat } from 'node:fs/promises'
 import { basename, dirname, isAbsolute, join, normalize, relative, resolve } from 'node:path'
 import { isFile } from '../../base/files.js'
 import { checkShebang } from '../../contract/shebang.js'
-import { isLeftOut, isPipScriptFolder } from '../../programs/left-out.js'
+import { isIncludable, isLeftOut, isPipScriptFolder } from '../../programs/left-out.js'
 import type { Listing } from '../../programs/listing.js'
 import type { ContractFile, ProgramCommand } from '../../programs/manifest.js'
 import { CliError } from '../errors.js'
@@ -111,6 +111,10 @@ export function checkCommand(
 ): void {
   for (const word of [binary, ...args].filter(isInBin)) {
     if (findEntry(files, word) !== null) continue
+    if (isIncludable(normalize(word).replace(/\/$/, '')))
+      throw new CliError(
+        `the command needs ${word}, which stays behind as a hidden file: name it in "include" of contract.json`
+      )
     if (isLeftOut(normalize(word)))
       throw new CliError(`the command needs ${word}, which stays behind as a hidden or temporary file: rename it`)
     if (isInPipScriptFolder(files, normalize(word))) {

@@ -85,7 +85,8 @@ export async function withEmptyFolders(
   listing: Listing,
   data: readonly string[],
   root: string,
-  workDir: string
+  workDir: string,
+  included: readonly string[]
 ): Promise<Listing> {
   const paths = listing.files.map(({ path }) => path)
   const files = [...listing.files]
@@ -94,7 +95,7 @@ export async function withEmptyFolders(
     if ((await ifThere(lstat(join(root, withoutSlash(top)))))?.isDirectory() !== true) continue
     for (const name of (await listBelow(join(root, top))).folders) {
       const path = `${top}${name}/${FOLDER_MARK}`
-      if (hasBelow(paths, top + name) || isLeftOut(path) || sources.has(path)) continue
+      if (hasBelow(paths, top + name) || isLeftOut(path, included) || sources.has(path)) continue
       const source = join(workDir, FOLDER_MARK)
       await makeDirs(workDir)
       await writeFile(source, '')

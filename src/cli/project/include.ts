@@ -1,0 +1,75 @@
+/**
+ * The key `include` of contract.json. Hidden entries directly in bin/ stay behind, because they often hold secrets. But
+ * frameworks also build into folders such as .next, so a project can name those that belong to its program.
+ */
+import { readdir, writeFile } from 'node:fs/promises'
+import { join, posix } from 'node:path'
+import { ifThere, makeDirs, statOrNull } from '../../base/files.js'
+import { showValue, WrongValue } from '../../config/specs.js'
+import { describeFile } from '../../programs/files.js'
+import { INCLUDED_FILE, isIncludable } from '../../programs/left-out.js'
+import type { Listing } from '../../programs/listing.js'
+import { CliError } from '../errors.js'
+import { mergeListings } from './adapters/wrap.js'
+
+const INCLUDED_MAX = 64
+
+const withoutSlash = (path: string): string => posix.normalize(path).replace(/\/$/, '')
+
+/** @throws WrongValue */
+export function readIncludedPaths(value: unknown): string[] {
+  const example = '["bin/.next/"]'
+  if (!Array.isArray(value) || value.length > INCLUDED_MAX || !value.every((each) => typeof each === 'string'))
+    throw new WrongValue(
+      `must be an array of at most ${INCLUDED_MAX} paths, such as ${example}; it is ${showValue(value)}`
+    )
+  for (const given of value) {
+    const path = withoutSlash(given)
+    if (path.includes('*')) throw new WrongValue(`has ${showValue(given)}, but takes no patterns`)
+    if (isIncludable(path)) continue
+    throw new WrongValue(
+      /^bin\/\.[^/]+$/.test(path)
+        ? `has ${showValue(given)}, the usual name of a secret or a temporary file, and every peer can fetch a program: put what nodes need under another name`
+        : `has ${showValue(given)}, but takes hidden files and folders directly in bin/, as in ${example}`
+    )
+  }
+  return value
+}
+
+/**
+ * Returns the hidden entries that a project's program has. A folder in which the command names a file needs no entry.
+ *
+ * @param words the command
+ */
+export async function findIncluded(root: string, given: readonly string[], words: readonly string[]) {
+  const listed = given.map(withoutSlash)
+  for (const path of listed) {
+    if ((await statOrNull(join(root, path))) === null)
+      throw new CliError(`include in contract.json has ${path}, which does not exist: build it, or remove the entry`)
+  }
+  const named = new Set<string>()
+  for (const word of words) {
+    const [, path = '', folder = ''] = /^(?:[\w.-]+=)?(?:\.\/)?((bin\/\.[^/]+)\/.+)$/.exec(word) ?? []
+    if (isIncludable(folder) && !listed.includes(folder) && (await statOrNull(join(root, path)))?.isFile())
+      named.add(folder)
+  }
+  const notes = [...named].map((folder) => `every peer can fetch ${folder}/, because the command names a file in it`)
+  return { included: [...new Set([...listed, ...named])].sort(), notes }
+}
+
+/** Adds the file that tells a node which hidden entries it may hand out. */
+export async function withIncludedFile(listing: Listing, included: string[], workDir: string): Promise<Listing> {
+  if (included.length === 0) return listing
+  const source = join(workDir, posix.basename(INCLUDED_FILE))
+  await makeDirs(workDir)
+  await writeFile(source, included.map((path) => `${path}\n`).join(''))
+  const files = [await describeFile(INCLUDED_FILE, source)]
+  return mergeListings(listing, { files, sources: new Map([[INCLUDED_FILE, source]]), leftOut: [] })
+}
+
+/** Lists what `include` could name. Folders end with a slash. */
+export async function listIncludable(root: string): Promise<string[]> {
+  const paths = ((await ifThere(readdir(join(root, 'bin')))) ?? []).map((name) => `bin/${name}`).filter(isIncludable)
+  const mark = async (path: string) => ((await statOrNull(join(root, path)))?.isDirectory() ? `${path}/` : path)
+  return await Promise.all(paths.sort().map(mark))
+}
