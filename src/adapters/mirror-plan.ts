@@ -1,12 +1,16 @@
 /**
- * Chooses what the mirror of bin/ (mirror.ts) copies if not everything fits, as in the /tmp of a read.
+ * Decides what the mirror of bin/ (mirror.ts) consists of. Ledgers, reads and the surveys of `check` all use this plan.
  *
- * Whatever is not copied is `shared`: a link to the real bin/, which has no data beside it. Runtimes resolve links, so
- * shared code does not find the data from its own location. The room therefore goes to the files that are likeliest to
- * look for it: code before other files, and those near the top, where entry points and settings lie, before deeper ones.
+ * Whatever is not copied is `shared`: a link to a folder that has no data beside it. Runtimes resolve links, so shared
+ * code does not find the data from its own location. That suits installed packages, which are most of a program.
+ *
+ * If not everything fits, as in the /tmp of a read, more is shared. The room goes to the files that are likeliest to look
+ * for the data: code before other files, and those near the top, where entry points and settings lie, before deeper ones.
  * A link takes room too, so a folder with nothing to copy becomes one link.
  */
-import { dirname } from 'node:path'
+import * as fs from 'node:fs'
+import { dirname, join } from 'node:path'
+import { BYTECODE, FIRST_DATA, isThere } from './data.js'
 
 export const CODE = /\.([cm]?js|py|php|rb|pl|lua|sh|jar|class|so|node|wasm)$/
 /** Entry points also have these extensions, or none. */
@@ -15,6 +19,7 @@ const OTHER_CODE = /\.([cm]?ts|ru|f?cgi|[pw]sgi|pm|inc|phar)$|(^|\/)[^./]+$/
 const BLOCK_BYTES = 4096
 /** A file that would take more than this share of the room comes last of its kind, so that it does not crowd out many others. */
 const LARGE_SHARE = 1 / 16
+const NPM_FOLDER = /(^|\/)node_modules(\/@[^/]+)?$/
 
 export type Kind = 'folder' | 'file' | 'link' | 'shared'
 
@@ -22,11 +27,64 @@ export interface Entry {
   path: string
   kind: Kind
   size: number
+  /** Of the original, if bin/ has one. */
+  stats?: fs.Stats
 }
 
 export const parentOf = (path: string): string => (path.includes('/') ? dirname(path) : '')
 
 export const bytesOf = (entries: Entry[]): number => entries.reduce((sum, { size }) => sum + size + BLOCK_BYTES, 0)
+
+/** Lists what pip has installed into a folder. */
+function findPipPackages(folder: string, names: string[]): string[] {
+  return names.flatMap((name) => {
+    if (!name.endsWith('.dist-info')) return []
+    const list = `${folder}/${name}/top_level.txt`
+    const tops = isThere(list) ? fs.readFileSync(list, 'utf8').split(/\s+/) : []
+    return [name, name.replace(/-.*/, '').toLowerCase(), ...tops]
+  })
+}
+
+/** True if a folder of npm has a link to the program's own code, as a workspace or a `file:` dependency gets. */
+function hasOwnPackage(source: string, folder: string): boolean {
+  return fs.readdirSync(join(source, folder), { withFileTypes: true }).some((entry) => {
+    const path = join(folder, entry.name)
+    if (entry.isDirectory()) return NPM_FOLDER.test(path) && hasOwnPackage(source, path)
+    return entry.isSymbolicLink() && !/(^|\/)node_modules\//.test(join(folder, fs.readlinkSync(join(source, path))))
+  })
+}
+
+/**
+ * Lists what the mirror needs, each folder before its content.
+ *
+ * @param source the program's bin/
+ * @param written the data and the local paths, which the mirror provides by itself
+ * @param sharesPackages links the packages of npm and pip that hold none of those paths
+ */
+export function planMirror(source: string, written: string[], sharesPackages: boolean): Entry[] {
+  const entries: Entry[] = []
+  const folders = ['']
+  for (const folder of folders) {
+    const from = join(source, folder)
+    const found = isThere(from) ? fs.readdirSync(from) : []
+    const prefix = folder === '' ? '' : `${folder}/`
+    const toData = written.flatMap((path) => (path.startsWith(prefix) ? path.slice(prefix.length).split('/', 1) : []))
+    const packages = new Set(['node_modules', ...(NPM_FOLDER.test(folder) ? found : findPipPackages(from, found))])
+    for (const name of [...new Set([...found, ...toData])].sort()) {
+      const path = prefix + name
+      if (written.includes(path) || path === FIRST_DATA) continue
+      // bin/ may lack a folder on the way to a data path.
+      const stats = toData.includes(name) ? undefined : fs.lstatSync(join(source, path))
+      const isOwn = () => stats?.isDirectory() && NPM_FOLDER.test(path) && hasOwnPackage(source, path)
+      let kind: Kind = stats?.isFile() ? 'file' : 'folder'
+      if (stats?.isSymbolicLink()) kind = 'link'
+      else if (path === BYTECODE || (stats && sharesPackages && packages.has(name) && !isOwn())) kind = 'shared'
+      entries.push({ path, kind, size: kind === 'file' ? Number(stats?.size) : 0, ...(stats && { stats }) })
+      if (kind === 'folder') folders.push(path)
+    }
+  }
+  return entries
+}
 
 function listAncestors(path: string): string[] {
   const parent = parentOf(path)

@@ -2,7 +2,7 @@
  * Lets a program keep data beside its code, although bin/ is read-only and only the state is replicated.
  *
  * The program runs from a mirror: a private copy of bin/ in which each path that contract.json lists under `data` is a
- * symbolic link into the state. The code is copied and not linked, because runtimes resolve links before they tell a
+ * symbolic link into the state. The code is copied (mirror-code.ts), because runtimes resolve links before they tell a
  * program its own location. Ordinary writes pass through the links. But a program can also replace, remove or move a
  * link itself, so `collect` carries such changes into the state whenever the program is quiet.
  *
@@ -18,31 +18,22 @@
  */
 import * as fs from 'node:fs'
 import { basename, dirname, extname, join, resolve } from 'node:path'
-import {
-  BYTECODE,
-  FIRST_DATA,
-  FOLDER_MARK,
-  findFirstContent,
-  innerPathOf,
-  isThere,
-  provideData,
-  provideFolder
-} from './data.js'
-import { findWritten, isWritable, listEntries, listLinks, roomIn } from './files.js'
+import { FOLDER_MARK, findFirstContent, innerPathOf, isThere, provideData, provideFolder } from './data.js'
+import { type Entries, findWritten, isWritable, listEntries, listLinks, roomIn } from './files.js'
 import { isAmong, placeLocalPaths } from './local.js'
 import { IS_SANDBOXED, listHeldPaths } from './machine.js'
-import { bytesOf, CODE, type Entry, fitInto, type Kind, parentOf } from './mirror-plan.js'
-import type { AdapterOptions } from './options.js'
+import { groupByFolder, isUntouched, MirrorCode, TMP_PLACE } from './mirror-code.js'
+import { bytesOf, CODE, type Entry, fitInto, parentOf, planMirror } from './mirror-plan.js'
+import { type AdapterOptions, MIRROR_FOLDER } from './options.js'
 
-/** The modification time of everything in the mirror. It is the same on all nodes, and any change of a folder shows. */
-const LONG_AGO = new Date('2000-01-01T00:00:00Z')
+/** An idle ledger may spend this long on the copy of the code. */
+const IDLE_COPY_MS = 5000
 /**
  * The mirror's links have this in the place of one slash, which distinguishes them from links that the program has
  * made.
  */
 const OWN_LINK = '/./'
-const PYTHON_CACHE = '__pycache__'
-/** Programs do without these if they cannot write them. */
+/** Programs do without these if they cannot write them. Where they can, these last until the next start. */
 const CACHE = /(^|\/)(__pycache__|\.cache)(\/|$)/
 
 /** Empty for anything but a link. A running program may replace a link at any time. */
@@ -64,53 +55,61 @@ function isInUse(path: string, held: string[] | null): boolean {
   return held === null || held.includes(path) || held.includes(path.replace(/-journal$/, ''))
 }
 
-/** Lists what pip has installed into a folder. */
-function findPipPackages(folder: string, names: string[]): string[] {
-  return names.flatMap((name) => {
-    if (!name.endsWith('.dist-info')) return []
-    const list = `${folder}/${name}/top_level.txt`
-    const tops = isThere(list) ? fs.readFileSync(list, 'utf8').split(/\s+/) : []
-    return [name, name.replace(/-.*/, '').toLowerCase(), ...tops]
-  })
-}
-
 export class Mirror {
   readonly #source: string
   readonly #data: readonly string[]
   /** Relative to bin/. Folders end with a slash. */
   readonly #local: readonly string[]
   readonly #isSurvey: boolean
+  readonly #sharesPackages: boolean
   readonly #ownPlace: string
   #bin: string | undefined
+  /** The read-only twin of the kept mirror, if the program runs from there. `#bin` then holds only its data's links. */
+  #twin: string | undefined
+  /** Tells whether the twin has come that this mirror had to do without. */
+  #hasTwinCome = (): boolean => false
   #building: Generator<void> | undefined
   #stateDir = ''
   /** The names of the code in each folder that the program can write to. */
   readonly #code = new Map<string, Set<string>>()
+  /** The other folders. */
+  readonly #closed: string[] = []
   /** The names of the data and its companions in these folders, as the state has them. */
   readonly #kept = new Map<string, string[]>()
-  #surveyed = new Map<string, fs.BigIntStats>()
+  #surveyed: Entries = new Map()
+  #shared: string[] = []
 
-  /** @param name of a folder beside the state, which is replaced if the mirror has no place in /tmp */
-  constructor({ data = [], local = [], survey }: AdapterOptions, stateDir: string, name: string) {
+  /** @param name of a folder beside the state, which holds the mirror if that has no place in /tmp */
+  constructor({ data = [], local = [], survey, copypackages }: AdapterOptions, stateDir: string, name: string) {
     this.#source = resolve(stateDir, '../bin')
     this.#ownPlace = resolve(stateDir, '..', name)
     this.#data = data
     this.#local = placeLocalPaths({ data, local }).inBin
     this.#isSurvey = survey === true
+    // Without such paths a node has no mirror, and all of the program lies in one tree. So it must in a survey.
+    this.#sharesPackages = copypackages !== true && data.length + this.#local.length > 0
   }
 
   /** Undefined if the program runs from bin/ itself. */
   get bin(): string | undefined {
-    return this.#bin
+    return this.#twin ?? this.#bin
   }
 
-  /** Copies the code, unless that is done. Returns false if time ran out, and it must be called again. */
+  /**
+   * Copies the code, unless that is done. Returns false if time ran out, and it must be called again. A reader's program
+   * must not be running.
+   */
   build(limitMs = Number.POSITIVE_INFINITY): boolean {
     if (this.#data.length + this.#local.length === 0 && !this.#isSurvey) return true
     const endMs = performance.now() + limitMs
-    this.#building ??= this.#buildInSteps()
+    if (this.#building === undefined || this.#hasTwinCome()) this.#building = this.#buildInSteps()
     while (!this.#building.next().done) if (performance.now() >= endMs) return false
     return true
+  }
+
+  /** Call this in a ledger without requests. The first request then need not wait for the copy, and reads find its twin. */
+  buildAhead(): void {
+    this.build(IDLE_COPY_MS)
   }
 
   /**
@@ -126,7 +125,7 @@ export class Mirror {
     for (const path of isReadOnly ? [] : this.#data) provideData(path, this.#source, this.#stateDir)
     this.#resetLocal()
     for (const folder of this.#code.keys()) {
-      for (const name of this.#listForeign(folder)) fs.rmSync(join(this.#bin, folder, name), { recursive: true })
+      for (const name of this.#listAdded(folder)) fs.rmSync(join(this.#bin, folder, name), { recursive: true })
       const names = new Set([...this.#listNamed(folder).map(({ name }) => name), ...this.#listCompanions(folder)])
       for (const name of names) this.#link(join(folder, name))
       this.#kept.set(folder, [...names])
@@ -169,7 +168,7 @@ export class Mirror {
    * replaced by the content, before the content is overwritten or removed.
    */
   fillCopiedLinks(): void {
-    if (this.#data.length === 0 || this.#bin === undefined) return
+    if (this.#data.length === 0 || this.#stateDir === '') return
     const beside = [...this.#kept.keys()].flatMap((folder) =>
       this.#listForeign(folder).map((name) => this.#placeOf(join(folder, name)))
     )
@@ -193,7 +192,7 @@ export class Mirror {
 
   /** For `check`: what the program has written beside its code, other than data. Folders end with a slash. */
   survey(): string[] {
-    const now = this.#bin === undefined ? this.#surveyed : listEntries(this.#bin)
+    const now = this.#bin === undefined ? this.#surveyed : this.#listAll(this.#bin)
     const isData = (path: string) =>
       this.#isCompanion(parentOf(path), basename(path)) || this.#data.some((each) => innerPathOf(each) === path)
     const code = [...this.#surveyed.keys()].filter((path) => CODE.test(path))
@@ -257,13 +256,17 @@ export class Mirror {
     return files.map(({ name }) => name).filter(isCompanion)
   }
 
-  #listForeign(folder: string): string[] {
+  /** Lists the entries that are neither code nor local. */
+  #listAdded(folder: string): string[] {
     const place = this.#placeOf(folder)
-    if (this.#listNamed(folder).length === 0 && fs.statSync(place).mtimeMs === LONG_AGO.getTime()) return []
+    if (this.#listNamed(folder).length === 0 && isUntouched(fs.statSync(place))) return []
     const code = this.#code.get(folder)
-    return fs
-      .readdirSync(place)
-      .filter((name) => !code?.has(name) && name !== PYTHON_CACHE && !isAmong(this.#local, join(folder, name)))
+    return fs.readdirSync(place).filter((name) => !code?.has(name) && !isAmong(this.#local, join(folder, name)))
+  }
+
+  #listForeign(folder: string): string[] {
+    const isData = (name: string) => this.#listNamed(folder).some((named) => named.name === name)
+    return this.#listAdded(folder).filter((name) => !CACHE.test(name) || isData(name))
   }
 
   #isFolder(path: string): boolean {
@@ -330,82 +333,63 @@ export class Mirror {
     }
   }
 
+  /** Without a sandbox, the program can write through the link of a shared package too. */
+  #listAll(bin: string): Entries {
+    const isShared = (path: string) => this.#shared.some((each) => path.startsWith(`${each}/`))
+    const original = IS_SANDBOXED || this.#shared.length === 0 ? [] : [...listEntries(this.#source)]
+    return new Map([...listEntries(bin), ...original.filter(([path]) => isShared(path))])
+  }
+
+  /** Forgets an earlier mirror in /tmp, and lets its read-only folders be removed. */
+  #clear(): void {
+    for (const folder of this.#closed.splice(0)) fs.chmodSync(this.#placeOf(folder), 0o755)
+    this.#code.clear()
+    this.#kept.clear()
+  }
+
   *#buildInSteps(): Generator<void> {
+    this.#hasTwinCome = () => false
+    this.#clear()
     const written = [...this.#data.map(innerPathOf), ...this.#local.map((path) => path.replace(/\/$/, ''))]
-    const all = this.#listCode(written)
+    const plan = planMirror(this.#source, written, this.#sharesPackages)
+    const code = new MirrorCode(this.#source, plan, written, this.#isSurvey)
     // A reader keeps a copy of the state in /tmp too.
     const room = IS_SANDBOXED ? roomIn('/tmp') / 2 : 0
-    const isInTmp = bytesOf(all) <= room || !isWritable(dirname(this.#ownPlace))
-    const place = isInTmp ? '/tmp/hp-program' : this.#ownPlace
-    const entries = isInTmp ? fitInto(room, all, written) : all
-    if (entries !== all) console.error(`[adapter] ${describeTightFit(bytesOf(all))}`)
-    fs.rmSync(place, { recursive: true, force: true })
-    this.#bin = `${place}/bin`
-    fs.mkdirSync(this.#bin, { recursive: true })
-    for (const { path, kind } of entries) yield this.#copy(path, kind)
-    const folders = ['', ...entries.flatMap(({ path, kind }) => (kind === 'folder' ? path : []))]
-    for (const folder of folders) {
-      fs.utimesSync(this.#placeOf(folder), LONG_AGO, LONG_AGO)
+    const mayKeep = isWritable(dirname(this.#ownPlace))
+    const bytes = bytesOf(plan)
+    const isKept = mayKeep && (bytes > room || !IS_SANDBOXED)
+    // As that copy grows, a reader's room shrinks to half.
+    const needsTwin = mayKeep && IS_SANDBOXED && !this.#isSurvey && bytes > room / 2
+    let entries = plan
+    if (isKept || needsTwin) yield* code.keep(this.#ownPlace, needsTwin)
+    if (!isKept && bytes <= room) yield* code.writeInTmp(plan)
+    else if (!isKept) entries = yield* this.#buildOnTwin(code, room, written)
+    this.#bin = `${isKept ? this.#ownPlace : TMP_PLACE}/bin`
+    for (const [folder, names] of groupByFolder(entries)) {
       const isWritten =
         this.#listNamed(folder).length > 0 || this.#local.some((path) => join(dirname(path)) === join(folder))
       // Outside /tmp, the owner of the node must be able to remove the folders. They are watched instead.
-      if (isInTmp && !this.#isSurvey && !isWritten) fs.chmodSync(this.#placeOf(folder), 0o555)
-      else this.#code.set(folder, new Set(fs.readdirSync(this.#placeOf(folder))))
+      if (!isKept && !this.#isSurvey && !isWritten) this.#closed.push(folder)
+      else this.#code.set(folder, names)
     }
-    if (this.#isSurvey) this.#surveyed = listEntries(this.#bin)
+    for (const folder of this.#closed) fs.chmodSync(this.#placeOf(folder), 0o555)
+    this.#shared = entries.flatMap(({ path, kind }) => (kind === 'shared' ? path : []))
+    if (this.#isSurvey) this.#surveyed = this.#listAll(this.#bin)
   }
 
-  #copy(path: string, kind: Kind): void {
-    const from = join(this.#source, path)
-    const to = this.#placeOf(path)
-    if (kind === 'folder') fs.mkdirSync(to)
-    else if (kind === 'shared') fs.symlinkSync(from, to)
-    else if (kind === 'link') fs.symlinkSync(fs.readlinkSync(from).replace(`${FIRST_DATA}/`, ''), to)
-    else {
-      fs.copyFileSync(from, to, fs.constants.COPYFILE_FICLONE)
-      fs.utimesSync(to, LONG_AGO, LONG_AGO)
-      if (!this.#isSurvey) fs.chmodSync(to, fs.statSync(to).mode & 0o555)
-    }
-  }
-
-  /**
-   * Lists what the mirror needs, each folder before its content. Installed packages are most of a program, so those
-   * that hold no data are `shared`: linked to bin/ instead of copied.
-   *
-   * @param inner the data and the local paths
-   */
-  #listCode(inner: string[]): Entry[] {
-    const entries: Entry[] = []
-    const folders = ['']
-    for (const folder of folders) {
-      const from = join(this.#source, folder)
-      const found = isThere(from) ? fs.readdirSync(from) : []
-      const prefix = folder === '' ? '' : `${folder}/`
-      const toData = inner.flatMap((path) => (path.startsWith(prefix) ? path.slice(prefix.length).split('/', 1) : []))
-      const packages = /(^|\/)node_modules(\/@[^/]+)?$/.test(folder) ? found : findPipPackages(from, found)
-      for (const name of new Set([...found, ...toData])) {
-        const path = prefix + name
-        if (inner.includes(path) || path === FIRST_DATA) continue
-        const stats = toData.includes(name) ? null : fs.lstatSync(join(this.#source, path))
-        const isPackage = stats !== null && !this.#isSurvey && (name === 'node_modules' || packages.includes(name))
-        const isShared = isPackage || path === BYTECODE
-        const kind = isShared ? 'shared' : kindOf(stats)
-        entries.push({ path, kind, size: kind === 'file' ? Number(stats?.size) : 0 })
-        if (kind === 'folder') folders.push(path)
-      }
-    }
+  /** Makes the mirror of a read whose program does not fit into /tmp, and returns its entries. */
+  *#buildOnTwin(code: MirrorCode, room: number, written: string[]): Generator<void, Entry[]> {
+    const findTwin = () => code.findTwin(join(dirname(this.#ownPlace), MIRROR_FOLDER))
+    const twin = findTwin()
+    // A program may replace a data file or a local path, and then needs a folder around it that it can write to.
+    const runsFromTwin = twin !== null && this.#local.length === 0 && this.#data.every((path) => path.endsWith('/'))
+    const entries = fitInto(runsFromTwin ? 0 : room, code.entries, written)
+    yield* code.writeInTmp(entries, twin ?? undefined)
+    if (runsFromTwin) this.#twin = twin
+    if (twin === null) this.#hasTwinCome = () => findTwin() !== null
     return entries
   }
 }
-
-/** @param stats null for a folder on the way to a data path, which bin/ may lack */
-function kindOf(stats: fs.Stats | null): Kind {
-  if (stats?.isSymbolicLink()) return 'link'
-  return stats?.isFile() ? 'file' : 'folder'
-}
-
-const describeTightFit = (bytes: number): string =>
-  `Only a part of bin/ fits into /tmp. If the program does not find its data, raise "sandboxtmpbytes" by ${2 * bytes}.`
 
 export const describeStray = (path: string): string =>
   `the program wrote ${path}, which contract.json does not name in "data"`

@@ -13,19 +13,21 @@ export type AdapterName = (typeof ADAPTER_NAMES)[number]
 
 /** Where the adapter lies in a program. */
 export const ADAPTER_FILE = 'bin/hp-adapter.mjs'
-/** The folder beside the state that holds the mirror of bin/ for ledgers, if /tmp has no room. Each adapter makes it anew. */
+/** The folder beside the state that holds the mirror of bin/ for ledgers, if /tmp has no room. */
 export const MIRROR_FOLDER = 'adapter-program'
 /** The folder beside the state that holds a copy of a server's late writes, during one execution. */
 export const LATE_FOLDER = 'adapter-late-writes'
 export const LINGER_MS_MAX = 20_000
-/** A server gets this many times `timeout` to start. */
+/** A server gets this many times `timeout` to start, beside the time in which it computes. */
 export const START_FACTOR = 3
+/** The same with that time, which depends on the machine and its load. */
+export const BUSY_START_FACTOR = 12
 
 /** The comments become docs/reference/contract-json.md. */
 export interface AdapterOptions {
   /**
-   * The seconds that one request may take. A server gets three times as long to start. One and a half times as much,
-   * plus 0.5 s, should be below the network's `exectimeout`, so by default the commands warn of more than 19.
+   * The seconds that one request may take. A server gets three times as long to start, and twelve times if it is
+   * computing. One and a half times as much, plus 0.5 s, should be below the network's `exectimeout`, so by default the commands warn of more than 19.
    */
   timeout: number
   /**
@@ -58,6 +60,13 @@ export interface AdapterOptions {
   bytecode?: boolean
   /** The files and folders that are not replicated, as in `["bin/log/", "state/server.pid"]`. */
   local?: string[]
+  /**
+   * With `false`, the program has no home folder. Otherwise its home is the state. A deploy keeps a program of release
+   * 0.5 or earlier without one, unless this is `true`.
+   */
+  home?: boolean
+  /** With `true`, installed packages find `data` and `local` from their own location too. Each node then copies them. */
+  copypackages?: boolean
   /** The key `data` of contract.json. */
   data?: string[]
   /** `deploy` sets this when it replaces nothing but an older adapter, or when the command names a new port. */
@@ -88,7 +97,7 @@ export const OPTION_RANGES = new Map([
   ['linger', [0, LINGER_MS_MAX]],
   ['port', [1, 65_535]]
 ])
-const SWITCHES = ['stderr', 'restart', 'shutdown', 'world', 'bytecode']
+const SWITCHES = ['stderr', 'restart', 'shutdown', 'world', 'bytecode', 'home', 'copypackages']
 /** The keys of `adapteroptions` in contract.json. */
 export const OPTION_NAMES = [...OPTION_RANGES.keys(), ...SWITCHES, 'writes', 'local']
 /** The options that only one adapter reads. */

@@ -23,6 +23,10 @@ export interface Start extends Pick<SpawnOptions, 'stdio' | 'detached'> {
   /** The mirror of bin/, if the program has data beside its code. */
   bin?: string | undefined
   env: Record<string, string>
+  /** The option `home`. */
+  home?: boolean | undefined
+  /** A folder outside the state that lasts as long as this run of a server. */
+  scratch?: string | undefined
   /** A limit on CPU time. It is set only for a run that serves one request and exits. */
   cpuSeconds?: number
 }
@@ -66,9 +70,24 @@ export const NOT_FOUND = 127
 
 const memoryKib = findMemoryKib()
 
+const NOWHERE = '/nonexistent'
+
+/**
+ * The state is the program's home, so that what it keeps there is replicated. Caches and sockets must stay out of the
+ * state. A server has a place for them, and a command does without, because a later one would find them on some nodes only.
+ */
+function homeVariables({ stateDir, home, scratch }: Pick<Start, 'stateDir' | 'home' | 'scratch'>) {
+  if (home === false) return { HOME: NOWHERE }
+  const HOME = resolve(stateDir)
+  const cache = `${scratch ?? NOWHERE}/cache`
+  // npm has a variable of its own, and Java asks /etc/passwd. A JVM prints its variable, which may reach a command's answer.
+  const ofServer = scratch !== undefined && { XDG_RUNTIME_DIR: scratch, JAVA_TOOL_OPTIONS: `-Duser.home="${HOME}"` }
+  return { HOME, XDG_CACHE_HOME: cache, npm_config_cache: `${cache}/npm`, ...ofServer }
+}
+
 export function startProgram(
   words: readonly string[],
-  { stateDir, bin: mirror, env, cpuSeconds, ...options }: Start
+  { stateDir, bin: mirror, env, home, scratch, cpuSeconds, ...options }: Start
 ): ChildProcess {
   const bin = mirror ?? findBin(stateDir)
   const limits = [memoryKib && `ulimit -d ${memoryKib}`, cpuSeconds && `ulimit -t ${cpuSeconds} 2>/dev/null`]
@@ -81,7 +100,7 @@ export function startProgram(
   return spawn(file, args, {
     ...options,
     cwd: stateDir,
-    env: { ...process.env, HOME: '/nonexistent', ...agreed.env, ...env, ...paths, ...ofModule }
+    env: { ...process.env, ...homeVariables({ stateDir, home, scratch }), ...agreed.env, ...env, ...paths, ...ofModule }
   })
 }
 

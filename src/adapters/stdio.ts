@@ -88,10 +88,9 @@ export class StdioAdapter {
     if (refusal !== null) throw new Refusal(refusal)
     if (followsRun) findDatabases(this.#stateDir).logged.forEach(checkpoint)
     const number = String(this.#budget?.requests ?? 0)
-    this.#mirror ??= new Mirror(this.#options, this.#stateDir, readOnly ? 'adapter-read-program' : MIRROR_FOLDER)
-    const mirror = this.#mirror
+    const mirror = this.#openMirror(readOnly)
     if (mirror.bin === undefined && this.#options.data !== undefined) await asStart(() => mirror.build())
-    this.#mirror.attach(this.#stateDir, readOnly)
+    mirror.attach(this.#stateDir, readOnly)
     const noted = readOnly ? undefined : retries.noted<Failure>()
     if (noted !== undefined) {
       // The later requests must get the same time and bytes as on a node that has had nothing to undo.
@@ -107,8 +106,8 @@ export class StdioAdapter {
     if (run.cut !== null || run.failure?.includes('not found')) console.error(`[adapter] ${run.failure}`)
     const said = this.#options.stderr && run.cut === null ? run.stderr : Buffer.alloc(0)
     const answer = withoutLineEnd(Buffer.concat([run.stdout, said]))
-    if (!readOnly && run.failure === null) this.#mirror.fillCopiedLinks()
-    const stray = readOnly || run.failure !== null ? null : this.#mirror.collect()
+    if (!readOnly && run.failure === null) mirror.fillCopiedLinks()
+    const stray = readOnly || run.failure !== null ? null : mirror.collect()
     if (stray !== null) console.error(`[adapter] ${describeStray(stray)}`)
     const fault = run.failure ?? (stray && describeStray(stray))
     const reason = fault ?? (this.#budget?.book(user, answer) === false ? NO_ROOM : null)
@@ -128,13 +127,18 @@ export class StdioAdapter {
     const missing = this.#isOnTrial ? findMissing(this.#words, this.#stateDir) : null
     if (missing !== null) failLedger(`${missing} is not installed, or cannot be started`)
     this.#isOnTrial = false
-    if (this.#budget === null) return
+    if (this.#budget === null) return this.#openMirror(false).buildAhead()
     this.#budget = null
     this.#hasFailure = false
     const { logged, journaled } = findDatabases(this.#stateDir)
     for (const database of logged) checkpoint(database)
     for (const database of journaled) removeSpentJournal(database)
     if (this.#options.survey) saveSurvey(this.#stateDir, { beside: this.#mirror?.survey() ?? [] })
+  }
+
+  #openMirror(isForReads: boolean): Mirror {
+    this.#mirror ??= new Mirror(this.#options, this.#stateDir, isForReads ? 'adapter-read-program' : MIRROR_FOLDER)
+    return this.#mirror
   }
 
   #refuse(user: string, { text, isTimeout }: Failure): Refusal {
@@ -163,6 +167,7 @@ export class StdioAdapter {
       stateDir: this.#stateDir,
       bin: this.#mirror?.bin,
       env,
+      home: this.#options.home,
       stdio: 'pipe',
       detached: true,
       cpuSeconds

@@ -16,10 +16,11 @@ import {
   IS_SANDBOXED,
   isAlive,
   listSandboxed,
+  listThreads,
   type TcpListener,
   withDescendants
 } from '../machine.js'
-import { ANNOUNCEMENT } from '../options.js'
+import { ANNOUNCEMENT, BUSY_START_FACTOR, START_FACTOR } from '../options.js'
 import { NOT_FOUND, startProgram, warnOperator } from '../program.js'
 import { endProcesses, Quiet } from '../quiet.js'
 import type { Address } from './connection.js'
@@ -32,6 +33,10 @@ const POLL_MS = 10
  * Scanning the processes for TCP listeners costs more than checking for the socket, so only every fourth poll does it.
  */
 const POLLS_PER_SEARCH = 4
+/** A start is examined this often, to tell whether the server computes. */
+const SAMPLE_MS = 250
+/** The work of a younger process does not count, because a server may start a crashing worker again and again. */
+const SETTLED_AGE_MS = 2000
 /** A request that has used up its time still gets this long to go quiet. */
 const SETTLE_MS_MIN = 500
 /** A contract may not bind the ports below this one. */
@@ -50,6 +55,7 @@ interface ServerOptions {
   /** The option `port`. */
   port?: number | undefined
   portrule?: PortRule | undefined
+  home?: boolean | undefined
   /** A survey only reports the ports, and so takes any. */
   survey?: boolean | undefined
   announce?: boolean | undefined
@@ -82,10 +88,10 @@ export class WebServer {
 
   /** @param folder a private folder, whose `server` is replaced */
   constructor(words: readonly string[], stateDir: string, folder: string, options: ServerOptions = {}) {
-    const { bin, port } = options
+    const { bin, port, home } = options
     const own = `${folder}/server`
     rmSync(own, { recursive: true, force: true })
-    mkdirSync(own)
+    mkdirSync(own, { mode: 0o700 })
     for (const [name, text] of Object.entries(PRELOADS)) writeFileSync(`${own}/${name}`, text)
     this.#socketPath = `${own}/socket`
     this.#namedPort = port
@@ -106,7 +112,14 @@ export class WebServer {
       NODE_ENV: 'production'
     }
     if (options.announce) console.error(ANNOUNCEMENT)
-    this.#child = startProgram(words, { stateDir, bin, env, stdio: ['ignore', 'inherit', 'inherit'] })
+    this.#child = startProgram(words, {
+      stateDir,
+      bin,
+      env,
+      home,
+      scratch: own,
+      stdio: ['ignore', 'inherit', 'inherit']
+    })
       .on('error', () => (this.#exit ??= 'could not be started'))
       .on('exit', (code, signal) => {
         this.#exit ??= code === NOT_FOUND ? 'was not found' : `ended with ${code ?? signal}`
@@ -127,6 +140,29 @@ export class WebServer {
       if (poll % POLLS_PER_SEARCH === 1 || (this.#probe === null && existsSync(this.#socketPath))) this.#search()
       // A start has its own time limit, and is not charged to the request that happens to come first.
       await marks.uncounted(delay(POLL_MS))
+    }
+    return true
+  }
+
+  /**
+   * Waits for a start, and returns false if it takes too long. A slow or busy machine needs more time for the same work,
+   * so the time in which the server computes has a limit of its own.
+   *
+   * @param timeoutMs the option `timeout`
+   * @throws StartFailure
+   */
+  async waitForStart(timeoutMs: number): Promise<boolean> {
+    const beganMs = runningNow()
+    const seenMs = new Map<number, number>()
+    let busyMs = 0
+    for (let lastMs = beganMs; !(await this.waitUntilListening(SAMPLE_MS)); ) {
+      const nowMs = runningNow()
+      const pids = this.pids()
+      for (const pid of pids) if (!seenMs.has(pid)) seenMs.set(pid, nowMs)
+      const settled = pids.filter((pid) => nowMs - (seenMs.get(pid) ?? nowMs) >= SETTLED_AGE_MS)
+      if (listThreads(settled).some(({ isBusy }) => isBusy)) busyMs += nowMs - lastMs
+      lastMs = nowMs
+      if (nowMs - beganMs >= Math.min(START_FACTOR * timeoutMs + busyMs, BUSY_START_FACTOR * timeoutMs)) return false
     }
     return true
   }

@@ -162,7 +162,7 @@ export class LedgerServer {
   async endIdleLedger(ledgerHash: string, timeS: number): Promise<void> {
     this.#lateCopy.begin(retries.isRepeated)
     this.#lateCopy.drop()
-    if (this.#server === null) return
+    if (this.#server === null) return this.#mirror.buildAhead()
     if (this.#aftercareEndsS === null || !world.isLogical) return this.#local.remove()
     if (timeS >= this.#aftercareEndsS) this.#aftercareEndsS = null
     // If nothing was written, the state must stay as it is on a node that has no server.
@@ -249,7 +249,7 @@ export class LedgerServer {
     })
     this.#server = server
     try {
-      if (!(await server.waitUntilListening(seconds * 1000)))
+      if (!(await server.waitForStart(this.options.timeout * 1000)))
         throw new StartFailure(describeSilence(seconds, this.options.port))
       this.#seen.startMs = Math.max(this.#seen.startMs, runningNow() - beganMs)
       await world.endStart()

@@ -42,6 +42,7 @@ import { warnIfExposed } from '../operator/open-network.js'
 import type { JsonOption } from '../options.js'
 import { isAdapter } from '../project/adapters/choice.js'
 import { withoutSpentData } from '../project/adapters/first-data.js'
+import { KEEPS_NO_HOME, withHomeRule } from '../project/adapters/home-rule.js'
 import { withPortRule } from '../project/adapters/port-rule.js'
 import { findUndecided, formatDenial, type GrantOptions } from '../project/grants.js'
 import { type PrepareOptions, prepareProgram } from '../project/prepare.js'
@@ -272,7 +273,9 @@ async function prepare(
   if (!found?.isFile() && !found?.isDirectory() && !mayBeInstalled)
     throw new CliError(`there is no file or folder ${path}: name one, or a hash of 64 digits, "previous" or "original"`)
   const built = await prepareProgram(path, options)
-  const program = { ...built, manifest: await withPortRule(built.manifest, options.replaces, to.dir) }
+  const homeless = await withHomeRule(built.manifest, options.replaces, to.dir)
+  if (homeless !== null) printNote(KEEPS_NO_HOME)
+  const program = { ...built, manifest: await withPortRule(homeless ?? built.manifest, options.replaces, to.dir) }
   const { notes, wantsSignedOnly } = program
   for (const note of notes) printNote(printable(note))
   const { manifest: whole, sourceOf } = await withoutSpentData(program, to.dir, options.workDir, to.inForce)

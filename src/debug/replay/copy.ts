@@ -5,6 +5,7 @@
 import { constants } from 'node:fs'
 import { cp, lstat, realpath } from 'node:fs/promises'
 import { join } from 'node:path'
+import { MIRROR_FOLDER } from '../../adapters/options.js'
 import { makeDirs } from '../../base/files.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { contractPaths, type NodeConfig } from '../../config/index.js'
@@ -33,7 +34,7 @@ export class DirectoryCopy {
     const { cfg, hist } = contractPaths(this.dir)
     for (const folder of [cfg, hist]) await makeDirs(folder)
     for (const name of listOwnFiles(this.config.dir)) {
-      if (name !== 'bin') await this.#replace(name, join(this.config.dir, name))
+      if (name !== 'bin' && name !== MIRROR_FOLDER) await this.#replace(name, join(this.config.dir, name))
     }
   }
 

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { LedgerBudget } from '../../../src/adapters/budget.js'
 import { parseRequest } from '../../../src/adapters/http/message.js'
+import { WebServer } from '../../../src/adapters/http/server.js'
 import { LedgerServer } from '../../../src/adapters/http/writer.js'
 import { Mirror } from '../../../src/adapters/mirror.js'
 import { DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
@@ -57,4 +58,15 @@ it('a second start leaves the state as the requests have left it', async () => {
   start()
   expect(look()).toEqual(before)
   expect(before[0]).toEqual(['.hp-first-data', 'db', 'uploads'])
+})
+
+it('a start goes on beyond its limit only while the server computes', async () => {
+  async function start(program: string): Promise<boolean> {
+    const dir = await makeTempDir()
+    const server = new WebServer(['node', '-e', program], dir, dir)
+    onTestFinished(() => server.kill())
+    return await server.waitForStart(1100)
+  }
+  const computes = 'while (performance.now() < 3500); require("http").createServer().listen(80)'
+  expect(await Promise.all([start(computes), start('setInterval(() => {}, 60_000)')])).toEqual([true, false])
 })

@@ -17,7 +17,8 @@ const adapterHashOf = ({ files }: Files) => files.find(({ path }) => path === AD
 const listOwn = ({ files }: Files): string =>
   JSON.stringify(files.filter(({ path }) => !isAdded(path)).map(({ path, hash, link }) => [path, link ?? hash]))
 
-const adaptedOf = ({ args: [file, ...args] }: ProgramCommand) => (file === ADAPTER_FILE ? parseArguments(args) : null)
+export const adaptedOf = ({ args: [file, ...args] }: ProgramCommand) =>
+  file === ADAPTER_FILE ? parseArguments(args) : null
 
 /** @param dir a node whose bin/ holds the program `current` */
 export async function withPortRule(next: ContractManifest, current: ProgramCommand & Files, dir: string) {
