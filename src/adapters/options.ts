@@ -5,7 +5,13 @@
  */
 import { DATA_PATHS_MAX, isDataPath } from './data.js'
 import { PORT_RULES, type PortRule } from './http/port-choice.js'
-import { checkPatternIntent, isPathPattern, WRITING_PATHS_MAX } from './http/writing-paths.js'
+import {
+  checkPatternIntent,
+  decodePattern,
+  encodePattern,
+  isPathPattern,
+  WRITING_PATHS_MAX
+} from './http/writing-paths.js'
 import { isLocalPath, LOCAL_PATHS_MAX } from './local.js'
 
 export const ADAPTER_NAMES = ['stdio', 'http'] as const
@@ -54,7 +60,10 @@ export interface AdapterOptions {
    * server starts only if the choice is clear.
    */
   port?: number
-  /** The paths at which GET and the other safe methods go through a ledger too, as in `["/logout", "/confirm/*"]`. */
+  /**
+   * The paths at which GET and the other safe methods always go through a ledger, as in `["/logout", "/confirm/*"]`. Those
+   * after a `!` never do, as in `["/*", "!/static/*"]`.
+   */
   writes?: string[]
   /** With `false`, the commands do not compile a Python server's modules, so the server does that at each start. */
   bytecode?: boolean
@@ -165,7 +174,9 @@ export function toArguments({
   words
 }: AdaptedCommand): string[] {
   const pairs = Object.entries(options).map(([key, value]) => `${key}=${value}`)
-  const lists = Object.entries({ data, writes, local }).flatMap(([key, paths]) => paths.map((path) => `${key}=${path}`))
+  const lists = Object.entries({ data, writes: writes.map(encodePattern), local }).flatMap(([key, paths]) =>
+    paths.map((path) => `${key}=${path}`)
+  )
   return [name, ...lists, ...pairs.sort(), '--', ...words]
 }
 
@@ -177,7 +188,7 @@ export function parseArguments([given, ...rest]: readonly string[]): AdaptedComm
   const options: Record<string, unknown> = {}
   const pairs = rest.slice(0, end)
   const listOf = (start: string) => pairs.flatMap((pair) => (pair.startsWith(start) ? pair.slice(start.length) : []))
-  const [data, writes] = [listOf('data='), listOf('writes=')]
+  const [data, writes] = [listOf('data='), listOf('writes=').map(decodePattern)]
   const local = listOf('local=')
   if (checkOption('writes', writes) !== null || checkOption('local', local) !== null) return null
   if (local.length > 0) options.local = local

@@ -21,7 +21,8 @@ import * as fs from 'node:fs'
 import { nextFileTime } from '../changes.js'
 
 const LOG = /(^|[/._-])logs?($|[/._-])/i
-const DISPOSABLE = /(^|[/._-])(sess|sessions?(id\w+)?|caches?|te?mp)($|[/._-])/i
+const SESSION = /(^|[/._-])(sess|sessions?(id\w+)?)($|[/._-])/i
+const CACHE = /(^|[/._-])(caches?|te?mp)($|[/._-])/i
 /** The parts of a path that differ among files of one kind: an id or a hash, and folders named by its first digits. */
 const ID = /(?=[\w-]*[\dA-Z])[\w-]{20,}|(?<=\/)[\da-f]{1,2}(?=\/)/g
 
@@ -42,6 +43,9 @@ export type Remedy = 'truncate' | 'restore' | 'leave' | 'restart'
 export const wasRead = ({ atimeNs, mtimeNs }: fs.BigIntStats): boolean => atimeNs > mtimeNs
 
 export const isNamedAsLog = (path: string): boolean => LOG.test(path)
+export const isNamedAsSession = (path: string): boolean => SESSION.test(path)
+/** Temporary files count too. */
+export const isNamedAsCache = (path: string): boolean => CACHE.test(path)
 
 const isUnread = ({ before, after }: Write): boolean =>
   before !== undefined && before.ino === after?.ino && !wasRead(before) && after.atimeNs === before.atimeNs
@@ -50,7 +54,7 @@ export function chooseRemedy(write: Write): Remedy {
   const { path, before, after, atStart, hold } = write
   if (atStart === 'read' || hold === 'other' || before?.isFile() === false) return 'restart'
   const isLog = isNamedAsLog(path)
-  const isNamed = isLog || DISPOSABLE.test(path)
+  const isNamed = isLog || isNamedAsSession(path) || isNamedAsCache(path)
   if (after?.isFile() === false) return isNamed && before === undefined && after.isDirectory() ? 'leave' : 'restart'
   const isSameFile = before !== undefined && before.ino === after?.ino
   const hasGrown = before === undefined || (isSameFile && after.size > before.size)
@@ -68,19 +72,23 @@ export function mayBeRemembered(write: Write): boolean {
 }
 
 /** A server is taken to treat all files of one kind alike, such as the sessions that exist, or the new ones. */
-export const kindOf = ({ path, before }: Write): string => `${before ? 'old' : 'new'} ${path.replace(ID, '*')}`
+export const kindOf = ({ path, before }: Pick<Write, 'path' | 'before'>): string =>
+  `${before ? 'old' : 'new'} ${path.replace(ID, '*')}`
 
-/** Hashes the first bytes of a file, and leaves its access time alone. */
-export function hashStart(place: string, bytes: bigint): string | undefined {
+/** Reads a file, and leaves its access time alone. */
+export function readQuietly(place: string): Buffer | undefined {
   const fd = openQuietly(place)
   if (fd === undefined) return undefined
   try {
-    return createHash('sha256')
-      .update(fs.readFileSync(fd).subarray(0, Number(bytes)))
-      .digest('hex')
+    return fs.readFileSync(fd)
   } finally {
     fs.closeSync(fd)
   }
+}
+
+export function hashStart(place: string, bytes: bigint): string | undefined {
+  const start = readQuietly(place)?.subarray(0, Number(bytes))
+  return start && createHash('sha256').update(start).digest('hex')
 }
 
 /** A running server may have removed the file just now, or have made it unreadable. */

@@ -5,10 +5,11 @@
  * The copy has limited room. `plan` fills it with databases first, and then with the smallest files. Everything else
  * becomes a symbolic link to the state, and cannot be written.
  *
- * The copy goes out of date when a ledger changes the state, or when the server writes to the copy. There are three ways
+ * The copy goes out of date when a ledger changes the state, or when the server writes to the copy. There are four ways
  * to repair it. `rebuild` copies the affected files again, and needs the server to be stopped. `refresh` overwrites
  * SQLite databases in place under a paused server, which saves a restart after each ledger. `takeBack` undoes a
- * read's writes to logs, sessions and caches, also under a paused server (see passing-writes.ts).
+ * read's writes to logs, sessions and caches, also under a paused server (see passing-writes.ts). `bringIn` does the
+ * opposite for the sessions and log lines of promoted reads, which would otherwise restart the server for each visitor.
  *
  * Invariant: a refresh must look to SQLite like a commit by another process. So no connection may be in a transaction,
  * each file keeps its inode, and the change counter or WAL-index and the schema cookie get values that no connection
@@ -26,6 +27,7 @@ import {
   Doubt,
   hashStart,
   isNamedAsLog,
+  isNamedAsSession,
   keepsAccessTimes,
   kindOf,
   mayBeRemembered,
@@ -120,7 +122,7 @@ function updateInPlace(from: string, to: string): void {
 
 export class StateCopy {
   readonly dir: string
-  readonly #stateDir: string
+  readonly stateDir: string
   /** The state's files when they were last listed. */
   #agreed: Entries = new Map()
   #ways = new Map<string, Way>()
@@ -130,6 +132,8 @@ export class StateCopy {
   #copied: Entries = new Map()
   /** The listing before that. */
   #previous: Entries = new Map()
+  /** The listing of the last `peekWrites`. */
+  #peeked: Entries = new Map()
   readonly #atStart = new Map<string, Write['atStart']>()
   /** The hashes of the logs that the start has written. */
   readonly #logsAtStart = new Map<string, string | undefined>()
@@ -152,7 +156,7 @@ export class StateCopy {
     private readonly folder: string,
     private readonly roomMax = Number.POSITIVE_INFINITY
   ) {
-    this.#stateDir = resolve(stateDir)
+    this.stateDir = resolve(stateDir)
     this.dir = `${folder}/state`
   }
 
@@ -163,19 +167,30 @@ export class StateCopy {
 
   /** Lists the state again, and records what has changed. */
   look(): void {
-    const now = listEntries(this.#stateDir)
+    const now = listEntries(this.stateDir)
     for (const path of findWritten(this.#agreed, now)) {
       // A WAL-index changes in each ledger that has requests. It holds no data, and the copy has its own.
-      const isIndex = path.endsWith('-shm') && journalModeOf(`${this.#stateDir}/${path.slice(0, -4)}`) === 'wal'
+      const isIndex = path.endsWith('-shm') && journalModeOf(`${this.stateDir}/${path.slice(0, -4)}`) === 'wal'
       if (!isIndex) this.#changed.add(path)
     }
     this.#agreed = now
   }
 
-  /** Returns what the server has written since the last call. It is taken back by the next `refresh` or `rebuild`. */
-  findWrites(): string[] {
-    const before = this.#copied
+  /** Returns what `findWrites` would, and leaves it for that. */
+  peekWrites(): string[] {
     const now = listEntries(this.dir)
+    this.#peeked = now
+    return findWritten(this.#copied, now).filter((path) => !isMadeByReading(path, now.get(path)?.size))
+  }
+
+  /**
+   * Returns what the server has written since the last call. It is taken back by the next `refresh` or `rebuild`.
+   *
+   * @param isPeeked the listing of `peekWrites` is recent enough
+   */
+  findWrites(isPeeked = false): string[] {
+    const before = this.#copied
+    const now = isPeeked ? this.#peeked : listEntries(this.dir)
     this.#previous = before
     this.#copied = now
     const all = findWritten(before, now)
@@ -206,14 +221,14 @@ export class StateCopy {
 
   /** True for a database of the state, and for its journal or log. */
   isDatabase(path: string): boolean {
-    return journalModeOf(`${this.#stateDir}/${path.replace(/-(wal|shm|journal)$/, '')}`) !== null
+    return journalModeOf(`${this.stateDir}/${path.replace(/-(wal|shm|journal)$/, '')}`) !== null
   }
 
   /**
    * If the server may remember some of these writes of the last `findWrites`, this repeats the read to find out. It
    * then returns true, and the next `findWrites` lists the writes of both reads.
    */
-  async clearDoubts(paths: string[], repeat: () => Promise<void>): Promise<boolean> {
+  async clearDoubts(paths: string[], repeat: () => Promise<unknown>): Promise<boolean> {
     const writes = paths.map((path) => this.#describe(path))
     const open = writes.filter((write) => this.#isInDoubt(write))
     const isHopeless =
@@ -280,18 +295,59 @@ export class StateCopy {
     return true
   }
 
+  /** Lists the changes of the state that `bringIn` may be able to follow. */
+  listPassingChanges(): string[] {
+    const isPassing = (path: string) =>
+      (isNamedAsLog(path) || isNamedAsSession(path)) &&
+      this.#agreed.get(path)?.isFile() === true &&
+      this.#ways.get(path) !== 'link' &&
+      (parentOf(path) === '' || this.#ways.get(parentOf(path)) === 'folder') &&
+      !this.isDatabase(path)
+    return [...this.#changed].filter(isPassing)
+  }
+
+  /**
+   * Copies these files from the state under a paused server. Returns false if it must restart instead. A file qualifies
+   * if the server has never read it, or has shown that it goes by files of that kind and not by its memory.
+   */
+  bringIn(paths: string[], holds: Map<string, Write['hold']>): boolean {
+    const qualifies = (path: string): boolean => {
+      const [before, hold, atStart] = [this.#copied.get(path), holds.get(path), this.#atStart.get(path)]
+      if (atStart === 'read' || hold === 'other' || before?.isFile() === false) return false
+      if (isNamedAsLog(path)) return before !== undefined && !wasRead(before)
+      return hold === undefined && atStart === undefined && this.#cleared.has(kindOf({ path, before }))
+    }
+    const bytes = paths.reduce((sum, path) => sum + Number(this.#agreed.get(path)?.size) + BLOCK_BYTES, 0)
+    if (!this.#seesReads || !paths.every(qualifies) || bytes > roomIn(this.dir) / 4) return false
+    for (const path of paths) {
+      const place = `${this.dir}/${path}`
+      // This keeps the inode of a log that is open.
+      fs.writeFileSync(place, fs.readFileSync(`${this.stateDir}/${path}`))
+      const stats = fs.lstatSync(place, { bigint: true })
+      this.#copied.set(path, stats)
+      this.#ways.set(path, 'copy')
+      this.#changed.delete(path)
+      if (this.#logsAtStart.has(path)) this.#logsAtStart.set(path, hashStart(place, stats.size))
+    }
+    return true
+  }
+
   /**
    * Lists the databases that must be brought up to date, for these writes and for the changes of the state. Returns null
    * if the server must restart instead, as when another kind of file has changed, which it may have cached.
+   *
+   * @param passing the changes that are left to `bringIn`
    */
-  findDatabases(writes: string[]): string[] | null {
-    const paths = [...this.#changed, ...writes].map((path) => path.replace(/-(wal|shm|journal)$/, ''))
+  findDatabases(writes: string[], passing: string[] = []): string[] | null {
+    const left = new Set(passing)
+    const changes = [...this.#changed].filter((path) => !left.has(path))
+    const paths = [...changes, ...writes].map((path) => path.replace(/-(wal|shm|journal)$/, ''))
     const isLinked = (path: string) => this.#ways.get(path) === 'link'
     const isKept = (path: string) => {
-      const mode = journalModeOf(`${this.#stateDir}/${path}`)
+      const mode = journalModeOf(`${this.stateDir}/${path}`)
       if (mode === null) return false
       // A database and its hot journal are only consistent together, so both must be copied afresh.
-      if (hasHotJournal(`${this.#stateDir}/${path}`)) return false
+      if (hasHotJournal(`${this.stateDir}/${path}`)) return false
       // The node replaces a file of its replica by another one at times, which an open database would not notice.
       if (isLinked(path)) return this.#linkedInodes.get(path) === this.#agreed.get(path)?.ino
       const growth = Number((this.#agreed.get(path)?.size ?? 0n) - (this.#copied.get(path)?.size ?? 0n))
@@ -311,7 +367,7 @@ export class StateCopy {
     if (databases.some((path) => hasHotJournal(`${this.dir}/${path}`))) return false
     this.#generation++
     for (const path of databases.filter((each) => this.#ways.get(each) !== 'link')) {
-      const agreed = `${this.#stateDir}/${path}`
+      const agreed = `${this.stateDir}/${path}`
       const copy = `${this.dir}/${path}`
       const hasLog = journalModeOf(copy) === 'wal'
       if (hasLog && !canCheckpoint(open, copy)) return false
@@ -337,7 +393,7 @@ export class StateCopy {
     const isDatabase = (path: string) =>
       Number(this.#agreed.get(path)?.size) > 0 &&
       (this.#agreed.get(path)?.size as bigint) % PAGE_BYTES_MIN === 0n &&
-      journalModeOf(`${this.#stateDir}/${path}`) !== null
+      journalModeOf(`${this.stateDir}/${path}`) !== null
     const ways = plan(this.#agreed, this.#room, isDatabase)
     for (const path of this.#copied.keys()) {
       const isRight = ways.get(path) === this.#ways.get(path) && !this.#changed.has(path) && !this.#written.has(path)
@@ -359,7 +415,7 @@ export class StateCopy {
   }
 
   #make(path: string, way: Way): void {
-    const from = `${this.#stateDir}/${path}`
+    const from = `${this.stateDir}/${path}`
     const to = `${this.dir}/${path}`
     if (way === 'folder') fs.mkdirSync(to)
     else if (way === 'link') fs.symlinkSync(from, to)
@@ -375,7 +431,7 @@ export class StateCopy {
     fs.rmSync(this.folder, { recursive: true, force: true })
     fs.mkdirSync(this.folder, { mode: 0o700 })
     fs.mkdirSync(this.dir)
-    fs.symlinkSync(resolve(this.#stateDir, '../bin'), `${this.folder}/bin`)
+    fs.symlinkSync(resolve(this.stateDir, '../bin'), `${this.folder}/bin`)
     return Math.min(roomIn(this.dir) / 2, this.roomMax)
   }
 }

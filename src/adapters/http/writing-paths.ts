@@ -1,13 +1,21 @@
 /**
  * Validates and matches the patterns of the option `writes`. A GET is normally served as a read, whose writes are
- * discarded. These patterns name the paths at which it must go through a ledger instead, such as a logout link.
+ * discarded. These patterns name the paths at which it must always go through a ledger instead. A pattern that begins
+ * with `!` is an exception, whose paths always stay reads.
  */
 
 export const WRITING_PATHS_MAX = 64
 
 /** A pattern is spelled as in a request line. */
 export const isPathPattern = (pattern: unknown): boolean =>
-  typeof pattern === 'string' && /^\/[!-~]{0,255}$/.test(pattern)
+  typeof pattern === 'string' && /^(\/[!-~]{0,255}|!\/[!-~]{0,252})$/.test(pattern)
+
+/**
+ * Nodes of release 0.5 parse the adapter's arguments too, and take only patterns that begin with a slash. So an exception
+ * is passed as a pattern that no request has.
+ */
+export const encodePattern = (pattern: string): string => pattern.replace(/^!/, '/#!')
+export const decodePattern = (argument: string): string => argument.replace(/^\/#!(?=\/)/, '!')
 
 /** A route's parameter as web frameworks spell it: `:token`, `<int:id>`, `{id}` or `[id]`. */
 const PARAMETER = /(?<=[/=.@-]):[A-Za-z_]\w*|<[^<>]+>|\{[^{}]+\}|(?<=\/)\[[^/]+\](?=\/|$)/g
@@ -81,8 +89,16 @@ function matchesTarget(pattern: string, target: string): boolean {
  * A `*` or a parameter stands for any text. The query counts only for a pattern that has a `?`. Its fields may then come
  * in any order, and among others.
  */
+function matchesAny(patterns: readonly string[], target: string): boolean {
+  return patterns.some((pattern) => matchesTarget(normalize(withWildcards(pattern)), normalize(target)))
+}
+
+/** True if a request for this target must stay a read, whatever it writes. */
+export function isExceptedPath(patterns: readonly string[] | undefined, target: string): boolean {
+  return matchesAny(patterns?.flatMap((pattern) => (pattern.startsWith('!') ? pattern.slice(1) : [])) ?? [], target)
+}
+
 export function isWritingPath(patterns: readonly string[] | undefined, target: string): boolean {
-  if (patterns === undefined) return false
-  const normalized = normalize(target)
-  return patterns.some((pattern) => matchesTarget(normalize(withWildcards(pattern)), normalized))
+  const named = patterns?.filter((pattern) => !pattern.startsWith('!')) ?? []
+  return matchesAny(named, target) && !isExceptedPath(patterns, target)
 }

@@ -6,6 +6,7 @@
  * program itself if it has the http adapter, and last to the page's deep links.
  */
 
+import type { Logger } from 'pino'
 import { answerOfRead } from '../../codec/frames.js'
 import type { Signer } from '../../crypto/index.js'
 import type { Programs } from '../../governance/deploy/programs.js'
@@ -23,6 +24,7 @@ import type { HttpFallback, HttpRoute, HttpService } from '../../users/http/type
 import type { Requests } from '../../users/requests/types.js'
 import { PageFiles } from './page-files.js'
 import { ProgramInForce, type ProgramParts } from './program-in-force.js'
+import { Promotions } from './promotions.js'
 import { vouchFor } from './stand-ins.js'
 import { UndatedKeys } from './undated-keys.js'
 import { createAdapterFallback } from './web-adapter.js'
@@ -35,6 +37,7 @@ export interface HttpParts extends ProgramParts {
   users: Pick<UserInputs, 'inputBytes' | 'batches' | 'requestTerms'>
   requests: Requests
   subscriptions: EventService
+  log: Logger
 }
 
 export function createHttpService(parts: HttpParts): HttpService {
@@ -76,6 +79,12 @@ export function createHttpService(parts: HttpParts): HttpService {
     const mayVouch = wireOf(chain.agreed) >= WIRE.standIns && chain.agreed.unl.includes(parts.signer.publicKey)
     return mayVouch ? [vouchFor(parts.signer, address)] : []
   }
-  const fallbacks: HttpFallback[] = [files, createAdapterFallback(node, calls, hasAdapter, nameCaller), deepLinks]
+  const promotions = new Promotions({
+    tip: () => ledgers.tip().seq,
+    program: () => chain.agreed.program,
+    log: parts.log
+  })
+  const adapter = createAdapterFallback(node, calls, hasAdapter, nameCaller, promotions)
+  const fallbacks: HttpFallback[] = [files, adapter, deepLinks]
   return { routes, fallbacks }
 }

@@ -1,8 +1,9 @@
 /**
  * The node's side of the http adapter, which runs an unmodified web server as the contract. This file turns an HTTP
  * request for a path outside the API into a message for the contract, and the contract's answer into the response.
- * - A request with a safe method, such as GET, runs as a read on this node alone. If the adapter reports that it
- *   writes, an unsigned one is repeated as a write. A large response takes one read for each part.
+ * - A request with a safe method, such as GET, runs as a read on this node alone. A large response takes one read
+ *   for each part. An unsigned one goes through consensus if the option `writes` names its path, or if the read has
+ *   written something that matters (promotions.ts).
  * - Any other unsigned request is signed by the node for a one-time user, and goes through consensus.
  * - A request with credentials has a signed batch as its body, which is submitted unchanged.
  *
@@ -30,12 +31,13 @@ import {
   STARTING,
   WRITES
 } from '../../adapters/http/message.js'
+import { findPromotion, isServed, withoutLedger } from '../../adapters/http/promotion.js'
 import { CodecError } from '../../codec/error.js'
 import { decodeRequestBatch } from '../../codec/request-batch.js'
 import type { RequestAnswer } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
 import { readAnswerOf, sendAnswer } from '../../users/http/api/answers.js'
-import type { HttpCalls } from '../../users/http/api/calls.js'
+import type { HttpCalls, RequestOptions } from '../../users/http/api/calls.js'
 import {
   type Credentials,
   checkSignature,
@@ -43,12 +45,13 @@ import {
   parseCredentials,
   parseReadExpiry
 } from '../../users/http/api/credentials.js'
-import { parseRetryKey, type RetryKey } from '../../users/http/api/one-time.js'
+import { createRetryKey, parseRetryKey, type RetryKey } from '../../users/http/api/one-time.js'
 import type { ApiNode } from '../../users/http/api/types.js'
 import { isGzip } from '../../users/http/body.js'
 import { badRequest, HttpError } from '../../users/http/errors.js'
 import type { Exchange } from '../../users/http/exchange.js'
 import type { HttpFallback } from '../../users/http/types.js'
+import { type Attempt, PROMOTION_LIMITS, type Promotions } from './promotions.js'
 import { fingerprintOfRequest } from './request-fingerprint.js'
 
 /** A read is tried this many times while the adapter's server is starting. Each try waits for some seconds. */
@@ -57,6 +60,8 @@ const START_PAUSE_MS = 100
 const NOTHING = Buffer.alloc(0)
 /** HTTP gives the body of these reads no meaning, so it is left out. The others carry their question in it. */
 const WITHOUT_BODY = ['GET', 'HEAD', 'OPTIONS', 'TRACE']
+/** These show no page, so nothing that they write is needed. Monitors and link checkers send many. */
+const NEVER_PROMOTED = ['HEAD', 'OPTIONS', 'TRACE']
 /** A program keeps the adapter with which it was deployed. That of release 0.3 refuses other methods and larger heads. */
 const OLD_ADAPTER = {
   methods: ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS'],
@@ -84,16 +89,19 @@ export function createAdapterFallback(
   node: ApiNode,
   calls: Calls,
   isInForce: () => Promise<boolean>,
-  nameCaller: (address: string) => Header[]
+  nameCaller: (address: string) => Header[],
+  promotions: Promotions
 ): HttpFallback {
   return async (exchange) => {
     if (!(await isInForce())) return false
     const credentials = parseCredentials((name) => exchange.header(name))
     const route = [...(exchange.isOverTls ? [OVER_TLS] : []), ...nameCaller(exchange.address)]
-    if (isSafe(exchange.method)) await read(node, calls, exchange, credentials, route)
-    else if (credentials === null)
-      await send(exchange, await request(calls, exchange, exchange.method, await exchange.body(), route))
-    else await send(exchange, await requestSigned(calls, exchange, credentials))
+    if (isSafe(exchange.method)) await read({ node, calls, promotions }, exchange, credentials, route)
+    else if (credentials === null) {
+      const answer = await request(calls, exchange, exchange.method, await exchange.body(), route)
+      promotions.noteWrite(exchange.address)
+      await send(exchange, answer)
+    } else await send(exchange, await requestSigned(calls, exchange, credentials))
     return true
   }
 }
@@ -128,8 +136,7 @@ function toMessage(request: HttpRequest, own: Header[]): Buffer {
 
 /** @param route the headers that say how the request has reached this node */
 async function read(
-  node: ApiNode,
-  calls: Calls,
+  { node, calls, promotions }: { node: ApiNode; calls: Calls; promotions: Promotions },
   exchange: Exchange,
   credentials: Credentials | null,
   route: Header[]
@@ -156,14 +163,49 @@ async function read(
       await delay(START_PAUSE_MS)
     }
   }
-  const answer = await readPart(FIRST_PART)
+  const { address } = exchange
+  const candidate = { address, method, target: given.target, hasCookies: exchange.header('cookie') !== undefined }
+  const promote = (bytes: number | null) =>
+    promotions.attempt(candidate, bytes, (signal) =>
+      toAttempt(request(calls, exchange, method, body, route, optionsOfPromotion(node, exchange, signal)))
+    )
   // Nobody has signed a request for a signed read, and a one-time user must not take the signer's place.
+  const mayPromote = credentials === null && !NEVER_PROMOTED.includes(exchange.method)
+  const skipsRead = mayPromote && promotions.skipsRead(candidate)
+  const early = skipsRead ? await promote(null) : null
+  if (early !== null) return await sendResponse(exchange, early)
+  const answer = await readPart(FIRST_PART)
   if (credentials === null && hasHeader(answer, WRITES))
     return await send(exchange, await request(calls, exchange, method, body, route))
   const first = answer?.kind === 'error' ? null : toResponse(answer)
-  const part = first && findPart(first.headers)
-  if (first === null || part === null) return await send(exchange, answer)
-  await sendParts(exchange, first, part, readPart)
+  if (first === null) return await send(exchange, answer)
+  const part = findPart(first.headers)
+  if (part !== null) return await sendParts(exchange, first, part, readPart)
+  const promotion = findPromotion(first)
+  if (mayPromote) promotions.noteRead(candidate, promotion?.cause === 'state' ? first.body.length : null)
+  // One attempt is all that a request gets, or it could run twice.
+  const isDue = promotion !== null && mayPromote && !skipsRead && !exchange.ending.aborted
+  await sendResponse(exchange, (isDue ? await promote(first.body.length) : null) ?? withoutLedger(first))
+}
+
+function optionsOfPromotion(node: ApiNode, { address }: Exchange, signal: AbortSignal): RequestOptions {
+  const key = { ...createRetryKey(node.now(), false), expiryMs: node.now() + PROMOTION_LIMITS.lifeMs }
+  // The key's text names another expiry, and a remedy keeps it from the caller. Pages must not use up the rate of forms.
+  return { key, remedy: 'ask again', account: `reads of ${address}`, signal }
+}
+
+async function toAttempt(asking: Promise<RequestAnswer | null>): Promise<Attempt<HttpResponse>> {
+  try {
+    const answer = await asking
+    if (answer?.kind === 'error') return { trouble: 'missed', reason: 'the adapter has refused it' }
+    const response = toResponse(answer)
+    if (isServed(response)) return { answer: response }
+    // The adapter gives 503 for a ledger that is full.
+    return { trouble: response.status === 503 ? 'missed' : 'failed', reason: `status ${response.status} in the ledger` }
+  } catch (error) {
+    if (!(error instanceof HttpError)) throw error
+    return { trouble: error.code === 'void' || error.code === 'failed' ? 'failed' : 'missed', reason: error.code }
+  }
 }
 
 /**
@@ -217,15 +259,17 @@ async function request(
   exchange: Exchange,
   method: string,
   body: Buffer,
-  route: Header[]
+  route: Header[],
+  options: RequestOptions = {}
 ): Promise<RequestAnswer | null> {
   const key = findRetryKey(exchange)
   const given = toRequest(exchange, method, body, key && 'idempotency-key')
   const message = toMessage(given, route)
   // The node's key would take the place of the application's, and so make another request.
   if (key === undefined && exchange.header('idempotency-key') !== undefined)
-    return (await calls.request(exchange, message, { remedy: OWN_KEY_REMEDY })).answers[0] ?? null
+    return (await calls.request(exchange, message, { remedy: OWN_KEY_REMEDY, ...options })).answers[0] ?? null
   const { answers } = await calls.request(exchange, message, {
+    ...options,
     ...(key && { key }),
     fingerprint: fingerprintOfRequest(readMessage(message)),
     olderMessage: () => toMessage(given, [])
@@ -286,9 +330,11 @@ async function send(exchange: Exchange, answer: RequestAnswer | null): Promise<v
     checkAdapter(exchange, asBuffer(answer.payload).toString())
     return await sendAnswer(exchange, answer)
   }
-  const response = toResponse(answer)
-  await exchange.send(response.status, headersForCaller(response), response.body)
+  await sendResponse(exchange, toResponse(answer))
 }
+
+const sendResponse = (exchange: Exchange, response: HttpResponse): Promise<void> =>
+  exchange.send(response.status, headersForCaller(response), response.body)
 
 function headersForCaller({ headers, body }: HttpResponse): OutgoingHttpHeaders {
   const values = new Map<string, string[]>()

@@ -3,8 +3,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { parseRequest, parseResponse } from '../../../src/adapters/http/message.js'
+import { type HttpResponse, parseRequest, parseResponse } from '../../../src/adapters/http/message.js'
 import { keepsAccessTimes } from '../../../src/adapters/http/passing-writes.js'
+import { findPromotion } from '../../../src/adapters/http/promotion.js'
 import { ReadServer } from '../../../src/adapters/http/reader.js'
 import { listHolds } from '../../../src/adapters/machine.js'
 import { DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
@@ -20,21 +21,28 @@ const CAN_TAKE_BACK = needs(
 rmSync(probed, { recursive: true })
 
 /** The server runs `start`, and then each path as a script. It answers with its count of requests and the value. */
-async function open(start: string, files: Tree) {
+async function open(start: string, files: Tree, writes: string[] = []) {
   const script = `const fs = require('fs'); const text = (path) => fs.readFileSync(path, 'utf8'); let count = 0; ${start}
-require('http').createServer(({ url }, response) => response.end(++count + ' ' + eval(decodeURIComponent(url.slice(1))))).listen(1)`
+require('http').createServer(({ url, headers }, response) => response.end(++count + ' ' + eval(decodeURIComponent(url.slice(1))))).listen(1)`
   const dir = await makeTempDir()
   const state = writeTree(join(dir, 'state'), files)
   mkdirSync(join(dir, 'own'))
-  const options = { ...DEFAULT_OPTIONS, timeout: 600 }
+  const options = { ...DEFAULT_OPTIONS, timeout: 600, writes }
   const reader = new ReadServer(['node', '-e', script], options, state, join(dir, 'own'), join(dir, 'copy'))
   onTestFinished(() => reader.stop())
-  const read = async (code: string): Promise<string> => {
-    const request = parseRequest(Buffer.from(`GET /${encodeURIComponent(code)}\nhost: a`))
-    const { status, body } = parseResponse(await reader.serve(request, 'version'))
-    return status === 503 ? await read(code) : String(body)
+  let version = 0
+  const ask = async (code: string, cookie = ''): Promise<HttpResponse> => {
+    const request = parseRequest(Buffer.from(`GET /${encodeURIComponent(code)}\nhost: a\ncookie: ${cookie}`))
+    const response = parseResponse(await reader.serve(request, `${version}`))
+    return response.status === 503 ? await ask(code, cookie) : response
   }
-  return { read, state }
+  const read = async (code: string) => String((await ask(code)).body)
+  const judge = async (code: string, cookie = '') => findPromotion(await ask(code, cookie))
+  const commit = (tree: Tree): void => {
+    writeTree(state, tree)
+    version++
+  }
+  return { read, judge, commit, state }
 }
 
 beforeEach(() => void vi.spyOn(console, 'error').mockImplementation(() => {}))
@@ -108,5 +116,48 @@ describe("a read's write", CAN_TAKE_BACK, () => {
     const { read } = await open(`fs.appendFileSync('app.log', 'start,')`, { other: '' })
     for (let count = 0; count < 2; count++) await read(`fs.appendFileSync('app.log', 'line,')`)
     expect(await read(`text('app.log')`)).toBe('3 start,')
+  })
+})
+
+describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
+  const STATE = { cause: 'state', replaced: [] }
+
+  it('for its own write, also just after the response, unless it fails or is excepted', async () => {
+    const { judge } = await open('', { other: '' }, ['!/*excepted*'])
+    expect(await judge(`fs.appendFileSync('app.log', 'line')`)).toBeNull()
+    expect(await judge(`setImmediate(() => fs.writeFile('token', 'a', () => {}))`)).toEqual(STATE)
+    expect(await judge('1')).toBeNull()
+    expect(await judge(`response.statusCode = 500; fs.writeFileSync('token', 'a')`)).toBeNull()
+    expect(await judge(`fs.writeFileSync('excepted', 'a')`)).toBeNull()
+    expect(await judge('1')).toBeNull()
+  })
+
+  it('for a new cookie, unless the server sets that in every response', async () => {
+    const { judge } = await open('const known = new Set()', { other: '' })
+    const set = (name: string) =>
+      `id = '${name}=' + crypto.randomUUID(); known.add(id); response.setHeader('set-cookie', id)`
+    const session = `if (!known.has(headers.cookie)) { ${set('id')} }`
+    expect(await judge(session)).toEqual({ cause: 'cookie', replaced: [] })
+    expect(await judge(session, `id=${'0'.repeat(36)}`)).toEqual({ cause: 'cookie', replaced: ['id'] })
+    expect(await judge(session, 'id=shorter-than-the-next')).toEqual({ cause: 'cookie', replaced: [] })
+    expect(await judge(set('whole'))).toBeNull()
+    expect(await judge(`response.setHeader('set-cookie', ['lang=en', 'id=deleted-now; Max-Age=0'])`)).toBeNull()
+  })
+
+  it("and that ledger's session and log line restart no server, unlike a file that it may have cached", async () => {
+    const start = `const log = fs.openSync('app.log', 'a')`
+    const { read, judge, commit } = await open(start, { 'app.log': 'old,', 'sessions/list': '' })
+    expect(await judge(`fs.writeSync(log, 'read,'); fs.writeFileSync('sessions/' + crypto.randomUUID(), 'a')`)).toEqual(
+      STATE
+    )
+    const path = `sessions/${crypto.randomUUID()}`
+    commit({ [path]: 'agreed', 'app.log': 'old,ledger,' })
+    expect(await read(`text('${path}') + text('app.log') + fs.readdirSync('sessions').length`)).toBe(
+      '3 agreedold,ledger,2'
+    )
+    commit({ 'app.log': 'old,ledger,more' })
+    expect(await read(`text('app.log')`)).toBe('1 old,ledger,more')
+    commit({ [`sessions/${crypto.randomUUID()}`]: 'made by a form' })
+    expect(await read('1')).toBe('1 1')
   })
 })

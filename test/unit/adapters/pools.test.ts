@@ -64,7 +64,7 @@ async function open(journalMode: string) {
 
   async function read(connection: number, sql: string): Promise<string> {
     const { headers, body } = parseResponse(await reader.serve(requestOf('GET', connection, sql), String(ledgers)))
-    return headers.some(([name]) => name === STARTING[0]) ? await read(connection, sql) : String(body)
+    return headers.some(([, value]) => value === STARTING[1]) ? await read(connection, sql) : String(body)
   }
 
   async function replaceAdapter(): Promise<void> {

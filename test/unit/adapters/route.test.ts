@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { decodeRequestBatch, encodeRequestBatch } from '../../../src/codec/request-batch.js'
 import { createKeyPair, Signer, toHex } from '../../../src/crypto/index.js'
+import { Promotions } from '../../../src/services/http/promotions.js'
 import { vouchFor } from '../../../src/services/http/stand-ins.js'
 import { createAdapterFallback } from '../../../src/services/http/web-adapter.js'
 import { HttpCalls } from '../../../src/users/http/api/calls.js'
@@ -14,6 +15,8 @@ const networkId = 'a'.repeat(64)
 const signer = new Signer(createKeyPair())
 const facts = () => ({ wireVersion: 7 })
 const NODE = { networkId, facts, now: () => 0, answerOfRead: (payload) => ({ kind: 'text', payload }) } as ApiNode
+
+const createPromotions = () => new Promotions({ tip: () => 0, program: () => '', log: { warn: () => {} } })
 
 interface Call {
   headers?: Record<string, string>
@@ -47,7 +50,8 @@ async function call(line: string, { headers = {}, body = Buffer.of(), answers = 
     NODE,
     calls as unknown as HttpCalls,
     async () => true,
-    () => []
+    () => [],
+    createPromotions()
   )(exchange as unknown as Exchange)
   return { given, sent }
 }
@@ -60,7 +64,8 @@ async function startAdapted(options: Parameters<typeof startHttp>[0] = {}) {
       started.node,
       new HttpCalls(started.node),
       async () => true,
-      (address) => [vouchFor(signer, address)]
+      (address) => [vouchFor(signer, address)],
+      createPromotions()
     )
   )
   return started

@@ -45,7 +45,7 @@ async function open(words = SERVER) {
   const ask = async (text: string) => shown(await writer.serve(requestOf(text), 'ann', new LedgerBudget(9)))
   const read = async (text: string, ledger: string): Promise<ReturnType<typeof shown>> => {
     const response = shown(await reader.serve(requestOf(text), ledger))
-    return response.headers.some(([name]) => name === STARTING[0]) ? await read(text, ledger) : response
+    return response.headers.some(([, value]) => value === STARTING[1]) ? await read(text, ledger) : response
   }
   return { state, options, writer, ask, read, fileOf: (name: string) => readFileSync(join(state, name), 'latin1') }
 }

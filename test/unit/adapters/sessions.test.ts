@@ -53,6 +53,14 @@ describe('the option writes', () => {
     expect(isWritingPath([pattern], target)).toBe(isMatch)
   })
 
+  it('has exceptions, in arguments that a node of release 0.5 can parse', () => {
+    const writes = ['!/static/*', '/*']
+    expect(['/a', '/static/a.css?1'].map((target) => isWritingPath(writes, target))).toEqual([true, false])
+    const args = toArguments({ name: 'http', options: { writes }, words: ['app'] })
+    expect(args.filter((each) => /^writes=\/[!-~]{0,255}$/.test(each))).toHaveLength(2)
+    expect([parseArguments(args)?.options, describeIdleOptions('http', { writes })]).toEqual([{ writes }, []])
+  })
+
   it('warns of a pattern that may never match, which a deployed program can still hold', () => {
     for (const pattern of ['/a/(\\d+)', '/a/.*', '/(in|out)', '/a$', '/a/[0-9]+', '/a/:id?', '/a/:id(x)', '/#/out']) {
       const options = { writes: [pattern] }

@@ -51,6 +51,10 @@ export interface RequestOptions {
   olderMessage?: () => Uint8Array
   /** Set if the caller cannot repeat the request with the node's key. It says what to do instead. */
   remedy?: string
+  /** Whose rate the request counts for, in place of the caller's address. */
+  account?: string
+  /** Ends the wait for the answer early. */
+  signal?: AbortSignal
 }
 
 export type AnsweredBatch = Answered & SignedBatch
@@ -97,9 +101,9 @@ export class HttpCalls {
       const batch = isIdempotent
         ? signIdempotent(networkId, dated, { message, isRaw, fingerprint }, signer)
         : signOnce(networkId, dated, { message: options.olderMessage?.() ?? message, isRaw })
-      return this.#submit(exchange, batch, wantsReceipts, repeat)
+      return this.#submit(exchange, batch, wantsReceipts, repeat, options.signal)
     }
-    return await exchange.shares.withPlace(exchange.address, 1, () =>
+    return await exchange.shares.withPlace(options.account ?? exchange.address, 1, () =>
       key.expiryMs === null
         ? this.#submitUndated(idempotentSignerOf(key), submit)
         : this.#submitDated(key.expiryMs, submit)
@@ -196,7 +200,8 @@ export class HttpCalls {
     exchange: Exchange,
     { user, content, signature, isOneTime = false }: SignedBatch,
     wantsReceipts: boolean,
-    repeat: string
+    repeat: string,
+    impatience?: AbortSignal
   ): Promise<AnsweredBatch> {
     const waiting = new LightSignal()
     const timer = setTimeout(() => waiting.abort(), ANSWER_WAIT_MS)
@@ -205,6 +210,8 @@ export class HttpCalls {
     }
     exchange.ending.addEventListener('abort', interrupt)
     timer.unref()
+    if (impatience?.aborted) waiting.abort()
+    impatience?.addEventListener('abort', () => waiting.abort())
     const submission = {
       user,
       content,

@@ -1,0 +1,75 @@
+/**
+ * Finds the cookies by which a read's response may refer to something that only this server knows: a session in its
+ * memory, or a key that it has drawn at its start. The server for ledgers would reject them, so the read is promoted.
+ *
+ * Other servers keep a whole session in its cookie, and set that anew in every response. These pages must stay reads.
+ * The two kinds are told apart by repeating the request with the new cookies: only the second kind sets them again.
+ */
+import type { Header, HttpRequest, HttpResponse } from './message.js'
+import { withoutTimes } from './times.js'
+
+/** A shorter value is a preference or a counter, and no id. */
+const ID_LENGTH_MIN = 8
+const NAMES_MAX = 256
+const PAIR = /^\s*([\w!#$%&'*+.^`|~-]+)\s*=\s*([^;]*)/
+
+type Cookies = Map<string, string>
+
+function toCookies(texts: string[]): Cookies {
+  return new Map(
+    texts.flatMap((text): [string, string][] => {
+      const [, name, value = ''] = PAIR.exec(text) ?? []
+      return name === undefined ? [] : [[name, value.trim()]]
+    })
+  )
+}
+
+const valuesOf = (headers: Header[], wanted: string): string[] =>
+  headers.flatMap(([name, value]) => (name === wanted ? value : []))
+
+const isDeletion = (cookie: string): boolean =>
+  /;\s*max-age=(0|-\d+)\s*(;|$)/i.test(cookie) ||
+  Date.parse(/;\s*expires=([^;]*)/i.exec(cookie)?.[1] ?? '') < Date.now()
+
+const sentBy = ({ headers }: HttpRequest): Cookies => toCookies(valuesOf(headers, 'cookie').join(';').split(';'))
+const setBy = ({ headers }: HttpResponse): Cookies =>
+  toCookies(valuesOf(headers, 'set-cookie').filter((cookie) => !isDeletion(cookie)))
+
+const lengthOf = (value: string): number => value.replace(/%[\da-f]{2}/gi, '%').length
+
+export class NewCookies {
+  /** The names of the cookies that the server sets again although it has just got them. */
+  readonly #renewed = new Set<string>()
+
+  /** Lists the cookies of a response that are new to the caller, and not known to be set in every response. */
+  find(request: HttpRequest, response: HttpResponse): string[] {
+    const sent = sentBy(request)
+    const isNew = ([name, value]: [string, string]) => {
+      const plain = withoutTimes(value)
+      return plain.length >= ID_LENGTH_MIN && plain !== withoutTimes(sent.get(name) ?? '') && !this.#renewed.has(name)
+    }
+    return [...setBy(response)].filter(isNew).map(([name]) => name)
+  }
+
+  /** Lists those that take the place of another id. A cookie that has got more data is longer than before. */
+  findReplaced(request: HttpRequest, response: HttpResponse): string[] {
+    const [sent, set] = [sentBy(request), setBy(response)]
+    return this.find(request, response).filter(
+      (name) => lengthOf(sent.get(name) ?? '') === lengthOf(set.get(name) ?? '')
+    )
+  }
+
+  /** Repeats the request as a browser would after this response, and notes which cookies are set again. */
+  async learn(
+    request: HttpRequest,
+    response: HttpResponse,
+    send: (request: HttpRequest) => Promise<HttpResponse | null>
+  ): Promise<void> {
+    const set = setBy(response)
+    const cookie = [...new Map([...sentBy(request), ...set])].map((pair) => pair.join('=')).join('; ')
+    const others = request.headers.filter(([name]) => name !== 'cookie')
+    const again = await send({ ...request, headers: [...others, ['cookie', cookie]] })
+    if (this.#renewed.size > NAMES_MAX) this.#renewed.clear()
+    for (const name of again === null ? [] : setBy(again).keys()) if (set.has(name)) this.#renewed.add(name)
+  }
+}
