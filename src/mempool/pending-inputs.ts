@@ -168,8 +168,8 @@ export class PendingInputs {
     const isLong = connected.length > Math.min(LONG_LIST_USERS, maxListed)
     const users = isLong ? this.#listUsers(connected, chosen, maxListed) : this.#mergeUsers(connected)
     const inputs: PendingInput[] = []
-    for (const { key } of users) inputs.push(...(chosen.get(key) ?? []).filter(hasSession))
-    for (const own of chosen.values()) inputs.push(...own.filter((input) => !hasSession(input)))
+    for (const { key } of users) for (const input of chosen.get(key) ?? []) if (hasSession(input)) inputs.push(input)
+    for (const own of chosen.values()) for (const input of own) if (!hasSession(input)) inputs.push(input)
     for (const { id } of inputs) (this.#entries.get(id) as Entry).wasSelected = true
     return { users, inputs }
   }
@@ -286,10 +286,12 @@ export class PendingInputs {
 
   /** Leaves out the users who have only batches of requests waiting. */
   #withProofs(users: Iterable<PublicKey>): ProposalUser[] {
-    return [...users].flatMap((key) => {
+    const proven: ProposalUser[] = []
+    for (const key of users) {
       const session = oldestSessionOf(this.#queues.get(key) as UserQueue)
-      return session === null ? [] : { key, proof: session.proof }
-    })
+      if (session !== null) proven.push({ key, proof: session.proof })
+    }
+    return proven
   }
 
   #checkRoom(queue: UserQueue | undefined, size: number): string | null {

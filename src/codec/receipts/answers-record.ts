@@ -5,6 +5,7 @@
  */
 import { taggedHash, toHex } from '../../crypto/index.js'
 import type { Hash } from '../../model/index.js'
+import { HASH_BYTES } from '../canonical.js'
 import { AnswerHashes, type AnswersContext } from './answer-hashes.js'
 
 export const answerHashes = new AnswerHashes((domain, ...parts) => Buffer.from(taggedHash(domain, ...parts), 'hex'))
@@ -25,8 +26,8 @@ export interface AnswerRow {
 export class AnswersRecord {
   readonly bytes: Buffer
   readonly size: number
-  /** The tree above the leaves, from their parents up. */
-  #levels: Uint8Array[][] | null = null
+  /** The tree above the leaves, from their parents up. A level is one buffer, which spares the garbage collector. */
+  #levels: Buffer[] | null = null
 
   private constructor(bytes: Buffer) {
     this.bytes = bytes
@@ -105,22 +106,22 @@ export class AnswersRecord {
 
   /** Level 0 holds the leaves. */
   #node(level: number, index: number): Uint8Array | undefined {
-    if (level > 0) return this.#levels?.[level - 1]?.[index]
-    const at = HEAD.bytes + index * ROW.bytes
-    return index < this.size ? this.bytes.subarray(at, at + ROW.form) : undefined
+    const bytes = level === 0 ? this.bytes : (this.#levels?.[level - 1] as Buffer)
+    const at = level === 0 ? HEAD.bytes + index * ROW.bytes : index * HASH_BYTES
+    return at < bytes.length ? new Uint8Array(bytes.buffer, bytes.byteOffset + at, HASH_BYTES) : undefined
   }
 
   /** A node without a sibling moves up unchanged. */
-  #tree(): Uint8Array[][] {
+  #tree(): Buffer[] {
     if (this.#levels !== null) return this.#levels
-    const levels: Uint8Array[][] = []
+    const levels: Buffer[] = []
     this.#levels = levels
     for (let count = this.size; count > 1; count = Math.ceil(count / 2)) {
-      const parents: Uint8Array[] = []
+      const parents = Buffer.allocUnsafe(Math.ceil(count / 2) * HASH_BYTES)
       for (let index = 0; index < count; index += 2) {
         const left = this.#node(levels.length, index) as Uint8Array
         const right = this.#node(levels.length, index + 1)
-        parents.push(right === undefined ? left : answerHashes.pair(left, right))
+        parents.set(right === undefined ? left : answerHashes.pair(left, right), (index / 2) * HASH_BYTES)
       }
       levels.push(parents)
     }

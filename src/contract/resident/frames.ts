@@ -163,20 +163,22 @@ export class AnswerReader {
 
   /** Parses a chunk, and returns how many of its bytes follow `done`. @throws FrameFault */
   take(chunk: Buffer): number {
-    let rest = this.#partialHead.length === 0 ? chunk : Buffer.concat([this.#partialHead, chunk])
+    const bytes = this.#partialHead.length === 0 ? chunk : Buffer.concat([this.#partialHead, chunk])
     this.#partialHead = NOTHING
-    while (rest.length > 0 && !this.isDone && this.undoNote === null)
-      rest = this.#body === null ? this.#takeHead(rest) : this.#takeBody(rest)
-    return rest.length
+    let at = 0
+    while (at < bytes.length && !this.isDone && this.undoNote === null)
+      at = this.#body === null ? this.#takeHead(bytes, at) : this.#takeBody(bytes, at)
+    return bytes.length - at
   }
 
-  #takeHead(bytes: Buffer): Buffer {
-    const text = bytes.toString('latin1', 0, HEAD_BYTES)
+  /** Like `#takeBody`, it returns the position after what it has taken. */
+  #takeHead(bytes: Buffer, at: number): number {
+    const text = bytes.toString('latin1', at, at + HEAD_BYTES)
     const [head, user, kind, digits] = HEAD.exec(text) ?? []
     if (head === undefined) {
       if (text.length === HEAD_BYTES || text.includes('\n')) throw new FrameFault('it wrote a malformed frame')
-      this.#partialHead = Buffer.from(bytes)
-      return NOTHING
+      this.#partialHead = Buffer.from(bytes.subarray(at))
+      return bytes.length
     }
     const missing = Number(digits)
     if (user !== undefined) this.#body = { into: this.#admitOutput(user, missing), missing, isParty: false }
@@ -187,12 +189,12 @@ export class AnswerReader {
     else if (kind === 'undo') this.#body = { into: this.#admitNote(missing), missing, isParty: false }
     else if (missing === 0) this.#finish()
     else throw new FrameFault('it wrote a malformed frame')
-    return bytes.subarray(head.length)
+    return at + head.length
   }
 
-  #takeBody(bytes: Buffer): Buffer {
+  #takeBody(bytes: Buffer, at: number): number {
     const body = this.#body as { into: Bytes; missing: number; isParty: boolean }
-    const part = bytes.subarray(0, body.missing)
+    const part = bytes.subarray(at, at + body.missing)
     body.into.add(part)
     body.missing -= part.length
     if (body.missing === 0) {
@@ -201,7 +203,7 @@ export class AnswerReader {
       // As under `fdlist`, empty party line messages are dropped, and so are those of a read.
       if (body.isParty && body.into.length > 0) this.#onParty?.(body.into.content)
     }
-    return bytes.subarray(part.length)
+    return at + part.length
   }
 
   #finish(): void {

@@ -59,6 +59,8 @@ export class Answers {
   readonly #executions: Executions
   readonly #mark: DeliveredMark
   readonly #markAtStartMs: number
+  /** A ledger is usually given twice in a row, with the same outputs. */
+  #last: WeakRef<RecordedAnswers> | undefined
 
   constructor(options: AnswersOptions, executions: Executions, mark: DeliveredMark) {
     this.#options = options
@@ -84,8 +86,8 @@ export class Answers {
     const { ledger } = settlement
     const { timeMs } = ledger.header
     this.#options.proofs.settled(resultOf(settlement))
-    const { chain, requests, events } = this.#options
-    const recorded = settlement.status === 'ok' ? RecordedAnswers.open(ledger, chain.agreed, settlement.outputs) : null
+    const { requests, events } = this.#options
+    const recorded = settlement.status === 'ok' ? this.#openAnswers(ledger, settlement.outputs) : null
     requests?.settled(settlement, recorded)
     events?.settled(settlement)
     if (workOf(ledger).length === 0 && outputsOf(settlement).length === 0) return
@@ -95,6 +97,14 @@ export class Answers {
     const send = () => this.#send(settlement, recorded, (user) => audience?.has(user) ?? true)
     const notified = this.#mark.take(timeMs) ? send() : null
     await this.#executions.answerOnce(ledger, () => notified ?? send())
+  }
+
+  #openAnswers(ledger: Ledger, outputs: UserOutput[]): RecordedAnswers | null {
+    const last = this.#last?.deref()
+    if (last?.outputs === outputs) return last
+    const recorded = RecordedAnswers.open(ledger, this.#options.chain.agreed, outputs)
+    if (recorded !== null) this.#last = new WeakRef(recorded)
+    return recorded
   }
 
   /** @returns the users who were sent anything */

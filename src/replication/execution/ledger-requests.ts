@@ -82,7 +82,8 @@ function openBatches(ledger: Ledger, config: Interface): Map<Hash, OpenedBatch> 
 
 /** Every user of a ledger, with the inputs as the contract gets them, in the ledger's order. */
 export function usersOf(ledger: Ledger, config: Interface): ExecutionUser[] {
-  const users = new Map(ledger.users.map((key) => [key, { key, inputs: [] as Uint8Array[] }]))
+  const users = new Map<PublicKey, { key: PublicKey; inputs: Uint8Array[] }>()
+  for (const key of ledger.users) users.set(key, { key, inputs: [] })
   const batches = openBatches(ledger, config)
   const frames = new RequestFrames(ledger.hash)
   for (const input of workOf(ledger)) {
@@ -122,7 +123,7 @@ export function recordAnswers(ledger: Ledger, config: Interface, outputs: UserOu
   const salt = taggedHash(SALT_DOMAIN, Buffer.from(proposals.join(''), 'hex'))
   const record = AnswersRecord.create(size, { seq, timeMs, configHash: Buffer.from(result.configHash, 'hex') }, salt)
   const frames = new RequestFrames(ledger.hash)
-  const contents = new Map(outputs.map(({ user, content }) => [user, content]))
+  const contents = contentsByUser(outputs)
   for (const [user, own] of groupByUser(batches)) {
     const output = contents.get(user) ?? NO_PAYLOAD
     recordUser(record, own, output, frames.findAnswers(output), config)
@@ -158,6 +159,12 @@ function recordUser(
       record.setRow(first + index, leaf, { form, start, end })
     }
   }
+}
+
+function contentsByUser(outputs: readonly UserOutput[]): Map<PublicKey, Uint8Array> {
+  const contents = new Map<PublicKey, Uint8Array>()
+  for (const { user, content } of outputs) contents.set(user, content)
+  return contents
 }
 
 function groupByUser<Batch extends BatchPlace>(batches: Iterable<Batch>): Map<PublicKey, Batch[]> {
@@ -226,7 +233,7 @@ export class RecordedAnswers {
     this.outputs = outputs
     this.#config = config
     this.#byUser = groupByUser(this.batches.values())
-    this.#contents = new Map(outputs.map(({ user, content }) => [user, content]))
+    this.#contents = contentsByUser(outputs)
   }
 
   answersOf({ user, first, count }: BatchPlace): (RequestAnswer | null)[] {

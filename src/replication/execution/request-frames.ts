@@ -24,6 +24,7 @@ const NUMBER_DIGITS = 5
 const ID_END = 1 + HASH_DIGITS + NUMBER_DIGITS
 const REQUEST = ' request '
 const KINDS = (['text', 'json', 'bytes', 'error'] as const).map((kind) => ({ kind, word: Buffer.from(`${kind} `) }))
+const KIND_BY_INITIAL = new Map(KINDS.map((each) => [each.word[0], each]))
 
 /** An answer, and the place of its whole frame in the user's output. */
 export interface AnswerFrame extends RequestAnswer {
@@ -87,7 +88,7 @@ export class RequestFrames {
       const number = this.#numberAt(output, start)
       const answer = number === null || answers.has(number) ? null : readAnswer(output, start, end)
       if (number !== null && answer !== null) answers.set(number, answer)
-      first = output.indexOf(START, end)
+      first = end < output.length ? output.indexOf(START, end) : -1
     }
     return answers
   }
@@ -107,8 +108,9 @@ export class RequestFrames {
 /** Reads the frame of a signed request's answer, whose id is not checked. Returns null if it is malformed. */
 export function readAnswer(output: Uint8Array, start: number, end: number): AnswerFrame | null {
   const at = start + ID_END + 1
-  const found = KINDS.find(({ word }) => word.every((byte, index) => output[at + index] === byte))
+  const found = KIND_BY_INITIAL.get(output[at])
   if (found === undefined) return null
+  for (let index = 1; index < found.word.length; index++) if (output[at + index] !== found.word[index]) return null
   const payload = removeEscapes(output.subarray(at + found.word.length, end - 1))
   return payload && { kind: found.kind, payload, start, end }
 }
