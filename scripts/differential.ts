@@ -65,10 +65,10 @@ for (let seed = firstSeed; seed < firstSeed + seeds && performance.now() < endMs
     const dir = await realpath(await mkdtemp(join(tmpdir(), 'hp-differential-')))
     const trial = { program, steps: drawVisit(random, length), nodes, dir, cache: resolve(values.cache), main }
     const findings = await runTrial(trial).then(
-      ({ findings, responses, undone, serversKilled }) => {
+      ({ findings, responses, undone, pages, serversKilled }) => {
         const seconds = ((performance.now() - startMs) / 1000).toFixed(0)
         say(
-          `${responses} equal responses, ${undone} undone requests, ${serversKilled} killed processes in ${seconds} s`
+          `${responses} equal responses, ${undone} undone requests, ${pages.kept} pages kept and ${pages.missed} answered as reads, ${serversKilled} killed processes in ${seconds} s`
         )
         return findings
       },

@@ -18,7 +18,7 @@ const GO_DRIVER = 'github.com/mattn/go-sqlite3'
 const GO_DRIVER_VERSION = 'v1.14.55'
 
 export interface Program {
-  store: 'sqlite' | 'sqlalchemy' | 'go' | 'mmap' | 'append' | 'rename' | 'timer'
+  store: 'sqlite' | 'sqlalchemy' | 'go' | 'mmap' | 'append' | 'rename' | 'timer' | 'periodic'
   /** The connections that the server opens itself, and what each of them lives in. */
   connections: number
   workers: 'none' | 'threads' | 'processes'
@@ -27,6 +27,10 @@ export interface Program {
   /** SQLite's `journal_mode` and `mmap_size`. */
   journal?: string
   mmap?: number
+  /** The milliseconds between periodic saves. */
+  period?: number
+  /** The adapter's option. */
+  linger?: number
 }
 
 type Draw = (random: Random) => Program
@@ -46,6 +50,14 @@ const drawPool = (random: Random) => ({
   journal: random.pick(['wal', 'wal', 'delete'])
 })
 
+/** @param share of the period that `linger` has. Less than 1 is a wrong setting. */
+const periodic =
+  (share: number): Draw =>
+  (random) => {
+    const period = 100 * random.between(2, 8)
+    return { store: 'periodic', ...ALONE, period, linger: Math.round(share * period) }
+  }
+
 /** The seed chooses the details of each kind of program. */
 export const PROGRAMS: Record<string, Draw> = {
   wal: sqlite('wal'),
@@ -57,9 +69,12 @@ export const PROGRAMS: Record<string, Draw> = {
   mmap: (random) => ({ store: 'mmap', ...drawWorkers(random) }),
   append: (random) => ({ store: 'append', ...drawWorkers(random) }),
   rename: (random) => ({ store: 'rename', ...drawWorkers(random) }),
-  timer: () => ({ store: 'timer', ...ALONE }),
+  timer: () => ({ store: 'timer', ...ALONE, linger: 600 }),
   sqlalchemy: (random) => ({ store: 'sqlalchemy', ...drawPool(random), mmap: drawMmap(random) }),
-  go: (random) => ({ store: 'go', ...drawPool(random) })
+  go: (random) => ({ store: 'go', ...drawPool(random) }),
+  periodic: periodic(1.5),
+  'short-linger': periodic(0.1),
+  'no-linger': periodic(0)
 }
 
 export const settingsOf = (program: Program): string[] => Object.entries(program).map((entry) => entry.join('='))
@@ -103,8 +118,8 @@ export async function writeProject(program: Program, dir: string, cache: string)
     await cp(await cached(cache, SQLALCHEMY, install), bin, { recursive: true })
   }
   const [binary, ...binargs] = commandOf(program, 'bin', 8000)
-  // No request is meant to time out, however slow the machine is. The manual asks for `linger` with a timer.
-  const adapteroptions = { timeout: 25, writes: ['/ledger/*'], linger: program.store === 'timer' ? 600 : 0 }
+  // No request is meant to time out, however slow the machine is.
+  const adapteroptions = { timeout: 25, writes: ['/ledger/*'], linger: program.linger ?? 0 }
   const json = { adapter: 'http', binary, binargs, adapteroptions, sample: ['POST /list'] }
   await writeFile(join(dir, 'contract.json'), JSON.stringify(json))
 }

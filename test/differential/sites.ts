@@ -9,13 +9,15 @@ import { GalleryNetwork } from '../gallery/network.js'
 import { findFreePort, findFreeRow, HOST } from '../helpers/ports.js'
 import { waitUntil } from '../helpers/wait.js'
 import { commandOf, type Program, run } from './programs.js'
-import type { Call } from './visit.js'
+import { type Call, isRead } from './visit.js'
 
 const PATIENCE_MS = 120_000
 
 export interface Reply {
   status: number
   body: string
+  /** A read server has given it. */
+  wasRead?: boolean
 }
 
 export type Send = (call: Pick<Call, 'method' | 'target'>) => Promise<Reply>
@@ -74,16 +76,17 @@ export class Caller {
 
   constructor(private readonly network: GalleryNetwork) {}
 
-  async send({ method, target, node }: Call): Promise<Reply> {
+  async send(call: Call): Promise<Reply> {
+    const { method, target, node } = call
     const key = `${Math.floor(Date.now() / 1000)}-${randomUUID()}`
-    const isRead = method === 'GET' && !target.startsWith('/ledger/')
-    const headers = new Headers([isRead ? ['hp-after', String(this.#newestLedger)] : ['idempotency-key', key]])
+    const headers = new Headers([isRead(call) ? ['hp-after', String(this.#newestLedger)] : ['idempotency-key', key]])
     let last = ''
     const attempt = async (): Promise<Reply | null> => {
       try {
         const signal = AbortSignal.timeout(PATIENCE_MS)
         const response = await fetch(this.network.originOf(node) + target, { method, headers, signal })
-        const reply = { status: response.status, body: await response.text() }
+        const wasRead = response.headers.get('x-readonly') === '1'
+        const reply = { status: response.status, body: await response.text(), wasRead }
         this.#newestLedger = Math.max(this.#newestLedger, Number(response.headers.get('hp-ledger')))
         last = `${reply.status} ${reply.body}`
         // The programs never answer with these, so they come from a node or a server that is not ready.

@@ -1,5 +1,6 @@
 /** The steps of a visit. They depend only on the seed. */
 import type { Random } from '../sim/random.js'
+import type { Program } from './programs.js'
 
 /** What the server does with a request, and the status with which it answers. */
 export const STATUS_OF = {
@@ -31,13 +32,20 @@ export type Step =
   | { kind: 'kill server' | 'restart node'; node: number }
   /** The node is killed while the call is under way, and the caller repeats it with the same key. */
   | { kind: 'kill node'; node: number; call: Call; afterMs: number }
+  | { kind: 'pause'; ms: number }
 
 export const isUndone = ({ action }: Call): boolean => STATUS_OF[action] === 502
+
+/** A GET that writes, and that no setting names. The adapter must notice its write. */
+export const isPage = ({ target }: Call): boolean => target.startsWith('/page/')
+export const isRead = ({ method, target }: Call): boolean => method === 'GET' && !target.startsWith('/ledger/')
 
 const UNDONE: Action[] = ['crash', 'abort', 'flood']
 /** A size of 0 deletes the key. The largest makes SQLite checkpoint by itself. */
 const SIZES = [0, 0, 8, 8, 8, 300, 300, 300, 5000, 5000, 70_000, 400_000]
 const LARGEST = 4_500_000
+
+const calls = (...list: Call[]): Step => ({ kind: 'calls', calls: list })
 
 export function drawVisit(random: Random, length: number): Step[] {
   const drawNode = () => random.between(0, 59)
@@ -47,11 +55,11 @@ export function drawVisit(random: Random, length: number): Step[] {
     const target = `${prefix}/${action}?look=${random.between(0, 839)}${action === 'list' ? '' : write}`
     return { method, action, target, node: drawNode() }
   }
-  const calls = (...list: Call[]): Step => ({ kind: 'calls', calls: list })
   const puts = () => Array.from({ length: random.between(2, 4) }, () => draw('put'))
   // Faults are rare, because each gives the server new connections, and so hides what old ones get wrong.
   const mix: [number, () => Step][] = [
-    [13, () => calls(draw('put'))],
+    [11, () => calls(draw('put'))],
+    [2, () => calls(draw('put', 'GET', '/page'))],
     [1, () => calls(draw('put', 'GET', '/ledger'))],
     [11, () => calls(draw('list', 'GET'))],
     [2, () => calls(draw('list'))],
@@ -71,4 +79,34 @@ export function drawVisit(random: Random, length: number): Step[] {
   const steps: Step[] = []
   while (steps.length < length) steps.push(...random.shuffle(deck).map((make) => make()))
   return steps.slice(0, length)
+}
+
+/** Keeps a visit within what the manual promises for a server that saves late. */
+export function fitVisit({ period = 0, linger }: Program, steps: Step[]): Step[] {
+  if (linger === undefined) return steps
+  const isShort = linger < period
+  const fit = (call: Call): Call => {
+    // A wait beyond `linger` is made only for a request with an unsafe method that has succeeded.
+    if (isShort && linger > 0 && (call.action === 'error' || (call.action === 'put' && call.method === 'GET')))
+      return { ...call, method: 'POST', action: 'put', target: call.target.replace(/^[^?]*/, '/put') }
+    // A read server cannot show a write that a timer has yet to make.
+    return { ...call, target: call.target.replace(/^\/page\//, '/ledger/') }
+  }
+  const fitted = steps.map((step) => (step.kind === 'calls' ? calls(...step.calls.map(fit)) : step))
+  return isShort && linger === 0 ? withOverdueSaves(fitted, period) : fitted
+}
+
+/**
+ * Without any wait, the save comes in a later ledger. A request may fail in that very ledger. Reads, faults and the end
+ * of the visit need the save to be agreed first.
+ */
+function withOverdueSaves(steps: Step[], periodMs: number): Step[] {
+  const pause: Step = { kind: 'pause', ms: 2 * periodMs + 200 }
+  const save = [pause, calls({ method: 'POST', action: 'list', target: '/list', node: 0 })]
+  const fit = (step: Step): Step[] => {
+    if (step.kind !== 'calls' || step.calls.some(isRead)) return [...save, step]
+    const [kept, undone] = [step.calls.filter((call) => !isUndone(call)), step.calls.filter(isUndone)]
+    return undone.length === 0 ? [step] : [calls(...kept), pause, calls(...undone)]
+  }
+  return [...steps.flatMap(fit), ...save]
 }

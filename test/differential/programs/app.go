@@ -92,6 +92,7 @@ func serve(response http.ResponseWriter, request *http.Request) {
 		}
 	}()
 	status, text := answer(request)
+	response.Header().Set("X-Readonly", request.Header.Get("Hp-Readonly"))
 	response.WriteHeader(status)
 	fmt.Fprint(response, text)
 }

@@ -1,10 +1,11 @@
-"""A web server that keeps keys and values in one of several ways. It knows nothing of hp-p2p.
+"""A web server that keeps keys and values in one of several ways.
 
     app.py serve store=sqlite journal=wal connections=4 workers=threads mmap=0 port=8000
     app.py dump store=sqlite      prints the data in the working directory, after SQLite's own check
 
 A response depends only on the stored data and on the request, so a restart must not show in it.
 Each write counts itself under the key SERIAL, and its response begins with that count.
+All that the server knows of hp-p2p is one header, which it returns so that the test can tell a read.
 """
 
 import http.server
@@ -15,6 +16,7 @@ import os
 import sqlite3
 import sys
 import threading
+import time
 import urllib.parse
 import zlib
 
@@ -137,8 +139,8 @@ class Appended(Store):
     """A log that stays open. Each connection reads on from where it has stopped."""
 
     def __init__(self):
-        self.writer = open("log", "a")
-        self.reader = open("log")
+        self.writer = open("changes", "a")
+        self.reader = open("changes")
         self.known = {}
 
     def rows(self):
@@ -183,9 +185,35 @@ class Timed(Store):
             Renamed().save(self.known)
 
 
-STORE = {"sqlite": Sqlite, "sqlalchemy": Alchemy, "mmap": Mapped, "append": Appended, "rename": Renamed, "timer": Timed}[
-    SETTINGS["store"]
-]
+class Periodic(Timed):
+    """Answers from memory, and saves at a fixed interval if anything has changed."""
+
+    def __init__(self):
+        super().__init__()
+        self.saved = self.known
+        if "period" in SETTINGS:
+            threading.Thread(target=self.keep_saving, daemon=True).start()
+
+    def save(self, changes):
+        self.known = {**self.known, **changes}
+
+    def keep_saving(self):
+        while True:
+            time.sleep(int(SETTINGS["period"]) / 1000)
+            if self.saved is not self.known:
+                self.saved = self.known
+                self.flush()
+
+
+STORE = {
+    "sqlite": Sqlite,
+    "sqlalchemy": Alchemy,
+    "mmap": Mapped,
+    "append": Appended,
+    "rename": Renamed,
+    "timer": Timed,
+    "periodic": Periodic,
+}[SETTINGS["store"]]
 
 
 def call(store, method, *values):
@@ -252,6 +280,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         except RuntimeError as error:
             status, text = 501, str(error)
         self.send_response(status)
+        self.send_header("x-readonly", self.headers.get("hp-readonly", "0"))
         self.send_header("content-length", str(len(text)))
         self.end_headers()
         self.wfile.write(text.encode())
