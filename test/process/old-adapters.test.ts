@@ -24,18 +24,31 @@ const PROJECT = {
     binargs: ['bin/app.js'],
     adapteroptions: { timeout: 19 }
   }),
-  // The path /world stores what the two editions of the agreed world answer differently, and the machine would too.
+  // Each line begins with the size of the adapter in force. The paths /world and /timers store what the editions of the
+  // agreed world answer differently, and the machine would too. The line of /later is saved only at the server's end.
   'bin/app.js': `
 const fs = require('fs')
-require('http').createServer(({ method, url, headers }, response) => {
+let [ticks, unsaved] = [0, '']
+setInterval(() => ticks++, 100)
+process.on('SIGTERM', () => {
+  if (unsaved) fs.appendFileSync('notes', unsaved)
+  process.exit()
+})
+require('http').createServer(async ({ method, url, socket }, response) => {
   if (method === 'GET') return response.end(fs.readFileSync('notes'))
-  let line = headers['x-real-ip'] ? 'new' : 'old'
+  const words = [fs.statSync('../bin/hp-adapter.mjs').size]
   if (url === '/world') {
     const { ino, mode, mtimeMs } = fs.statSync('notes')
-    line += ['', Date.now(), require('crypto').randomUUID(), process.pid, ino, mode, mtimeMs].join(' ')
+    words.push(Date.now(), require('crypto').randomUUID(), process.pid, ino, mode, mtimeMs)
   }
-  fs.appendFileSync('notes', line + '\\n')
-  response.end(line + '\\n')
+  if (url === '/timers') {
+    await new Promise((resolve) => setTimeout(resolve, 20))
+    words.push(Date.now(), ticks, socket.remotePort)
+  }
+  const line = words.join(' ') + '\\n'
+  if (url === '/later') unsaved = line
+  else fs.appendFileSync('notes', line)
+  response.end(line)
 }).listen(3000)`
 }
 
@@ -50,35 +63,38 @@ it.for(IS_LONG ? OLD_RELEASES.filter(({ wire }) => wire >= 6) : [PREVIOUS_RELEAS
     const [dir, project] = [join(base, 'network'), writeTree(join(base, 'project'), PROJECT)]
     const nodes = [join(dir, 'node1'), join(dir, 'node2')] as const
     let notes = ''
-    /** A request is void if it meets a node that has not yet joined a coordinated restart. */
-    const post = async ({ userUrls }: RunningNetwork, path: string, adapter: 'old' | 'new'): Promise<void> => {
-      for (;;) {
+    /** Returns the adapters that have served. A request is void if it meets a node that has yet to join a restart. */
+    const post = async ({ userUrls }: RunningNetwork, ...paths: string[]): Promise<Set<number>> => {
+      const adapters = new Set<number>()
+      for (let [path] = paths; path !== undefined; [path] = paths) {
         const response = await fetch(addressOf(userUrls[0], path), { method: 'POST' })
         const text = await response.text()
         if (!response.ok && text.includes('"void"')) continue
-        expect(text).toMatch(new RegExp(`^${adapter}\\b`))
+        expect([response.status, text]).toEqual([200, expect.stringMatching(/^\d/)])
+        adapters.add(Number.parseInt(text, 10))
         notes += text
-        return await expect.poll(async () => (await fetch(addressOf(userUrls[1], '/'))).text(), POLL).toBe(notes)
+        if (paths.shift() === '/later') continue
+        await expect.poll(async () => (await fetch(addressOf(userUrls[1], '/'))).text(), POLL).toBe(notes)
       }
+      return adapters
     }
-    // Release 0.3 had no agreed world.
-    const oldPath = wire === 6 ? '/' : '/world'
-
-    // The adapter passes a stand-in for the user's address since release 0.5.
-    const before = wire < 8 ? 'old' : 'new'
+    // Release 0.3 had no agreed world, and 0.4 no agreed timers.
+    const oldPaths = [wire >= 7 ? '/world' : '/', ...(wire >= 8 ? ['/timers'] : [])]
 
     const old = buildRelease(commit, join(base, 'release'))
     const first = await startDevnet(['--dir', dir, '--contract', project, '--nodes', '2'], onCleanup, old)
-    for (const path of ['/', oldPath]) await post(first, path, before)
+    const oldAdapter = await post(first, '/', ...oldPaths)
     await first.stop()
 
     const network = await startDevnet(['--dir', dir], onCleanup)
-    await post(network, oldPath, before)
+    expect(await post(network, ...oldPaths)).toEqual(oldAdapter)
     const isNewest = async () => wireOf((await adminRequest(nodes[0], '/v1/config')).agreed) === WIRE.newest
     await waitUntil('the newest wire version', isNewest)
-    await post(network, oldPath, before)
+    // The adapter of 0.3 kills its server.
+    expect(await post(network, ...oldPaths, ...(wire >= 7 ? ['/later'] : []))).toEqual(oldAdapter)
     expect(await callCli(['deploy', ...nodes, project, '--wait', '200'])).toMatchObject({ code: 0 })
-    for (const path of ['/world', '/world', '/']) await post(network, path, 'new')
+    const newAdapter = await post(network, '/world', '/timers', '/world', '/timers')
+    expect(new Set([...oldAdapter, ...newAdapter]).size).toBe(2)
     await network.stop()
 
     const report = JSON.parse((await runCli(['replay', nodes[1], '--from', '1', '--json'])).stdout) as ReplayReport
