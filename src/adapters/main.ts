@@ -6,7 +6,7 @@
  *
  * docs/adapters.md is the manual, and protocols/adapters.md the specification.
  */
-import { Refusal, serve } from '../sdk/contract.js'
+import { type Ledger, Refusal, serve } from '../sdk/contract.js'
 import { marks } from '../sdk/node/marks.js'
 import { HttpAdapter } from './http/adapter.js'
 import { budgetMsOf, DEFAULT_OPTIONS, parseArguments } from './options.js'
@@ -35,8 +35,14 @@ function fail(error: unknown): never {
   failLedger(error instanceof Error ? String(error.stack) : String(error))
 }
 
+async function endLedger(ledger: Ledger): Promise<void> {
+  await adapter.endLedger(ledger)
+  // A survey lets minutes pass at once, and no ledger follows it.
+  if (!options.survey) await world.endLedger()
+}
+
 await serve((request, ledger) => adapter.handle(request, ledger).catch(fail), {
-  onLedger: (ledger) => adapter.endLedger(ledger).then(flushWarnings, fail)
+  onLedger: (ledger) => endLedger(ledger).then(flushWarnings, fail)
 })
 if (adapter instanceof HttpAdapter) await adapter.close()
 flushWarnings()

@@ -6,9 +6,12 @@
  * and a seed, both derived from the ledger and therefore equal on all nodes. protocols/agreed-world.md is the
  * specification.
  *
- * The world has two editions, and the adapter asks for the second, which a node offers from wire version 8 on. There the
- * program's timers follow a logical clock. They run by themselves during a request, a start and a shutdown. At all other
- * times they run only when this file lets an exact time pass, so a slow node runs no more of them than a fast one.
+ * The world has three editions, and the adapter takes the newest that the network's wire version offers. From the second
+ * on, the program's timers follow a logical clock. They run by themselves during a request, a start and a shutdown. At all
+ * other times they run only when this file lets an exact time pass, so a slow node runs no more of them than a fast one.
+ *
+ * In the third, no clock goes back. A new adapter knows only the ledger's time, so the program's clocks must never be
+ * ahead of the next ledger: `endLedger` waits for real time, and the wall clock is held in a start and before a restart.
  */
 import { readdirSync, readlinkSync, writeSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -18,7 +21,17 @@ import { deriveSeed } from './secret.js'
 
 /** The tracer takes a write at this offset, plus one of `ORDERS`, as a command. See src/native/tracer/calls.h. */
 const ORDER_OFFSET = 0x1f6870 * 2 ** 32
-const ORDERS = { beginMoment: 0, chooseEdition: 2, endRequest: 3, catchUp: 4, passTime: 5, releaseTimers: 6 }
+const ORDERS = {
+  beginMoment: 0,
+  chooseSecond: 2,
+  endRequest: 3,
+  catchUp: 4,
+  passTime: 5,
+  releaseTimers: 6,
+  chooseThird: 7,
+  holdWallClock: 8,
+  tellLatest: 9
+}
 /** Only the agreed world has process ids above this. */
 export const PID_BASE = 5_000_000
 const TRACER_LINK = '/memfd:hp-tracer (deleted)'
@@ -26,11 +39,14 @@ const TRACER_LINK = '/memfd:hp-tracer (deleted)'
 const PATIENCE_MS = 1000
 /** The same for a server's start, which takes seconds, and whose threads may poll the clock meanwhile. */
 const START_PATIENCE_MS = 10_000
+/** In the third, a thread that spins keeps the timers of other threads waiting for this share of `patienceMs`. */
+const SPIN_SHARE = 1 / 4
 /**
- * A server's start is dated this long before its first request. That request thus has the same time whether or not a
+ * By edition. A server's start is dated this long before its first request. That request thus has the same time whether or not a
  * start was needed.
  */
-const START_LEAD_NS = { standing: 1000n, logical: 2_000_000_000n }
+const START_LEAD_NS = { 1: 1000n, 2: 2_000_000_000n, 3: 1_000_000n }
+const NO_CEILING_NS = 2n ** 63n - 1n
 /**
  * A start's timers run until the adapter notices that the server listens, which takes longer on a slow node. So all nodes
  * then run them up to this time after the start.
@@ -58,6 +74,7 @@ function findTracer(): number | null {
 }
 
 const toNs = (ms: number): bigint => BigInt(Math.round(ms)) * 1_000_000n
+const toBytes = (...numbers: bigint[]): Buffer => Buffer.from(BigInt64Array.of(...numbers).buffer)
 
 /** Without a tracer or a secret, as in a read, it does nothing. The program then sees this machine's clock and bytes. */
 class TracedWorld {
@@ -65,14 +82,17 @@ class TracedWorld {
   #facts: typeof running.facts
   /** How many requests the program has got in this ledger. */
   #requests = 0
-  /** Whether the tracer has granted the second edition. Undefined until the first moment. */
-  #isLogical: boolean | undefined
+  /** The real time of this ledger's first moment, or null before it. */
+  #beganMs: number | null = null
+  #hasGuessed = false
+  /** What the tracer has granted. Undefined until the first moment. */
+  #edition: 1 | 2 | 3 | undefined
   /** The real time for which the tracer may wait until the timers of one order have done their work. */
   patienceMs = 0
 
   /** True if the program's timers run only when this file lets them. */
   get isLogical(): boolean {
-    return this.#isLogical === true
+    return (this.#edition ?? 1) > 1
   }
 
   /** Turns the agreed world off, for the option `world: false`. */
@@ -87,7 +107,8 @@ class TracedWorld {
    */
   beginStart(isRequest: boolean): { prefix: string[]; env: Record<string, string> } {
     if (!this.#begin(true, isRequest)) return { prefix: [], env: {} }
-    const preloads = this.#isLogical && { LD_PRELOAD: [PRELOAD, process.env.LD_PRELOAD ?? []].flat().join(':') }
+    if (!isRequest) this.#holdWallClock(0n)
+    const preloads = this.isLogical && { LD_PRELOAD: [PRELOAD, process.env.LD_PRELOAD ?? []].flat().join(':') }
     return { prefix: [`/proc/${process.pid}/fd/${this.#tracer}`, 'enter'], env: { ...VARIABLES, ...preloads } }
   }
 
@@ -96,6 +117,8 @@ class TracedWorld {
     // The caller must be able to mark the wait as uncounted before it begins.
     await Promise.resolve()
     this.#runTimers(ORDERS.passTime, toNs(START_MS))
+    this.#holdWallClock(NO_CEILING_NS)
+    if (this.#edition === 3) this.endRequest()
   }
 
   /** Call this just before a running server gets a request. */
@@ -106,13 +129,15 @@ class TracedWorld {
 
   /** Call this as soon as a request has been answered. It stops the timers, and later requests get a later time. */
   endRequest(): void {
-    if (this.#isLogical) this.#order(ORDERS.endRequest)
+    if (this.isLogical) this.#order(ORDERS.endRequest)
   }
 
   /** Moves a server's clocks to just before the next request of this ledger, or beyond, and runs the timers that are due. */
   catchUp(beyondMs = 0): void {
     const ledger = this.#ledger()
-    if (ledger !== null) this.#runTimers(ORDERS.catchUp, toNs(ledger.timems + this.#requests - 1 + beyondMs))
+    if (ledger === null) return
+    if (running.farewellMs !== undefined) this.#holdWallClock(toNs(running.farewellMs) - START_LEAD_NS[3])
+    this.#runTimers(ORDERS.catchUp, toNs(ledger.timems + this.#requests - 1 + beyondMs))
   }
 
   /** Lets exactly this time pass for a server. It takes real time too, or the server's clock would outrun the ledgers. */
@@ -126,9 +151,31 @@ class TracedWorld {
     this.#runTimers(ORDERS.passTime, toNs(ms))
   }
 
+  /** Call this if another node may let another time pass in this ledger. The next one then goes by its own time alone. */
+  noteGuess(): void {
+    this.#hasGuessed = true
+  }
+
   /** Lets the timers run by themselves again, for a server that is to shut down. */
   releaseTimers(): void {
-    if (this.#isLogical) this.#order(ORDERS.releaseTimers)
+    if (this.isLogical) this.#order(ORDERS.releaseTimers)
+  }
+
+  /**
+   * Waits until a start in the next ledger would come after all that the program has seen. That ledger's time is the median
+   * of the validators' clocks, which they read after this. Sleeps have taken their real time, so it rarely has to wait.
+   */
+  async endLedger(): Promise<void> {
+    const ledger = this.#ledger()
+    if (this.#edition !== 3 || ledger === null || this.#beganMs === null) return
+    const latest = toBytes(0n)
+    this.#order(ORDERS.tellLatest, latest)
+    const dueMs = Number((latest.readBigInt64LE() + START_LEAD_NS[3]) / toNs(1)) + 1
+    // A machine whose own clock is slow goes by the ledger's.
+    const leftMs = () => dueMs - Math.max(Date.now(), ledger.timems + performance.now() - (this.#beganMs ?? 0))
+    while (leftMs() > 0) await delay(Math.ceil(leftMs()))
+    if (this.#hasGuessed) this.#chooseEdition()
+    this.#hasGuessed = false
   }
 
   #ledger(): { secret: string; timems: number } | null {
@@ -137,6 +184,7 @@ class TracedWorld {
     if (facts !== this.#facts) {
       this.#facts = facts
       this.#requests = 0
+      this.#beganMs = null
     }
     return { secret: facts.secret, timems: facts.timems }
   }
@@ -146,23 +194,30 @@ class TracedWorld {
     const ledger = this.#ledger()
     if (ledger === null) return false
     const number = isRequest ? this.#requests++ : this.#requests
-    // The order also forgets how far earlier programs have moved the clock, which a node that has just started cannot know.
-    if (this.#isLogical === undefined || (this.#isLogical && isStart && (!isRequest || number === 0)))
-      this.#isLogical = this.#chooseEdition()
+    // A node that has just started cannot know how far earlier programs have moved the clocks.
+    const forgets = this.#edition === 3 ? this.#beganMs === null : this.#edition === 2 && (!isRequest || number === 0)
+    if (this.#edition === undefined || (isStart && forgets)) this.#edition = this.#chooseEdition()
+    this.#beganMs ??= performance.now()
     // A ledger's time has no microseconds, but programs use them to seed generators and to make unique names.
     const microseconds = deriveSeed(ledger.secret, `time ${number}`).readUInt32BE() % 1000
-    const leadNs = START_LEAD_NS[this.#isLogical ? 'logical' : 'standing']
+    const leadNs = START_LEAD_NS[this.#edition]
     const timeNs = toNs(ledger.timems + number) + (isRequest ? BigInt(1000 * microseconds) : -leadNs)
-    const numbers = BigInt64Array.of(timeNs, toNs(isRequest ? PATIENCE_MS : START_PATIENCE_MS), BigInt(isStart))
+    const patienceMs = this.isLogical ? SPIN_SHARE * this.patienceMs : isRequest ? PATIENCE_MS : START_PATIENCE_MS
     const seed = deriveSeed(ledger.secret, `${isRequest ? 'request' : 'start'} ${number}`)
-    this.#order(ORDERS.beginMoment, Buffer.concat([Buffer.from(numbers.buffer), seed]))
+    this.#order(ORDERS.beginMoment, Buffer.concat([toBytes(timeNs, toNs(patienceMs), BigInt(isStart)), seed]))
     return true
   }
 
-  /** A tracer that does not offer the second edition answers as that of release 0.4 does, which does not know the order. */
-  #chooseEdition(): boolean {
+  /** This also makes the tracer forget by how much the clocks are ahead of the ledger. */
+  #chooseEdition(): 1 | 2 | 3 {
+    if (!this.#isGranted(ORDERS.chooseSecond, Buffer.of(Number(hasOwnNetwork())))) return 1
+    return this.#edition === 3 || this.#isGranted(ORDERS.chooseThird) ? 3 : 2
+  }
+
+  /** A tracer that does not offer an edition answers as that of an older release does, which does not know the order. */
+  #isGranted(order: number, bytes?: Buffer): boolean {
     try {
-      this.#order(ORDERS.chooseEdition, Buffer.of(Number(hasOwnNetwork())))
+      this.#order(order, bytes)
       return true
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'EINVAL') return false
@@ -170,9 +225,14 @@ class TracedWorld {
     }
   }
 
+  /** Keeps waits and reads from taking the wall clock beyond this time, or beyond its present millisecond. */
+  #holdWallClock(ceilingNs: bigint): void {
+    if (this.#edition === 3) this.#order(ORDERS.holdWallClock, toBytes(ceilingNs))
+  }
+
   /** Blocks until the program is idle again. */
   #runTimers(order: number, timeNs: bigint): void {
-    if (this.#isLogical) this.#order(order, Buffer.from(BigInt64Array.of(timeNs, toNs(this.patienceMs)).buffer))
+    if (this.isLogical) this.#order(order, toBytes(timeNs, toNs(this.patienceMs)))
   }
 
   /** Node.js makes no call for an empty write. */

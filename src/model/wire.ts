@@ -67,7 +67,9 @@ const RULES_OF_HISTORY = {
   /** A program without a `budget` has none. */
   noDefaultBudget: 8,
   /** A program without a `budget` has the default of its library's edition. */
-  editionBudget: 9
+  editionBudget: 9,
+  /** Adapted programs get the third edition of the agreed world, if their adapter asks for it. */
+  steadyClocks: 9
 } as const
 
 /** Rules of service only keep a node from sending what an older one cannot read. No stored ledger depends on them. */

@@ -18,7 +18,7 @@ async function answerOf(script: string, options: object = {}, keys: object = {})
 }
 
 describe("on the sandbox's own loopback, a server", NEEDS_SANDBOX, () => {
-  it('keeps its TCP socket, sees one source port, and can bind its port again at once', NEEDS_PYTHON, async () => {
+  it('keeps its TCP socket, sees agreed source ports, and can bind its port again at once', NEEDS_PYTHON, async () => {
     // This server does not set SO_REUSEADDR.
     const script = `
 import http.server, socket, socketserver
@@ -31,8 +31,10 @@ socketserver.TCPServer(("", 5000), Handler).serve_forever()`
     const adapteroptions = { linger: 0, shutdown: true }
     const json = { adapter: 'http', binary: '/usr/bin/python3', binargs: ['bin/app.py'], adapteroptions }
     const { send } = await openAdapted(json, { 'bin/app.py': script })
-    for (let ledger = 0; ledger < 2; ledger++)
-      expect((await send(['POST /', 'POST /'])).answers.map(brief)).toEqual(Array(2).fill('200 2 61000 240.0.0.0'))
+    const answers: string[] = []
+    for (let ledger = 0; ledger < 2; ledger++) answers.push(...(await send(['POST /', 'POST /'])).answers.map(brief))
+    expect(answers).toEqual(Array(4).fill(expect.stringMatching(/^200 2 61[0-5]\d\d 240\.0\.0\.0$/)))
+    expect(answers.filter((answer, index) => answer === answers[index + 1])).toEqual([])
   })
 
   it('gets its requests at PORT, although it has opened another port first', async () => {

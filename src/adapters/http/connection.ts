@@ -8,6 +8,7 @@
  */
 import { connect, type Socket } from 'node:net'
 import { Duplex } from 'node:stream'
+import { running } from '../../sdk/node/ledger-secrets.js'
 
 export interface TcpAddress {
   host: string
@@ -21,13 +22,24 @@ export type Address = TcpAddress | { path: string }
 /** How long the server gets to close the connection after its response. */
 const CLOSE_WAIT_MS = 100
 
-/** It lies above the ports that Linux gives out by itself. */
-const AGREED_PORT = 61_000
+/** They lie above the ports that Linux gives out by itself. */
+const SOURCE_PORTS = { first: 61_000, count: 512 }
 
-/** A server may store or show its caller's port, so the requests of ledgers come from the same one on all nodes. */
+const last = { ledger: '', index: -1 }
+
+/**
+ * A server may store or show its caller's port, so a request of a ledger comes from the same one on all nodes. A server
+ * may also tell connections apart by it, so it is never that of the request before. Each ledger begins at a port that
+ * follows from its hash, because a node that has just started does not know how many requests there have been.
+ */
 export function withAgreedSource(address: Address): Address {
   if ('path' in address) return address
-  return { ...address, localPort: address.port === AGREED_PORT ? AGREED_PORT + 1 : AGREED_PORT }
+  const { first, count } = SOURCE_PORTS
+  const ledger = running.facts?.lcl ?? ''
+  let index = ledger === last.ledger ? Math.max(0, last.index) : Number.parseInt(ledger.slice(-4), 16) % count
+  while (index === last.index || first + index === address.port) index = (index + 1) % count
+  Object.assign(last, { ledger, index })
+  return { ...address, localPort: first + index }
 }
 
 export class Connection extends Duplex {
@@ -55,7 +67,7 @@ export class Connection extends Duplex {
   }
 
   /**
-   * Ends the connection. It waits for that only if the next connection needs the same source port.
+   * Ends the connection. It waits for that only in a ledger, where a later connection will need the same source port.
    *
    * @param isComplete the server has sent its whole response
    */

@@ -88,6 +88,8 @@ export class LateWrites {
       if (waitMs !== undefined) await world.pass(waitMs)
       return
     }
+    // File times decide whether a request is traceless, and they can differ between nodes.
+    world.noteGuess()
     const leastMs = linger ?? GUESS_MS
     const overtimeMs = this.#savesLate ? Math.min(OVERTIME_MS, 1000 * timeout, LINGER_MS_MAX - leastMs) : 0
     const late = await this.#watch(leastMs, leastMs + overtimeMs)

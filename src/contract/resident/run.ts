@@ -143,7 +143,9 @@ async function bidFarewell(process: ResidentProcess, context: RunContext): Promi
   }
   const onStarted = (): void => {
     process.resume()
-    process.toContract.destroy()
+    // The server's clock must not pass the time at which the next one may start.
+    const time = String(execution.timeMs)
+    process.toContract.write(headOf('farewell', '-', time.length) + time, () => process.toContract.destroy())
   }
   await supervisor.attend(ending, spec.limits, { onStarted }).finally(cancelTimeout)
   supervisor.settleLogs(process.logs, DONE)

@@ -55,8 +55,10 @@ export function withAgreedPath(spec: StartSpec, { execution, options, tools }: R
  * The edition is part of the program's start. So the ledger in which the wire version rises restarts the adapter on all
  * nodes, and they pass to the new rules together.
  */
-const editionOf = ({ config }: Execution): 1 | 2 =>
-  config !== undefined && wireOf(config) >= WIRE.logicalClock ? 2 : 1
+function editionOf({ config }: Execution): 1 | 2 | 3 {
+  const wire = config === undefined ? WIRE.oldest : wireOf(config)
+  return wire >= WIRE.steadyClocks ? 3 : wire >= WIRE.logicalClock ? 2 : 1
+}
 
 /** The public fields describe the last execution. */
 export class AgreedWorld {

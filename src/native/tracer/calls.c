@@ -34,7 +34,7 @@ static void choose_edition(struct task *task) {
   char is_alone = 0;
   peek(task, task->args[1], &is_alone, 1);
   has_own_network = is_alone;
-  edition = 2;
+  if (edition < 2) edition = 2;
   forget_lead();
 }
 
@@ -49,6 +49,15 @@ static enum verdict move_time(struct task *task, long order) {
   return run_timers_until(order == CATCH_UP ? catch_up(step.time_ns) : extend_horizon(step.time_ns), step.patience_ns, task);
 }
 
+/* Handles the two orders that pass one time. A simulated machine's ledgers do not follow real time, so no adapter waits there. */
+static long exchange_time(struct task *task, long order) {
+  long time_ns = settings.is_simulated ? 0 : latest_time();
+  if (task->args[2] != sizeof time_ns) return -EINVAL;
+  if (order == TELL_LATEST) return poke(task, task->args[1], &time_ns, sizeof time_ns) ? 0 : -EFAULT;
+  if (!peek(task, task->args[1], &time_ns, sizeof time_ns)) return -EFAULT;
+  return hold_wall_clock(time_ns), 0;
+}
+
 /* Only the adapter gives orders. Its program must not choose its own time or bytes. */
 static enum verdict obey(struct task *task) {
   long order = task->args[3] - ORDER_OFFSET(0), result = 0;
@@ -58,8 +67,10 @@ static enum verdict obey(struct task *task) {
   else if (order == CHOOSE_EDITION && settings.newest_edition > 1) choose_edition(task);
   else if (edition == 1 || task->id != first_id) result = -EINVAL;
   else if (order == END_REQUEST) end_request(), let_timers_run(0);
-  else if (order == RELEASE_TIMERS) keep_lead(), let_timers_run(1);
+  else if (order == RELEASE_TIMERS) leave_request(), let_timers_run(1);
   else if (order == CATCH_UP || order == PASS_TIME) return move_time(task, order);
+  else if (order == CHOOSE_THIRD && settings.newest_edition > 2) edition = 3;
+  else if (edition > 2 && (order == HOLD_WALL || order == TELL_LATEST)) result = exchange_time(task, order);
   else result = -EINVAL;
   return skip_call(task, result), PASS;
 }

@@ -13,8 +13,11 @@ long time_of(struct task *task) {
 
 long read_logical_clock(struct task *task, int clock) {
   follow_alarms();
+  /* How often a thread naps while another one works is chance, and computing takes no time. */
+  if (edition > 2 && has_napped_for_lump(task) && has_other_work(task)) task->credit.monotonic_naps_ns = 0;
   long before_ns = monotonic_time(), time_ns = count_read(task, clock);
-  if (monotonic_time() > before_ns) wake_overdue();
+  /* Work that reads the clock looks just like a loop that waits for a timer, so the third edition gives it much longer. */
+  if (monotonic_time() > before_ns && (edition < 3 || spins_in_vain(task))) wake_overdue();
   return time_ns;
 }
 

@@ -161,6 +161,15 @@ int is_idle(int includes_adapter, int awaits_naps, int awaits_packets) {
   return now_ns - unchanged_since_ns >= NAP_PATIENCE_NS;
 }
 
+int has_other_work(struct task *task) {
+  long now_ns = read_clock(CLOCK_MONOTONIC);
+  for (struct task *other = 0; (other = next_in_world(other));) {
+    if (other == task || other->is_monitor || is_ignored(other) || is_napping(other, now_ns)) continue;
+    if (count_runs(other->id, other->is_stopped) == BUSY) return 1;
+  }
+  return 0;
+}
+
 void ignore_busy_threads(void) {
   for (struct task *task = 0; (task = next_in_world(task));)
     if (!is_ignored(task) && count_runs(task->id, task->is_stopped) == BUSY) task->is_restless = 1;

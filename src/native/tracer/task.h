@@ -54,6 +54,8 @@ struct task {
   unsigned long draws;
   struct looks looks;
   struct credit credit;
+  /* The last moment in which it has spun on the monotonic clock. */
+  long spins_in;
   struct timer timer;
   /* The real times at which its last nap ends, and up to which its poll for a child is held back. The second may be 0. */
   long nap_ends_ns, poll_held_until_ns;

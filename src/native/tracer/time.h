@@ -1,5 +1,5 @@
 /*
- * Logical time, which the second edition of the agreed world has.
+ * Logical time, which the agreed world has from its second edition on.
  *
  * The problem: a program must see the same times on a fast and on a slow machine, yet its sleeps, timers and loops that wait
  * for the clock must work. So the tracer runs it like a discrete-event simulation, in which computing takes no time:
@@ -11,7 +11,8 @@
  *   alarms.c          follows the few timers that the kernel must run, because they send signals or fill descriptors.
  *
  * The invariant: real time decides when something happens, but never which time the program sees then. A background timer
- * of a busy program does not run out, however long the work takes. alarms.c is the one exception.
+ * of a busy program does not run out, however long the work takes. The exceptions are alarms.c, and a thread that spins on the
+ * monotonic clock (clock.c).
  */
 #pragma once
 
@@ -28,6 +29,15 @@ long monotonic_time(void);
 /* The monotonic time since the program's start. It also stands for the processor time that the program has used. */
 long running_time(void);
 long count_read(struct task *task, int clock);
+
+/* Returns the time of day that a new program's clocks must begin after. */
+long latest_time(void);
+
+/* Whether the thread's naps will move the monotonic clock at its next read. */
+int has_napped_for_lump(struct task *task);
+
+/* Whether the thread has read the monotonic clock so often that it probably waits for another thread's timer. */
+int spins_in_vain(struct task *task);
 
 /* Returns how long it is until a deadline on either clock. */
 long time_until(long deadline_ns);
@@ -46,8 +56,10 @@ void note_nap(struct task *task, long length_ns);
 void begin_logical_clock(void);
 void enter_logical_clock(void);
 void end_request(void);
-void keep_lead(void);
+void leave_request(void);
 void forget_lead(void);
+void hold_wall_clock(long time_ns);
+void reach_horizon(void);
 /* These two return the monotonic time up to which timers are to run. */
 long catch_up(long time_ns);
 long extend_horizon(long length_ns);
@@ -81,6 +93,9 @@ enum verdict run_timers_until(long horizon_ns, long patience_ns, struct task *ad
 /* Ends all waits whose deadlines have passed, although the program is busy. */
 void wake_overdue(void);
 
+/* Ends the first of those waits if all other threads sleep. A thread that polls may never nap long enough for `is_idle`. */
+void wake_for_nap(struct task *napper);
+
 /* Holds back a call that asks whether a child has ended, until the answer no longer depends on speed. */
 enum verdict hold_poll(struct task *task);
 
@@ -96,6 +111,9 @@ extern int has_own_network;
  * @param awaits_packets whether to look for packets on the loopback, which is slow
  */
 int is_idle(int includes_adapter, int awaits_naps, int awaits_packets);
+
+/* Whether a thread other than this one is running, and not merely between two naps. */
+int has_other_work(struct task *task);
 
 /* Gives up on the threads that are running now. */
 void ignore_busy_threads(void);

@@ -98,6 +98,11 @@ void wake_overdue(void) {
   for (struct task *task; (task = find_earliest(monotonic_time()));) wake(task);
 }
 
+void wake_for_nap(struct task *napper) {
+  struct task *first = find_earliest(monotonic_time());
+  if (first && !has_other_work(napper)) wake(first);
+}
+
 enum verdict run_timers_until(long limit_ns, long patience_ns, struct task *adapter) {
   /* This is the usual case before a request, when the adapter has just found the program idle. */
   if (limit_ns <= monotonic_time() && !find_earliest(limit_ns)) return PASS;
@@ -110,7 +115,7 @@ enum verdict run_timers_until(long limit_ns, long patience_ns, struct task *adap
 }
 
 static void stop_driving(void) {
-  advance_to(horizon_ns);
+  reach_horizon();
   release(driver, PASS);
   driver = 0;
 }

@@ -3,7 +3,8 @@
  * The agreed world is for an adapter's program, and is the same on all machines. protocols/agreed-world.md describes it.
  *
  * What a program sees is part of a ledger's result, so the rules of the agreed world never change. New rules form a new
- * "edition". The first is that of release 0.4. The second applies if the node offers it and the adapter asks for it.
+ * "edition". The first is that of release 0.4. A later one applies if the node offers it and the adapter asks for it.
+ * The third is the second with a few other rules for the clocks, which `edition > 2` and `edition < 3` mark.
  */
 #pragma once
 
@@ -20,7 +21,10 @@ struct settings {
 /* A request, or the start of a server. src/adapters/world.ts sends it. */
 struct moment {
   long time_ns;
-  /* In the first edition, a thread that keeps waiting for the clock sees it step after this long. With 0, it never does. */
+  /*
+   * In the first edition, a thread that keeps waiting for the clock sees it step after this long. With 0, it never does.
+   * In the third, a thread that has spun for this much logical time lets the timers of other threads run.
+   */
   long patience_ns;
   /* Set if the moment is for a program that is about to start. */
   long is_start;
@@ -34,7 +38,7 @@ extern long first_id, started_ns;
 
 extern int edition;
 
-/* Whether the thread lives by the rules of the second edition. */
+/* Whether the thread lives by the rules of the second edition, or a later one. */
 #define IS_LOGICAL(task) ((task)->number && edition > 1)
 
 /* What becomes of a call at its entry: it runs, it runs and stops again at its end, or it stays until `release`. */

@@ -2,4 +2,8 @@
  * The node's data about the ledger that a resident program is executing. resident.ts sets it, and an adapter derives
  * the wrapped program's clock and random bytes from it.
  */
-export const running: { facts?: { lcl: string; state?: string; secret?: string; timems?: number } } = {}
+export const running: {
+  facts?: { lcl: string; state?: string; secret?: string; timems?: number }
+  /** Once an adapter is told to end: the time of the ledger for which that happens. */
+  farewellMs?: number
+} = {}

@@ -110,6 +110,7 @@ class Channel implements Line {
       if (this.#missingBytes > 0) break
       const body = rest.subarray(start, end)
       if (kind === 'party' && this.#listener !== null) this.#listener(key, body)
+      else if (kind === 'farewell') running.farewellMs = Number(body)
       else this.#frames.push({ kind, key, body })
       rest = rest.subarray(end)
       start = rest.subarray(0, HEAD_BYTES).indexOf(10) + 1

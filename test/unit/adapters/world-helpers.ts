@@ -15,17 +15,25 @@ export const NEEDS_TRACER = skipFor(findTracingLack() ?? (existsSync('/usr/bin/p
 export const START_MS = 1_600_000_200_123
 /** Lets a ledger run in the first edition of the agreed world, as release 0.4 runs it. */
 export const WIRE_7 = { config: { wireVersion: 7, unl: [] } as unknown as ConsensusConfig }
+/** The same for the second edition, and release 0.5. */
+export const WIRE_8 = { config: { wireVersion: 8, unl: [] } as unknown as ConsensusConfig }
 export const secretOf = (seq: number): string => keyOf(0x5ec000 + seq)
 
 /** Returns a function that makes a node's runner with the real adapter around `words`. `files` are put into bin/. */
 export function useAdapter() {
   const adapter = useBundledScript(new URL('../../../src/adapters/main.ts', import.meta.url))
-  return (name: 'stdio' | 'http', words: string[], files: string[], more: TestOptions = {}) => {
+  return (
+    name: 'stdio' | 'http',
+    words: string[],
+    files: string[],
+    more: TestOptions = {},
+    options = ['timeout=60']
+  ) => {
     const dir = more.dir ?? makeDir()
     for (const folder of ['bin', 'state', 'cfg', 'hist', 'log']) mkdirSync(join(dir, folder))
     cpSync(adapter(), join(dir, 'bin/hp-adapter.mjs'))
     for (const file of files) cpSync(file, join(dir, 'bin', basename(file)))
-    const args = ['bin/hp-adapter.mjs', name, 'timeout=60', '--', ...words]
+    const args = ['bin/hp-adapter.mjs', name, ...options, '--', ...words]
     const settings = [`adapter=${name}`, 'resident=true']
     const limits = { execTimeoutMs: 120_000 }
     const runner = makeRunner(process.execPath, { dir, args, settings, limits, sandbox: { mode: 'on' }, ...more })

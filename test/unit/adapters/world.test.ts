@@ -8,7 +8,7 @@ import { listDescendants, readUsage } from '../../../src/contract/process/proces
 import { loadLibc } from '../../../src/system/libc.js'
 import { needsLanguage } from '../../helpers/projects.js'
 import { build, type TestOptions, until } from '../contract/helpers.js'
-import { NEEDS_TRACER, START_MS, secretOf, useAdapter, WIRE_7 } from './world-helpers.js'
+import { NEEDS_TRACER, START_MS, secretOf, useAdapter, WIRE_7, WIRE_8 } from './world-helpers.js'
 
 const { EPERM, EACCES } = constants.errno
 const fixture = (name: string) => resolve('test/fixtures/world', name)
@@ -146,16 +146,25 @@ seen.append(libc.setgid(os.getgid()))`
   })
 })
 
-describe('the second edition of the agreed world', { ...NEEDS_TRACER, timeout: 300_000 }, () => {
+describe('the logical clock of the later editions', { ...NEEDS_TRACER, timeout: 300_000 }, () => {
   it('begins with the first ledger of wire version 8, and gives each start other process ids', async () => {
     const { run } = server()
     const [old] = await run(['POST /'], WIRE_7)
     expect(await run(['POST /served', 'POST /served'], WIRE_7)).toEqual([{ served: 1 }, { served: 2 }])
-    const [served, first, second, polled] = await run(['POST /served', 'POST /', 'POST /', 'POST /poll'])
+    const [served, first, second, polled] = await run(['POST /served', 'POST /', 'POST /', 'POST /poll'], WIRE_8)
     expect([served, old.pid, polled.now - second.now]).toEqual([{ served: 1 }, 5_000_001, 201])
     expect([first.changed, second.changed].map(Math.floor)).toEqual([first.now, second.now])
-    const [restarted] = await run(['POST /'], { continues: false })
+    const [restarted] = await run(['POST /'], { ...WIRE_8, continues: false })
     expect(new Set([old.pid, first.pid, restarted.pid]).size).toBe(3)
+  })
+
+  it('keeps the rules of the second edition until wire version 9, as nodes of release 0.5 have no others', async () => {
+    const script = `
+began = time.monotonic_ns()
+for _ in range(1500): time.monotonic()
+seen = [began // 10**9, time.monotonic_ns() - began > 10**7]`
+    const { run } = probe()
+    expect([await run([script], WIRE_8), await run([script])]).toEqual([[[1000, true]], [[1_601_201, false]]])
   })
 
   it('moves both clocks by the length of each wait, and dates the next request after it', async () => {
@@ -181,10 +190,11 @@ seen = [wall // 10**6 - ${START_MS}, (time.time_ns() - wall) // 10**6, (time.mon
   })
 
   it('ends loops that wait for a clock', async () => {
-    const loops = ['time.time', 'time.monotonic', 'time.process_time'].flatMap((clock) =>
-      ['pass', 'time.sleep(0.0002)'].map(
-        (body) => `end = ${clock}() + 0.02\nwhile ${clock}() < end: ${body}\nseen = True`
-      )
+    const loops = ['pass', 'time.sleep(0.0002)'].map(
+      (body) => `for clock in time.time, time.monotonic, time.process_time:
+    end = clock() + 0.02
+    while clock() < end: ${body}
+seen = True`
     )
     expect(await probe().run(loops)).toEqual(loops.map(() => true))
   })
@@ -199,18 +209,27 @@ seen = [result, left[1] // 10**6, (time.time_ns() - began) // 10**6]`
     expect(await probe().run([script])).toEqual([[-1, 70, 30]])
   })
 
-  it("runs a server's timers by the time of the ledgers, and once more before a restart", async () => {
-    const { runner, run } = server()
-    const file = join(runner.dir, 'state/later')
-    const savedMs = () => existsSync(file) && Number(readFileSync(file, 'utf8')) - START_MS
-    await run(['POST /later'])
-    await run(['POST /'])
-    expect(savedMs()).toBe(false)
-    await run(['POST /later'])
-    expect(savedMs()).toBe(1999)
-    await run([], { renews: true })
-    expect(savedMs()).toBe(7000)
-  })
+  it.for([
+    ['second', WIRE_8, 7000],
+    ['third', {}, 3999]
+  ] as const)(
+    "runs a server's timers by the ledgers' time, and before a restart, in the %s edition",
+    async ([, wire, lastMs]) => {
+      const { runner, run } = adapt('http', ['node', 'bin/server.cjs'], [fixture('server.cjs')], {}, [
+        'timeout=60',
+        'linger=0'
+      ])
+      const file = join(runner.dir, 'state/later')
+      const savedMs = () => existsSync(file) && Number(readFileSync(file, 'utf8')) - START_MS
+      await run(['POST /later'], wire)
+      await run(['POST /'], wire)
+      expect(savedMs()).toBe(false)
+      await run(['POST /later'], wire)
+      expect(savedMs()).toBe(1999)
+      await run([], { ...wire, renews: true, timeMs: START_MS + 4000 })
+      expect(savedMs()).toBe(lastMs)
+    }
+  )
 
   it('runs no timer while the adapter is held up before it sends a request', async () => {
     const words = ['node', 'bin/server.cjs']
