@@ -40,9 +40,9 @@ export class LightSignal implements Signal {
 
 /** Returns a real signal that follows `signal`. Its listener stays, so `signal` must not outlive its request. */
 export function toAbortSignal(signal: Signal): AbortSignal {
-  if (signal instanceof AbortSignal) return signal
-  if (signal.aborted) return AbortSignal.abort(signal.reason)
   const controller = new AbortController()
-  signal.addEventListener('abort', () => controller.abort(signal.reason))
+  const abort = (): void => controller.abort(signal.reason)
+  if (signal.aborted) abort()
+  else signal.addEventListener('abort', abort)
   return controller.signal
 }
