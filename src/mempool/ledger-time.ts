@@ -1,5 +1,6 @@
 /**
- * Decides how much execution time this node may bring into one ledger.
+ * Decides how much work this node may bring into one ledger. Work is time: the contract's for each request
+ * (`CostBook`), and the node's own for each input (`OwnTime`).
  *
  * All requests of a ledger are answered together, and one that fails discards the work of the others. So a backlog must
  * wait at the nodes, and pass through ledgers of about two seconds, or more where consensus itself is slow. The nodes
@@ -12,6 +13,7 @@
 import { REQUEST_BATCH } from '../codec/request-batch.js'
 import type { ConsensusConfig, PublicKey } from '../model/index.js'
 import { COST_LIMITS, type CostBook, type Spent } from './cost-book.js'
+import { type Clocks, OwnTime } from './own-time.js'
 
 /** The time that the requests of a ledger should take under load, if consensus is quick, and at most. */
 const LEDGER_MS = { usual: 2000, most: 4000 }
@@ -33,23 +35,26 @@ export type TimeFilter = (user: PublicKey, requests: number) => boolean
 export class LedgerTime {
   readonly #costs: CostBook
   readonly #now: () => number
+  readonly #own: OwnTime
   #network = { validators: 1, execTimeoutMs: Number.POSITIVE_INFINITY, minRoundtimeMs: 0 }
   /** What the users of other nodes took in the last execution. */
-  #othersMs = 0
+  #others: Spent = { requests: 0, ms: 0 }
+  /** Their inputs in the last ledger that had any inputs. */
+  #othersInputs = 0
   /** The fraction of the last execution's requests that came from this node's users. */
   #ownFraction = 0
   #requestsPerLedger = (): number => Number.POSITIVE_INFINITY
-  /** What recent ledgers have taken beside their requests: consensus, the start of the program, and the commit. */
+  /** What recent ledgers have taken beside their work: consensus, the start of the program, and the commit. */
   #overheadsMs: number[] = Array(OVERHEAD_SAMPLES).fill(0)
   /** When the last execution ended, unless it failed or had no requests. */
   #executedMs: number | null = null
   /** An input has had to wait since then. The next ledger thus follows without a pause, and shows the overhead. */
   #hasBacklog = false
 
-  /** @param now a monotonic clock, in ms */
-  constructor(costs: CostBook, now: () => number) {
+  constructor(costs: CostBook, clocks: Clocks) {
     this.#costs = costs
-    this.#now = now
+    this.#now = clocks.now
+    this.#own = new OwnTime(clocks)
   }
 
   configure({
@@ -70,6 +75,17 @@ export class LedgerTime {
     return Math.max(WAIT_MS, 1.5 * this.#ledgerMs) * this.#share
   }
 
+  /** The node's own time for an input whose requests each take the contract `requestMs`. */
+  ownMsBeside(requestMs: number): number {
+    return this.#own.beside(requestMs)
+  }
+
+  /** @param ownInputs how many of the ledger's inputs came from this node's users */
+  ledgerClosed(inputs: number, ownInputs: number): void {
+    this.#own.ledgerClosed(inputs)
+    if (inputs > 0) this.#othersInputs = inputs - ownInputs
+  }
+
   /** Takes the times of each execution. They are empty unless it has succeeded. */
   executed(spent: ReadonlyMap<PublicKey, Spent>): void {
     const beganMs = this.#hasBacklog ? this.#executedMs : null
@@ -79,15 +95,18 @@ export class LedgerTime {
     let totalMs = 0
     let totalRequests = 0
     let ownRequests = 0
-    this.#othersMs = 0
+    let othersMs = 0
     for (const [user, { ms, requests }] of spent) {
       totalMs += ms
       totalRequests += requests
       if (this.#costs.has(user)) ownRequests += requests
-      else this.#othersMs += ms
+      else othersMs += ms
     }
+    this.#others = { requests: totalRequests - ownRequests, ms: othersMs }
     this.#ownFraction = ownRequests / Math.max(1, totalRequests)
-    if (beganMs !== null) this.#overheadsMs = [...this.#overheadsMs.slice(1), this.#executedMs - beganMs - totalMs]
+    const workMs = totalMs + this.#own.lastMs
+    if (beganMs !== null) this.#overheadsMs = [...this.#overheadsMs.slice(1), this.#executedMs - beganMs - workMs]
+    this.#own.executed(totalMs)
     this.#costs.record(spent)
   }
 
@@ -112,15 +131,16 @@ export class LedgerTime {
     waiting: Iterable<PublicKey> = []
   ): TimeFilter {
     const room = this.#requestRoom
-    if (this.#costs.isEmpty && room.any === Number.POSITIVE_INFINITY) return () => true
+    if (this.#costs.isEmpty && this.#own.isNegligible && room.any === Number.POSITIVE_INFINITY) return () => true
     const counts = new Tally(room.any)
     let singlesLeft = room.singles
     const accounts = new Tally(Math.max(this.#accountMs, this.#pauseMsOf(waiting)))
     const pools = new Tally(this.#proposalMs)
     const take = (user: PublicKey, requests: number, isForced = false): boolean => {
       const account = this.#costs.accountOf(user)
-      const accountMs = requests * this.#costs.estimate(user)
       const { pool, ms } = this.#costs.expected(user)
+      const ownMs = this.#own.beside(ms)
+      const accountMs = requests * this.#costs.estimate(user) + ownMs
       const isSingle = requests === 1 && singlesLeft > 0
       const fits = () =>
         accounts.fits(account, accountMs) && pools.hasRoom(pool) && (isSingle || counts.fits(ALL, requests))
@@ -129,7 +149,7 @@ export class LedgerTime {
         return false
       }
       accounts.add(account, accountMs)
-      pools.add(pool, requests * ms)
+      pools.add(pool, requests * ms + ownMs)
       if (isSingle) singlesLeft--
       else counts.add(ALL, requests)
       return true
@@ -151,9 +171,11 @@ export class LedgerTime {
     return Math.max(LEDGER_MS.usual, efficientMs, this.#network.minRoundtimeMs)
   }
 
-  /** The fraction of the network's execution time that this node's users can count on. */
+  /** The fraction of the network's time that this node's users can count on. */
   get #share(): number {
-    return Math.max(1 / this.#network.validators, 1 - this.#othersMs / this.#ledgerMs)
+    const { requests, ms } = this.#others
+    const othersMs = ms + this.#othersInputs * this.#own.beside(ms / Math.max(1, requests))
+    return Math.max(1 / this.#network.validators, 1 - othersMs / this.#ledgerMs)
   }
 
   /**

@@ -7,7 +7,7 @@
  * - its connection's message size and rate (src/users/limits.ts);
  * - the waiters of its address (src/services/signed-requests/request-service.ts);
  * - its address's share of the queue's batches and bytes (src/replication/inputs/batch-intake.ts);
- * - the time that the queued work will take (src/replication/inputs/load-shedder.ts, by cost-book.ts);
+ * - the time that the queued work will take (src/replication/inputs/load-shedder.ts, by cost-book.ts and own-time.ts);
  * - the inputs and bytes that may wait, for its user and in all (limits.ts);
  * - on its way into a proposal: the throttle on pipelining (pipelining-throttle.ts), its user's fair share
  *   (fair-share.ts), and the ledger's time (ledger-time.ts).
@@ -33,6 +33,7 @@ import { inputIdOf } from './input-id.js'
 import { type InputOutcome, InputWatchers } from './input-outcomes.js'
 import { LedgerTime } from './ledger-time.js'
 import { DEFAULT_PENDING_LIMITS, type PendingLimits } from './limits.js'
+import { eventLoopActiveMs } from './own-time.js'
 import { PipeliningThrottle } from './pipelining-throttle.js'
 import { StableUserList } from './stable-user-list.js'
 import type { ClosedInput, InputSource, PendingInput, QueueAdmission, Selection } from './types.js'
@@ -49,7 +50,7 @@ const CROWDED_INPUTS = 16
 /** The queues of all users, and the selection of a proposal from them. */
 export class PendingInputs {
   readonly costs = new CostBook(() => this.#now())
-  readonly time = new LedgerTime(this.costs, () => this.#now())
+  readonly time: LedgerTime
   readonly watchers = new InputWatchers()
   #limits: PendingLimits
   /** The first user has waited longest for a ledger, and is served first. */
@@ -67,14 +68,19 @@ export class PendingInputs {
 
   readonly #userList: StableUserList
 
-  /** @param now a monotonic clock, in ms */
+  /**
+   * @param now a monotonic clock, in ms
+   * @param active a clock that runs only while the node works
+   */
   constructor(
     limits: Partial<PendingLimits> = {},
     share: FairShare = FAIR_SHARE,
-    now: () => number = () => performance.now()
+    now: () => number = () => performance.now(),
+    active: () => number = eventLoopActiveMs
   ) {
     this.#share = share
     this.#now = now
+    this.time = new LedgerTime(this.costs, { now, active })
     this.#throttle = new PipeliningThrottle(now)
     this.#userList = new StableUserList(now)
     this.#limits = { ...DEFAULT_PENDING_LIMITS, ...limits }
@@ -221,6 +227,7 @@ export class PendingInputs {
       this.#remove(entry)
       taken.push(entry.input)
     }
+    this.time.ledgerClosed(inputs.length, taken.length)
     for (const user of new Set(taken.map(({ user }) => user))) {
       const queue = this.#queues.get(user)
       if (queue === undefined) continue

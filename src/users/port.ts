@@ -8,6 +8,7 @@ import { createServer as createTlsServer, type Server as TlsServer } from 'node:
 import { type AddressInfo, createServer as createTcpServer, type Server, type Socket } from 'node:net'
 import { internalsOf } from '../base/internals.js'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
+import { ReadLag } from './read-lag.js'
 
 export interface TlsFiles {
   /** PEM. */
@@ -62,6 +63,7 @@ export class Port {
   #plain: HttpServer | null = null
   #secure: TlsServer | null = null
   #renewed: TlsFiles | undefined
+  #readLag: ReadLag | undefined
   /** Node.js enforces HTTP timeouts only in a server that listens itself, so a port with two servers needs its own. */
   readonly #deadlines = new Map<string, NodeJS.Timeout>()
 
@@ -95,12 +97,15 @@ export class Port {
   async listen(maxConnections: number, events: PortEvents): Promise<void> {
     const { host, port } = this.#options
     const server = this.#createServer(events.request)
+    const readLag = new ReadLag(this.#checkMs)
+    this.#readLag = readLag
     server.maxConnections = maxConnections
     server.on('connection', events.connection)
     for (const http of [this.#plain, this.#secure].filter((each) => each !== null)) {
       // Node.js ignores the headers beyond this count, so a client could push a proxy's out. Their bytes are bounded.
       http.maxHeadersCount = 0
       http.keepAliveTimeout = events.idleMs
+      extendTimeouts(http, readLag)
       if (events.request !== undefined) answerHalfClosed(http)
       http.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
         clearTimeout(this.#deadlines.get(nameOf(socket)))
@@ -112,7 +117,8 @@ export class Port {
     this.#server = server
     await new Promise<void>((resolve, reject) => {
       server.once('error', (error) => reject(describeListenError(error, this.#options)))
-      server.listen({ host, port }, () => {
+      // Beyond the backlog, the system drops packets, and their senders back off for longer than the timeouts allow.
+      server.listen({ host, port, backlog: maxConnections }, () => {
         server.removeAllListeners('error')
         // Failing accepts (no file descriptors left) come here; the server goes on.
         server.on('error', () => {})
@@ -130,9 +136,15 @@ export class Port {
 
   /** Frees the port. WebSockets stay, and so do requests that are under way. */
   close(): void {
+    this.#readLag?.stop()
     this.#server?.close()
     this.#server = null
     for (const http of [this.#plain, this.#secure]) http?.closeIdleConnections()
+  }
+
+  /** The interval at which timeouts are checked. */
+  get #checkMs(): number {
+    return Math.min(1_000, this.#handshakeMs)
   }
 
   #createServer(serve: RequestListener | undefined): Server {
@@ -143,7 +155,7 @@ export class Port {
       maxHeaderSize: HEADER_BYTES,
       headersTimeout: this.#handshakeMs,
       requestTimeout: serve === undefined ? this.#handshakeMs : 0,
-      connectionsCheckingInterval: Math.min(1_000, this.#handshakeMs)
+      connectionsCheckingInterval: this.#checkMs
     }
     this.#plain = createServer(http, serve ?? refuseRequest)
     if (tls === undefined) return this.#plain
@@ -186,6 +198,17 @@ function answerHalfClosed(server: HttpServer | TlsServer): void {
   server.on('secureConnection', (socket) => {
     socket.allowHalfOpen = true
   })
+}
+
+/**
+ * Node.js checks its timeouts before it reads the sockets. After one long turn of the event loop, it would answer 408 to
+ * requests that have arrived in time and lie unread. It reads both properties anew for each check.
+ */
+function extendTimeouts(server: HttpServer | TlsServer, lag: ReadLag): void {
+  for (const name of ['headersTimeout', 'requestTimeout'] as const) {
+    const ms = server[name]
+    if (ms > 0) Object.defineProperty(server, name, { get: () => ms + lag.ms })
+  }
 }
 
 /** Names a connection by its two ends, because TLS wraps the socket object. */

@@ -2,8 +2,8 @@
  * Refuses signed requests while more work waits at this node than the network can do in a few seconds. A longer queue
  * would add no throughput. It would only delay every answer, until requests expire after their users have waited in vain.
  *
- * - Each waiting batch is charged its expected time. Each pool of `CostBook` has a queue of its own, so slow requests
- *   never get quick ones refused.
+ * - Each waiting batch is charged its expected time, in the contract and in the node itself.
+ * - Each pool of `CostBook` has a queue of its own, so slow requests never get quick ones refused.
  * - The charges follow the estimates. A burst that came before its cost was known would otherwise count as nothing.
  * - One address may fill only four fifths of a queue, and less when others wait too.
  * - A refusal must not reorder a user's requests. A client may have sent later batches before it hears of the refusal,
@@ -39,7 +39,7 @@ export type Admission = { charge: Charge } | { retryAfterMs: number }
 
 export class LoadShedder {
   readonly #costs: Pick<CostBook, 'sustained'>
-  readonly #time: Pick<LedgerTime, 'queueMs'>
+  readonly #time: Pick<LedgerTime, 'queueMs' | 'ownMsBeside'>
   #queues = this.#createQueues()
   /** The waiting batches, oldest first. The queues hold the sums of their times. */
   readonly #charges = new Set<Charge>()
@@ -47,7 +47,7 @@ export class LoadShedder {
   /** The earliest refused batch of each user. */
   readonly #refused = new BoundedMap<PublicKey, { nonce: string; untilMs: number }>(REFUSED_USERS)
 
-  constructor(costs: Pick<CostBook, 'sustained'>, time: Pick<LedgerTime, 'queueMs'>) {
+  constructor(costs: Pick<CostBook, 'sustained'>, time: Pick<LedgerTime, 'queueMs' | 'ownMsBeside'>) {
     this.#costs = costs
     this.#time = time
   }
@@ -94,12 +94,13 @@ export class LoadShedder {
   /** Sets the pool and time of a charge, and adds it to that queue. If there is no room, it sets 0 and returns false. */
   #charge(charge: Charge): boolean {
     const { pool, ms } = this.#costs.sustained(charge.user)
+    const ownMs = this.#time.ownMsBeside(ms)
     const queue = this.#queues[pool]
     // A charge raises what the address holds, and lowers its bound too.
     const leftMs = queue.headroom(charge.origin) / (1 + ORIGIN_FACTOR)
     const hasRoom = leftMs >= 1
     // The cap keeps one huge batch from closing the queue to others.
-    const chargeMs = hasRoom ? Math.min(ms * charge.requests, Math.max(leftMs, ms)) : 0
+    const chargeMs = hasRoom ? Math.min(ms * charge.requests, Math.max(leftMs, ms)) + ownMs : 0
     charge.pool = pool
     charge.ms = Math.round(chargeMs / STEP_MS) * STEP_MS
     queue.add(charge.origin, charge.ms)

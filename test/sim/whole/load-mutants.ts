@@ -18,7 +18,7 @@ const TWO_BUDGETS: Replacement[] = [
 ]
 const NO_CAP: Replacement = {
   file: 'mempool/ledger-time.ts',
-  from: 'if (this.#costs.isEmpty && room.any === Number.POSITIVE_INFINITY) return',
+  from: 'if (this.#costs.isEmpty && this.#own.isNegligible && room.any === Number.POSITIVE_INFINITY) return',
   to: 'return'
 }
 const NO_SHEDDING: Replacement = {

@@ -101,6 +101,8 @@ function createModules(): Map<string, unknown> {
     ['node:fs/promises', promises],
     ['node:timers/promises', { setTimeout: wait, setImmediate: () => wait(0) }],
     ['node:crypto', { ...crypto, randomBytes, randomUUID: () => randomBytes(16).toString('hex') }],
+    // A node's own work takes no virtual time.
+    ['node:perf_hooks', { performance: { eventLoopUtilization: () => ({ active: 0 }) } }],
     ['node:child_process', { ...childProcess, execFile }],
     ['classic-level', { ClassicLevel: createLevelClass() }]
   ])

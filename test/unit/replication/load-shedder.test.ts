@@ -8,7 +8,7 @@ afterEach(() => void vi.useRealTimers())
 
 function start(share = 1) {
   const costs = new CostBook()
-  const shedder = new LoadShedder(costs, { queueMs: 7000 * share })
+  const shedder = new LoadShedder(costs, { queueMs: 7000 * share, ownMsBeside: () => 0 })
   const charges: Charge[] = []
   let made = 0
   const newAddress = () => `10.0.${++made >> 8}.${made & 255}`

@@ -1,3 +1,4 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
@@ -303,6 +304,19 @@ describe('a connection', () => {
     const { open } = await startHttp({ limits: { handshakeMs: 20 } })
     const heard = await Promise.all([open().closed, open(INFO.slice(0, -2)).closed])
     expect(heard.flatMap(statusesIn)).toEqual([408, 408])
+  })
+
+  it('is served if its request has lain unread for too long, because the node was busy', async () => {
+    const { open } = await startHttp({ limits: { handshakeMs: 100 } })
+    const caller = open()
+    const accepted = new Promise((resolve) => {
+      subscribe('net.server.socket', resolve)
+      onTestFinished(() => void unsubscribe('net.server.socket', resolve))
+    })
+    await Promise.all([once(caller.socket, 'connect'), accepted])
+    caller.socket.write(INFO)
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300)
+    expect(statusesIn(await caller.hear(/HTTP/))).toEqual([200])
   })
 
   it('may use TLS', needs('openssl', hasOpenssl), async () => {
