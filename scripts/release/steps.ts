@@ -158,7 +158,7 @@ export const STEPS: Step[] = [
   },
   {
     name: 'bank',
-    minutes: 14,
+    minutes: 18,
     isQuiet: true,
     command: `git archive ${PREVIOUS_RELEASE.commit} | tar -x -C "$SCRATCH"
   (cd "$SCRATCH" && npm ci)

@@ -78,7 +78,7 @@ export class Books {
     return { command: `pay ${from} ${to} 1`, book }
   }
 
-  async pay(teller: Teller): Promise<void> {
+  async pay(teller: Pick<Teller, 'request'>): Promise<void> {
     const { command, book } = this.drawTransfer()
     checkBalance(await teller.request(command))
     book()

@@ -32,7 +32,7 @@ const PANELS: Panel[] = [
   { title: 'Answer, next request at once, ms', better: 'less', bars: barsOf('next') },
   { title: 'Answer after a pause, ms', better: 'less', bars: barsOf('paused') },
   {
-    title: 'Transfers a second',
+    title: 'Transfers a second, ours in batches',
     better: 'more',
     bars: barsOf('rate', { row: 'sqlite-200mb', system: SUBJECT, label: 'hp-p2p, SQLite, 200 MB' })
   },

@@ -1,16 +1,20 @@
 import { copyFile, mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { PACKAGE_DIR } from '../../../dist/base/package.js'
 import { type BankName, Books, writeBank } from '../../../test/helpers/bank.js'
-import { type Cluster, type Site, type User, userOf } from '../rival/cluster.js'
+import { type Cluster, connectInTurn, localAddressOf, type Site, type User, userOf } from '../rival/cluster.js'
 import { createDevnet } from '../rival/hp.js'
+import { type Call, connectHttpUsers } from '../rival/http-users.js'
 
 type Library = typeof import('../../../dist/client/node.js')
 type Client = Awaited<ReturnType<Library['HotPocketClient']['connect']>>
 
 /** So many pages of accounts are opened or added up at once, which lets them share a ledger. */
 export const PAGES_AT_ONCE = 10
+/** A client must not give its node up while that is frozen for the other networks' turns. */
+const SILENT_MS = 600_000
 
 export interface BankOptions {
   name: BankName
@@ -32,7 +36,9 @@ async function seedState(state: string, database: string): Promise<void> {
 /** The network that `devnet` makes for a project with the bank. Its users go through the client library. */
 export async function createBankCluster(site: Site, options: BankOptions): Promise<Cluster> {
   const { name, accounts, window, packageDir = PACKAGE_DIR, database } = options
-  const { HotPocketClient }: Library = await import(pathToFileURL(join(packageDir, 'dist/client/node.js')).href)
+  const { HotPocketClient, wsOpener }: Library = await import(
+    pathToFileURL(join(packageDir, 'dist/client/node.js')).href
+  )
   const contract = join(site.dir, 'bank')
   await writeBank(contract, name, 0, join(packageDir, 'dist/cli/bin.cjs'))
   if (database !== undefined) await seedState(join(contract, 'state'), database)
@@ -40,12 +46,14 @@ export async function createBankCluster(site: Site, options: BankOptions): Promi
   // Each node now has its own copy.
   await rm(join(contract, 'state'), { recursive: true, force: true })
   const books = new Books(accounts)
-  const clients: Client[] = []
+  const clients = new Set<Client>()
+  let repeats = 0
   let opened = database === undefined ? undefined : Promise.resolve()
 
   const connectClient = async (node: number): Promise<Client> => {
-    const client = await HotPocketClient.connect(urlOf(node), { reconnect: false, sign: true })
-    clients.push(client)
+    const openWebSocket = wsOpener({ localAddress: localAddressOf(node) }, SILENT_MS)
+    const client = await HotPocketClient.connect(urlOf(node), { reconnect: false, sign: true, openWebSocket })
+    clients.add(client)
     // The first user opens the accounts, and nobody is let in before that is done.
     opened ??= books.open(client, PAGES_AT_ONCE).catch(site.fail)
     await opened
@@ -55,15 +63,30 @@ export async function createBankCluster(site: Site, options: BankOptions): Promi
     const client = await connectClient(node)
     return userOf(
       () => books[action](client),
-      () => client.close(),
+      () => client.close().then(() => clients.delete(client)),
       site
     )
+  }
+  /** Repeats a request as the manual advises, and as the client library does by itself. */
+  const post = async (call: Call, command: string, key?: string): Promise<unknown> => {
+    const { status, headers, text } = await call('/v1/request', command, key ? { 'Idempotency-Key': key } : {})
+    if (status === 200) return JSON.parse(text)
+    if (status !== 503 && status !== 504) throw new Error(`status ${status}: ${text}`)
+    if (repeats++ === 0) console.error(`${packageDir} makes a user repeat a request: ${status} ${text.trim()}`)
+    await delay(1000 * Number(headers['retry-after'] ?? 1))
+    return await post(call, command, headers['idempotency-key'] as string | undefined)
   }
   return {
     ...devnet,
     window,
     connect,
-    connectCrowd: (count) => Promise.all(Array.from({ length: count }, (_, index) => connect(index))),
+    connectCrowd: (count) => connectInTurn(count, connect),
+    connectHttpCrowd: (count) =>
+      connectHttpUsers(site, count, {
+        urlOf,
+        cheapPath: '/v1/info',
+        ask: (call) => books.pay({ request: (command) => post(call, command) })
+      }),
     connectReader: () => connect(0, 'read'),
     audit: async () => {
       const client = await connectClient(0)
@@ -71,7 +94,8 @@ export async function createBankCluster(site: Site, options: BankOptions): Promi
       await client.close()
     },
     stop: async () => {
-      await Promise.all(clients.map((client) => client.close()))
+      if (repeats > 0) console.error(`${packageDir} has made users repeat ${repeats} requests`)
+      await Promise.all([...clients].map((client) => client.close()))
       await devnet.stop()
     }
   }

@@ -2,16 +2,32 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
+import { createKeyPair, Signer } from '../../../dist/crypto/index.js'
 import { Books, type Teller } from '../../../test/helpers/bank.js'
 import { type Cluster, type Site, type User, userOf } from '../rival/cluster.js'
 import { type Application, createCometNetwork } from '../rival/comet.js'
-import { type Caller, connectCrowd } from '../rival/comet-rpc.js'
+import { type Caller, connectCrowd, connectHttpCrowd } from '../rival/comet-rpc.js'
 import { PAGES_AT_ONCE } from './cluster.js'
 
+export interface CometBankOptions {
+  /** The programs of the node and of the application. */
+  binary: string
+  program: string
+  accounts: number
+  /** Users sign each transaction, and each node's application verifies it. */
+  isSigned: boolean
+}
+
 /** Starts a node's application, which ends with the site. */
-async function startApplication(program: string, home: string, { fail, ended }: Site): Promise<Application> {
+async function startApplication(
+  { program, isSigned }: CometBankOptions,
+  home: string,
+  site: Site
+): Promise<Application> {
+  const { fail, ended } = site
   const socket = join(home, 'bank.sock')
-  const child = spawn(program, [home, socket], { detached: true, stdio: ['pipe', 'pipe', 'inherit'], signal: ended })
+  const args = [home, socket, isSigned ? 'signed' : 'unsigned']
+  const child = spawn(program, args, { detached: true, stdio: ['pipe', 'pipe', 'inherit'], signal: ended })
   child.on('error', fail).on('exit', () => fail(new Error(`the application in ${home} has ended`)))
   await once(child.stdout, 'data', { signal: ended })
   return { address: `unix://${socket}`, child }
@@ -22,14 +38,25 @@ let transactionsMade = 0
 /** CometBFT drops a transaction that it has seen before. */
 const numbered = (command: string): string => `${command} #${transactionsMade++}`
 
-const tellerOf = (caller: Caller): Teller => ({
-  request: async (command) => JSON.parse(await caller.commit(numbered(command))),
-  read: async (command) => JSON.parse(await caller.ask(command))
-})
+const signers: Signer[] = []
 
-export async function createCometBank(site: Site, binary: string, program: string, accounts: number): Promise<Cluster> {
+/** The format is that of abci/signatures.go. */
+function sign(command: string, user: number): Buffer {
+  signers[user] ??= new Signer(createKeyPair())
+  const signer = signers[user]
+  const bytes = Buffer.from(command)
+  return Buffer.concat([Buffer.from(signer.publicKey, 'hex'), signer.sign(bytes), bytes])
+}
+
+export async function createCometBank(site: Site, options: CometBankOptions): Promise<Cluster> {
+  const { binary, accounts, isSigned } = options
+  const transactionOf = (command: string, user = 0) => (isSigned ? sign(numbered(command), user) : numbered(command))
+  const tellerOf = (caller: Caller): Teller => ({
+    request: async (command) => JSON.parse(await caller.commit(transactionOf(command))),
+    read: async (command) => JSON.parse(await caller.ask(command))
+  })
   const { addressOf, ...network } = await createCometNetwork(site, binary, (home) =>
-    startApplication(program, home, site)
+    startApplication(options, home, site)
   )
   const books = new Books(accounts)
   let opened: Promise<void> | undefined
@@ -46,14 +73,15 @@ export async function createCometBank(site: Site, binary: string, program: strin
     const teller = tellerOf(caller)
     return userOf(() => books[action](teller), caller.close, site)
   }
-  const nextTransfer = () => {
+  const nextTransfer = (user: number) => {
     const { command, book } = books.drawTransfer()
-    return { text: numbered(command), onExecuted: book }
+    return { bytes: transactionOf(command, user), onExecuted: book }
   }
   return {
     ...network,
     connect,
     connectCrowd: (count) => connectCrowd(addressOf(0), site, count, nextTransfer),
+    connectHttpCrowd: (count) => connectHttpCrowd(addressOf, site, count, nextTransfer),
     connectReader: () => connect(0, 'read'),
     audit: () => books.audit({ request: clerk }, PAGES_AT_ONCE)
   }

@@ -28,8 +28,12 @@ export interface Network {
 /** What a turn has measured, by the figures' labels. */
 export type Turn = Record<string, Quotient>
 
-/** Takes one turn of a network. Round 0 is the warm-up, and does not count. */
-export type Player = (round: number) => Promise<Turn>
+export interface Player {
+  /** Takes one turn of a network. Round 0 is the warm-up, and does not count. */
+  (round: number): Promise<Turn>
+  /** Called after the last round, so that the player's users do not weigh on the next row. */
+  leave?(): Promise<void>
+}
 
 function signalAll({ cluster }: Network, signal: 'SIGSTOP' | 'SIGCONT'): void {
   for (const pid of cluster.pids()) process.kill(pid, signal)
@@ -112,6 +116,7 @@ export class Contest {
         turns.push(await this.run(network, () => player(round)))
       }
     }
+    for (const { network, player } of seats) if (player.leave) await this.run(network, player.leave)
     return new Map(seats.map(({ network, turns }) => [network.name, turns]))
   }
 

@@ -18,7 +18,7 @@ import { ROWS, type Row, type RowName, type Scene } from './rows.js'
 import { figureOf } from './statistics.js'
 
 const ROW_NAMES = Object.keys(ROWS) as RowName[]
-const RIVALS = ['comet-bank', 'cometbft'] as const
+const RIVALS = ['comet-bank', 'comet-signed', 'cometbft'] as const
 const LIBRARIES = ['node', 'go', 'python'] as const
 /** A new network answers one user for so long, a part of it at each node, before anything counts. */
 const WARM_UP_MS = 4000
@@ -26,15 +26,16 @@ const WARM_UP_MS = 4000
 const USAGE = `usage: npm run bench bank -- [options]
   --this DIR      the built copy that is compared with all others (default: this one)
   --before DIR    another built copy, such as the last release
-  --rivals LIST   of ${RIVALS.join()}, or none (default: both)
+  --rivals LIST   of ${RIVALS.join()}, or none (default: all)
   --rows LIST     of ${ROW_NAMES.join()}
                   (default: all but the last two)
   --seconds N     the time for each row's rounds; four times as long halves an interval (default: 25 to 100, by row)
   --nodes N       validators (default: 4)
   --delay MS      between the nodes in the rows with delay, each way (default: 25)
   --library NAME  of the bank on ledger.state: ${LIBRARIES.join()} (default: node)
-  --accounts N    of the bank on ledger.state, and of comet-bank (default: 100000)
+  --accounts N    of the bank on ledger.state, and of CometBFT's bank (default: 100000)
   --window N      transfers that each of hp-p2p's 50 users keeps under way (default: 64)
+  --users N       in the rows crowd and http, where each has one transfer under way (default: 800)
   --cache DIR     keeps the rivals' programs and the filled databases (default: ~/.cache/hp-p2p-bench)
   --save FILE     writes each row's main figures there, for npm run bench chart`
 
@@ -51,6 +52,7 @@ const { values } = parseOptions(USAGE, {
     library: { type: 'string', default: 'node' },
     accounts: { type: 'string', default: '100000' },
     window: { type: 'string', default: '64' },
+    users: { type: 'string', default: '800' },
     cache: { type: 'string', default: join(homedir(), '.cache/hp-p2p-bench') },
     save: { type: 'string' }
   }
@@ -70,6 +72,7 @@ const delayMs = readCount(values.delay, 'delay', 1)
 const library = LIBRARIES.find((name) => name === values.library) ?? refuse(`--library takes ${LIBRARIES.join()}`)
 const accounts = readCount(values.accounts, 'accounts', 1)
 const window = readCount(values.window, 'window', 1)
+const users = readCount(values.users, 'users', 1)
 const cache = new Cache(resolve(values.cache))
 
 function ownSystem(packageDir: string, sqliteAccounts: number | undefined): System {
@@ -82,8 +85,8 @@ function ownSystem(packageDir: string, sqliteAccounts: number | undefined): Syst
 function rivalSystem(name: (typeof RIVALS)[number]): System {
   const binary = cache.cometbft()
   if (name === 'cometbft') return (site) => createCometCluster(site, binary, 'persistent_kvstore')
-  const application = cache.application()
-  return (site) => createCometBank(site, binary, application, accounts)
+  const program = cache.application()
+  return (site) => createCometBank(site, { binary, program, accounts, isSigned: name === 'comet-signed' })
 }
 
 /** The contenders of a row, by their names. */
@@ -124,7 +127,7 @@ async function measureScene(scene: Scene, names: RowName[], interrupted: AbortSi
         networks.push(network)
       }
       console.error(`${name}: taking turns`)
-      const turns = await contest.play(networks, row.playerOf, 1000 * (seconds ?? row.seconds))
+      const turns = await contest.play(networks, (it) => row.playerOf(it, users), 1000 * (seconds ?? row.seconds))
       for (const network of networks) await contest.run(network, async () => network.cluster.audit?.())
       console.log(formatRow(row.title, columns, turns))
       left.shift()

@@ -1,4 +1,5 @@
 /** The rows of the bank benchmark: on which networks each runs, and what one turn does. */
+import { setTimeout as delay } from 'node:timers/promises'
 import type { Cluster, User } from '../rival/cluster.js'
 import { CROWD, PAUSE_MS } from '../rival/loads.js'
 import type { Network, Player } from './contest.js'
@@ -17,7 +18,8 @@ export interface Row {
   scene: Scene
   /** The default time for the row's rounds. */
   seconds: number
-  playerOf(network: Network): Player
+  /** @param users the size of a crowd in which each user has one transfer under way */
+  playerOf(network: Network, users: number): Player
   /** The rivals have no part in the row. */
   isOwn?: boolean
   /** This build also takes turns with so many accounts in SQLite. */
@@ -33,7 +35,12 @@ const SQLITE_1_GB = { sqliteAccounts: 5_000_000 }
 const CPU = 'CPU time for one answer, ms'
 const LONE_TURN_MS = 600
 const TRANSFERS_TURN_MS = 1000
+const SINGLES_TURN_MS = 1500
 const READS_TURN_MS = 400
+/** A larger crowd would warm nothing else up, and takes long to connect. */
+const WARM_UP_USERS_MAX = 800
+/** The nodes get so long to close the connections of a crowd that leaves. */
+const LEAVING_MS = 1000
 /** A crowd makes the node compile other code, and start more processes for reads. */
 const CROWD_WARM_UP_MS = 2500
 /** The first write to each 64 KiB of a database costs more than later ones. */
@@ -62,7 +69,9 @@ const loneUser =
   }
 
 interface Crowd {
-  connect(cluster: Cluster): Promise<User[]>
+  connect(cluster: Cluster, count: number): Promise<User[]>
+  /** The row takes its number of users from the command line. */
+  isSized?: boolean
   turnMs: number
   warmUpMs?: number
   /** The default is the cluster's. */
@@ -73,29 +82,46 @@ interface Crowd {
 
 /** Many users keep their windows full, and then wait for the last answers. */
 const crowd =
-  ({ connect, turnMs, warmUpMs = CROWD_WARM_UP_MS, window, hasLeadIn }: Crowd) =>
-  ({ cluster, loads }: Network): Player => {
+  ({ connect, turnMs, warmUpMs = CROWD_WARM_UP_MS, window, hasLeadIn, isSized }: Crowd) =>
+  ({ cluster, loads }: Network, chosen: number): Player => {
+    const size = isSized ? chosen : CROWD
     let users: User[] = []
-    return async (round) => {
-      // A client gives a node up that is frozen for as long as the others' warm-ups can take.
-      if (round <= 1 || cluster.dropsSilentUsers) users = await connect(cluster)
+    const closeAll = (): void => {
+      for (const user of users.splice(0)) user.close()
+    }
+    const play: Player = async (round) => {
+      if (users.length === 0) users = await connect(cluster, round === 0 ? Math.min(size, WARM_UP_USERS_MAX) : size)
       if (hasLeadIn) await loads.burst(users, 0, 1)
       const { count, seconds, cpuMs } = await loads.burst(users, round === 0 ? warmUpMs : turnMs, window)
-      if (round === 0 || cluster.dropsSilentUsers) for (const user of users) user.close()
+      if (users.length < size || cluster.dropsSilentUsers) closeAll()
       return { 'a second': { amount: count, per: seconds }, [CPU]: { amount: cpuMs, per: count } }
     }
+    play.leave = async () => {
+      if (users.length === 0) return
+      closeAll()
+      await delay(LEAVING_MS)
+    }
+    return play
   }
 
-async function connectReaders({ connectReader }: Cluster): Promise<User[]> {
+async function connectReaders({ connectReader }: Cluster, count: number): Promise<User[]> {
   if (connectReader === undefined) throw new Error('this system has no reads')
-  return await Promise.all(Array.from({ length: CROWD }, connectReader))
+  return await Promise.all(Array.from({ length: count }, connectReader))
 }
 
 const reads = crowd({ connect: connectReaders, turnMs: READS_TURN_MS, window: 1, hasLeadIn: true })
 
 /** These count from the moment at which the network wakes, so work that a node puts off is paid for in its next turn. */
-const TRANSFERS: Crowd = { connect: (cluster) => cluster.connectCrowd(CROWD), turnMs: TRANSFERS_TURN_MS }
+const TRANSFERS: Crowd = { connect: (cluster, count) => cluster.connectCrowd(count), turnMs: TRANSFERS_TURN_MS }
 const transfers = crowd(TRANSFERS)
+
+async function connectOverHttp({ connectHttpCrowd }: Cluster, count: number): Promise<User[]> {
+  if (connectHttpCrowd === undefined) throw new Error('this system takes no inputs over HTTP')
+  return await connectHttpCrowd(count)
+}
+
+/** Each user has one transfer under way, so no two transfers share a signature. */
+const SINGLES: Crowd = { ...TRANSFERS, turnMs: SINGLES_TURN_MS, window: 1, isSized: true }
 
 const startAfterKill =
   ({ cluster, loads }: Network): Player =>
@@ -124,10 +150,22 @@ export const ROWS = {
   paused: { title: 'Answer after a pause', scene: LOOPBACK, seconds: 90, playerOf: loneUser(PAUSE_MS) },
   next: { title: 'Answer, next request at once', scene: LOOPBACK, seconds: 60, playerOf: loneUser(0) },
   reads: { title: 'Reads', scene: LOOPBACK, seconds: 45, playerOf: reads },
-  rate: { title: 'Transfers', scene: LOOPBACK, seconds: 100, playerOf: transfers },
-  'sqlite-200mb': { title: 'Transfers, SQLite of 200 MB', scene: SQLITE_200_MB, seconds: 90, playerOf: transfers },
+  rate: { title: 'Transfers in batches', scene: LOOPBACK, seconds: 100, playerOf: transfers },
+  crowd: { title: 'Transfers of a crowd, over WebSocket', scene: LOOPBACK, seconds: 90, playerOf: crowd(SINGLES) },
+  http: {
+    title: 'Transfers of a crowd, over HTTP',
+    scene: LOOPBACK,
+    seconds: 90,
+    playerOf: crowd({ ...SINGLES, connect: connectOverHttp })
+  },
+  'sqlite-200mb': {
+    title: 'Transfers in batches, SQLite of 200 MB',
+    scene: SQLITE_200_MB,
+    seconds: 90,
+    playerOf: transfers
+  },
   'sqlite-1gb': {
-    title: 'Transfers, SQLite of 1 GB',
+    title: 'Transfers in batches, SQLite of 1 GB',
     scene: SQLITE_1_GB,
     seconds: 100,
     playerOf: crowd({ ...TRANSFERS, warmUpMs: LARGE_WARM_UP_MS }),

@@ -13,9 +13,13 @@ const USAGE = `usage: npm run bench load -- [options]
   --scenes A,B     (default: ${[...SCENES.keys()]})
   --together MS    the builds run side by side if a request takes at least this long (default: 20)
   --scale F        stretches the scenes (default: 1)`
-const HEAD = 'Request|Load|Build|Sent|Answered|Busy|Failed|Open|Of capacity|p50|p95|Recovery|CPU|Goal'.split('|')
-/** A new network first runs this load, so that its programs have started and its nodes have estimates. */
-const WARM_UP = { utilization: 0.3, ms: 3000, settleMs: 60_000 }
+const HEAD = 'Request|Load|Build|Capacity|Sent|Answered|Busy|Failed|Open|Of capacity|p50|p95|Recovery|CPU|Goal'.split(
+  '|'
+)
+/** A new network first runs at its capacity, so that its code is compiled and its users have connections. */
+const WARM_UP = { ms: 3000, settleMs: 60_000 }
+/** A machine's speed drifts, so the capacity is measured for so long before each scene. */
+const CAPACITY_MS = 5000
 
 const { values } = parseOptions(USAGE, {
   allowPositionals: true,
@@ -27,7 +31,7 @@ const { values } = parseOptions(USAGE, {
     scale: { type: 'string', default: '1' }
   }
 })
-const times = values.requests.split(',').map((ms) => readCount(ms, 'requests', 1))
+const times = values.requests.split(',').map((ms) => readCount(ms, 'requests'))
 const togetherMs = readCount(values.together, 'together')
 const scale = Number(values.scale) > 0 ? Number(values.scale) : refuse(`--scale takes a number above 0\n${USAGE}`)
 const scenes = values.scenes.split(',').map((name) => {
@@ -69,18 +73,19 @@ async function playScenes(build: Build, requestMs: number): Promise<string[]> {
     try {
       users.send()
       await users.settle(WARM_UP.settleMs)
-      await users.offer(WARM_UP.utilization, WARM_UP.ms)
-      await users.settle(WARM_UP.settleMs)
       if (users.open > 0) throw new Error(`the network of ${build.name} does not answer`)
+      await users.measureCapacity(WARM_UP.ms)
       for (const { name, play } of scenes.slice(rows.length)) {
+        await users.measureCapacity(CAPACITY_MS)
         const readCpu = watchCpu()
-        const cells = cellsOf(await play(users, scale), readCpu())
+        const cells = [`${(1000 / users.workMs).toFixed(1)}/s`, ...cellsOf(await play(users, scale), readCpu())]
         network.check()
         rows.push(lineOf([`${requestMs} ms`, name === 'burst' ? name : `${name} %`, build.name, ...cells]))
         console.error(rows.at(-1))
         if (users.open > 0) break
       }
-      if (users.firstFailure !== null) console.error(`the first failure of ${build.name}: ${users.firstFailure}`)
+      for (const [status, { count, text }] of users.failures)
+        console.error(`${count} requests to ${build.name} have failed with status ${status}, the first with: ${text}`)
     } finally {
       users.close()
       await network.stop()

@@ -40,10 +40,10 @@ export function describeWait(requests: Request[], q: number): string {
 }
 
 /** The time runs until the last answer, so that a long queue does not pass for throughput. */
-function shareAnswered(requests: Request[], { requestMs }: Users): number {
+function shareAnswered(requests: Request[], { workMs }: Users): number {
   const answered = requests.filter(isAnswered)
   const lastMs = answered.reduce((last, { endMs }) => Math.max(last, endMs), requests.at(-1)?.sentMs ?? 0)
-  return (answered.length * requestMs) / (lastMs - (requests[0]?.sentMs ?? 0))
+  return (answered.length * workMs) / (lastMs - (requests[0]?.sentMs ?? 0))
 }
 
 async function steady(users: Users, utilization: number, ms: number): Promise<Result> {
@@ -56,9 +56,9 @@ async function steady(users: Users, utilization: number, ms: number): Promise<Re
 async function burst(users: Users, scale: number): Promise<Result> {
   const workMs = DRAINED_MS + (BURST.workMs - DRAINED_MS) * scale
   const plainMs = (workMs - DRAINED_MS) / (1 - BURST.utilization)
-  const isDone = (): boolean => users.open * users.requestMs <= DRAINED_MS
+  const isDone = (): boolean => users.open * users.workMs <= DRAINED_MS
   const startMs = performance.now()
-  const first = Array.from({ length: Math.round(workMs / users.requestMs) }, () => users.send(startMs))
+  const first = Array.from({ length: Math.round(workMs / users.workMs) }, () => users.send(startMs))
   const requests = first.concat(await users.offer(BURST.utilization, BURST.factorAwaited * plainMs, { isDone }))
   const tookMs = performance.now() - startMs
   const factor = tookMs / plainMs

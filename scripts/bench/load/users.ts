@@ -6,6 +6,10 @@ import { HOST } from '../../../src/cli/devnet/ports.js'
 const TICK_MS = 5
 /** The pause before a repeat, unless the node names one. */
 const REPEAT_MS = 1000
+/** Until the capacity is measured, a request is taken to need at least so long. */
+const FIRST_GUESS_MS = 2
+/** The capacity is measured with as many users as fill a ledger of this length. */
+const FULL_LEDGER_MS = 2000
 
 export interface Request {
   /** When it was due, so that a generator that lags hides no waiting. */
@@ -26,22 +30,39 @@ interface Reply {
 export class Users {
   /** The requests without an outcome, including those that wait to be repeated. */
   open = 0
-  /** What the first failed request was told. */
-  firstFailure: string | null = null
+  /** The number of failed requests for each status, and what the first of them was told. */
+  readonly failures = new Map<number, { count: number; text: string }>()
+  /** The network's time for one request at its capacity, in the program and in the nodes. */
+  workMs: number
   readonly #agent = new Agent({ keepAlive: true, maxFreeSockets: 4096 })
   #count = 0
   #isClosed = false
 
   constructor(
     private readonly ports: number[],
-    readonly requestMs: number
-  ) {}
+    private readonly requestMs: number
+  ) {
+    this.workMs = Math.max(requestMs, FIRST_GUESS_MS)
+  }
 
-  /** @param utilization the offered load as a fraction of the capacity, which is 1,000 ms of requests a second */
+  /** Sets `workMs` from a closed loop, which keeps the network busy and cannot overload it. */
+  async measureCapacity(ms: number): Promise<void> {
+    const startMs = performance.now()
+    let answered = 0
+    const keepAsking = async (): Promise<void> => {
+      while (performance.now() < startMs + ms) if ((await this.#ask(false)) === 'answered') answered++
+    }
+    const length = Math.ceil(FULL_LEDGER_MS / Math.max(this.requestMs, FIRST_GUESS_MS))
+    await Promise.all(Array.from({ length }, keepAsking))
+    if (answered === 0) throw new Error('no request was answered')
+    this.workMs = (performance.now() - startMs) / answered
+  }
+
+  /** @param utilization the offered load as a fraction of the capacity */
   async offer(utilization: number, ms: number, { givesUp = false, isDone = (): boolean => false } = {}) {
     const requests: Request[] = []
     const startMs = performance.now()
-    const dueMs = (): number => startMs + (requests.length * this.requestMs) / utilization
+    const dueMs = (): number => startMs + (requests.length * this.workMs) / utilization
     while (performance.now() < startMs + ms && !isDone()) {
       while (dueMs() <= performance.now()) requests.push(this.send(dueMs(), givesUp))
       await delay(TICK_MS)
@@ -85,7 +106,8 @@ export class Users {
       if (reply?.status === 200 && reply.text === 'done') return 'answered'
       if (reply?.status === 503 && reply.text.includes('"busy"') && givesUp) return 'shed'
       if (reply !== null && ![429, 503, 504].includes(reply.status)) {
-        this.firstFailure ??= `${reply.status} ${reply.text.trim()}`
+        const { count = 0, text = reply.text.trim() } = this.failures.get(reply.status) ?? {}
+        this.failures.set(reply.status, { count: count + 1, text })
         return 'failed'
       }
       await delay((reply?.retryAfterMs ?? REPEAT_MS) * (0.5 + Math.random()))

@@ -32,6 +32,8 @@ export interface Cluster {
   /** Connects a user who sends one input at a time. Rejects while the node is not ready for that. */
   connect(node: number): Promise<User>
   connectCrowd(count: number): Promise<User[]>
+  /** Connects users who each send one input at a time over HTTP, to all nodes. */
+  connectHttpCrowd?(count: number): Promise<User[]>
   /** Connects a user to the first node whose every `send` is a read, which needs no ledger. */
   connectReader?(): Promise<User>
   /** Rejects unless the state is what the answered inputs must have made of it. */
@@ -59,6 +61,21 @@ export interface Site {
 export function userOf(ask: () => Promise<unknown>, close: () => unknown, { fail }: Site): User {
   const user: User = { send: () => void ask().then(() => user.onAnswers(1), fail), onAnswers: () => {}, close }
   return user
+}
+
+/** Gives each user of a crowd its own address on loopback, as real users have. A node limits what one address may send. */
+export const localAddressOf = (user: number): string => `127.1.${Math.floor(user / 250)}.${1 + (user % 250)}`
+
+/** Thousands of handshakes at once would overflow a node's backlog. */
+const CONNECTING_MAX = 100
+
+export async function connectInTurn<T>(count: number, connect: (index: number) => Promise<T>): Promise<T[]> {
+  const connected: T[] = []
+  while (connected.length < count) {
+    const length = Math.min(CONNECTING_MAX, count - connected.length)
+    connected.push(...(await Promise.all(Array.from({ length }, (_, index) => connect(connected.length + index)))))
+  }
+  return connected
 }
 
 export type System = (site: Site) => Promise<Cluster>

@@ -1,7 +1,11 @@
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
 import { json } from 'node:stream/consumers'
-import { nextInput, openSocket, type Site, type User, userOf } from './cluster.js'
+import { connectInTurn, nextInput, openSocket, type Site, type User, userOf } from './cluster.js'
+import { connectHttpUsers } from './http-users.js'
+
+/** The users of a larger crowd share connections. The benchmark has too few file descriptors for all networks' crowds. */
+const SOCKETS_MAX = 1000
 
 interface Reply<T> {
   result?: T
@@ -20,7 +24,7 @@ export async function query<T>(address: string, path: string): Promise<T> {
 }
 
 const call = (method: string, params: object): string => JSON.stringify({ jsonrpc: '2.0', id: 1, method, params })
-const toBase64 = (text: string): string => Buffer.from(text).toString('base64')
+const toBase64 = (bytes: string | Buffer): string => Buffer.from(bytes).toString('base64')
 
 interface Outcome {
   code: number
@@ -28,22 +32,25 @@ interface Outcome {
   value?: string | null
 }
 
+/** Returns the data in the reply to a transaction or a query. @throws Error for a refusal */
+function dataOf(reply: string): string {
+  const result = resultOf<{ height?: string; tx_result?: Outcome; response?: Outcome }>(JSON.parse(reply))
+  const outcome = result.tx_result ?? result.response
+  if (outcome?.code !== 0 || result.height === '0') throw new Error(`input refused: ${reply}`)
+  return Buffer.from(outcome.data ?? outcome.value ?? '', 'base64').toString()
+}
+
 /** One connection, on which one call is under way at a time. A refusal ends the measurement. */
 export interface Caller {
   /** Resolves with the transaction's result. A lone user is answered soonest by `broadcast_tx_commit`. */
-  commit(transaction: string): Promise<string>
+  commit(transaction: string | Buffer): Promise<string>
   ask(question: string): Promise<string>
   close(): void
 }
 
 export async function connectCaller(address: string, site: Site): Promise<Caller> {
   let resolveCall = (_: string): void => {}
-  const socket = await openSocket(`ws://${address}/websocket`, site, (data) => {
-    const result = resultOf<{ height?: string; tx_result?: Outcome; response?: Outcome }>(JSON.parse(data.toString()))
-    const outcome = result.tx_result ?? result.response
-    if (outcome?.code !== 0 || result.height === '0') throw new Error(`input refused: ${data}`)
-    resolveCall(Buffer.from(outcome.data ?? outcome.value ?? '', 'base64').toString())
-  })
+  const socket = await openSocket(`ws://${address}/websocket`, site, (data) => resolveCall(dataOf(data.toString())))
   const send = (method: string, params: object): Promise<string> =>
     new Promise((resolve) => {
       resolveCall = resolve
@@ -73,8 +80,31 @@ export async function readerOfCaller(caller: Caller, site: Site): Promise<User> 
 }
 
 interface Transaction {
-  text: string
+  bytes: string | Buffer
   onExecuted?(): void
+}
+
+/** Makes the next transaction of the user with this index. */
+type NextTransaction = (user: number) => Transaction
+
+const nextKeyAndValue: NextTransaction = () => ({ bytes: nextInput() })
+
+/** Each user waits for its result in `broadcast_tx_commit`, which is CometBFT's way to do that in one HTTP call. */
+export function connectHttpCrowd(
+  addressOf: (node: number) => string,
+  site: Site,
+  count: number,
+  next = nextKeyAndValue
+): Promise<User[]> {
+  return connectHttpUsers(site, count, {
+    urlOf: (user) => `http://${addressOf(user % site.size)}`,
+    cheapPath: '/health',
+    ask: async (post, user) => {
+      const { bytes, onExecuted } = next(user)
+      dataOf((await post('/', call('broadcast_tx_commit', { tx: toBase64(bytes) }))).text)
+      onExecuted?.()
+    }
+  })
 }
 
 /** A crowd costs the node least when one subscriber reads each executed block for all users. It leaves with the last of them. */
@@ -82,7 +112,7 @@ export async function connectCrowd(
   address: string,
   site: Site,
   count: number,
-  next = (): Transaction => ({ text: nextInput() })
+  next = nextKeyAndValue
 ): Promise<User[]> {
   const url = `ws://${address}/websocket`
   const senders = new Map<string, { user: User; transaction: Transaction }>()
@@ -107,24 +137,24 @@ export async function connectCrowd(
   subscriber.send(call('subscribe', { query: "tm.event='NewBlockHeader'" }))
   await once(subscriber, 'message')
   let present = count
-  const connect = async (): Promise<User> => {
-    const socket = await openSocket(url, site, (data) => {
+  const sockets = await connectInTurn(Math.min(count, SOCKETS_MAX), () =>
+    openSocket(url, site, (data) => {
       if (!data.includes('"code":0,')) throw new Error(`input refused: ${data}`)
     })
+  )
+  return Array.from({ length: count }, (_, index) => {
     const user: User = {
       send: () => {
-        const transaction = next()
-        const tx = toBase64(transaction.text)
+        const transaction = next(index)
+        const tx = toBase64(transaction.bytes)
         senders.set(tx, { user, transaction })
-        socket.send(call('broadcast_tx_sync', { tx }))
+        sockets[index % sockets.length]?.send(call('broadcast_tx_sync', { tx }))
       },
       onAnswers: () => {},
       close: () => {
-        socket.close()
-        if (--present === 0) subscriber.close()
+        if (--present === 0) for (const socket of [subscriber, ...sockets]) socket.close()
       }
     }
     return user
-  }
-  return Promise.all(Array.from({ length: count }, connect))
+  })
 }

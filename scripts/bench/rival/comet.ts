@@ -4,7 +4,15 @@ import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { findFreePorts, HOST, userUrls } from '../../../src/cli/devnet/ports.js'
 import type { Cluster, Site } from './cluster.js'
-import { type Caller, connectCaller, connectCrowd, query, readerOfCaller, userOfCaller } from './comet-rpc.js'
+import {
+  type Caller,
+  connectCaller,
+  connectCrowd,
+  connectHttpCrowd,
+  query,
+  readerOfCaller,
+  userOfCaller
+} from './comet-rpc.js'
 import { delayPorts } from './delay.js'
 
 /** The fastest configuration found, by section and key of config.toml. */
@@ -90,6 +98,7 @@ export async function createCometCluster(site: Site, binary: string, app: CometA
     connect: async (index) => userOfCaller(await network.connectCaller(index), site),
     // CometBFT is faster with all users at one node.
     connectCrowd: (count) => connectCrowd(addressOf(0), site, count),
+    connectHttpCrowd: (count) => connectHttpCrowd(addressOf, site, count),
     connectReader: async () => readerOfCaller(await network.connectCaller(0), site)
   }
 }

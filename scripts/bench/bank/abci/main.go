@@ -1,7 +1,7 @@
 // The benchmark's bank as an application of CometBFT. Its accounts are in IAVL, the hashed store of the Cosmos SDK.
 //
-// It takes an empty folder for the store and the path of its socket. It prints a line once it listens, and ends
-// with its standard input.
+// It takes an empty folder for the store, the path of its socket, and whether transactions are signed. It prints a
+// line once it listens, and ends with its standard input.
 package main
 
 import (
@@ -26,12 +26,12 @@ const codeRefused = 1
 // The server calls one method at a time, so the application needs no lock.
 type application struct {
 	abci.BaseApplication
-	tree *iavl.MutableTree
+	tree     *iavl.MutableTree
+	verifier *Verifier
 }
 
-// run turns a refusal into a result. An error of the store stays an error, and stops the node.
-func (app *application) run(command []byte, isRead bool) (*abci.ExecTxResult, error) {
-	answer, err := Bank{app.tree}.Handle(string(command), isRead)
+// resultOf turns a refusal into a result. An error of the store stays an error, and stops the node.
+func resultOf(answer string, err error) (*abci.ExecTxResult, error) {
 	var refusal Refusal
 	if errors.As(err, &refusal) {
 		return &abci.ExecTxResult{Code: codeRefused, Log: refusal.Error()}, nil
@@ -39,10 +39,23 @@ func (app *application) run(command []byte, isRead bool) (*abci.ExecTxResult, er
 	return &abci.ExecTxResult{Data: []byte(answer)}, err
 }
 
+func (app *application) run(transaction []byte) (string, error) {
+	command, err := app.verifier.Open(transaction)
+	if err != nil {
+		return "", err
+	}
+	return Bank{app.tree}.Handle(string(command), false)
+}
+
+func (app *application) CheckTx(_ context.Context, request *abci.RequestCheckTx) (*abci.ResponseCheckTx, error) {
+	result, err := resultOf("", app.verifier.Admit(request.Tx))
+	return &abci.ResponseCheckTx{Code: result.Code, Log: result.Log}, err
+}
+
 func (app *application) FinalizeBlock(_ context.Context, request *abci.RequestFinalizeBlock) (*abci.ResponseFinalizeBlock, error) {
 	response := &abci.ResponseFinalizeBlock{}
 	for _, transaction := range request.Txs {
-		result, err := app.run(transaction, false)
+		result, err := resultOf(app.run(transaction))
 		if err != nil {
 			return nil, err
 		}
@@ -60,19 +73,22 @@ func (app *application) Commit(context.Context, *abci.RequestCommit) (*abci.Resp
 }
 
 func (app *application) Query(_ context.Context, request *abci.RequestQuery) (*abci.ResponseQuery, error) {
-	result, err := app.run(request.Data, true)
+	result, err := resultOf(Bank{app.tree}.Handle(string(request.Data), true))
 	return &abci.ResponseQuery{Code: result.Code, Log: result.Log, Value: result.Data}, err
 }
 
 func main() {
-	if len(os.Args) != 3 {
-		log.Fatal("usage: bank FOLDER SOCKET")
+	if len(os.Args) != 4 {
+		log.Fatal("usage: bank FOLDER SOCKET signed|unsigned")
 	}
 	disk, err := db.NewGoLevelDB("accounts", os.Args[1])
 	if err != nil {
 		log.Fatal(err)
 	}
 	app := &application{tree: iavl.NewMutableTree(disk, cachedNodes, false, iavl.NewNopLogger())}
+	if os.Args[3] == "signed" {
+		app.verifier = NewVerifier()
+	}
 	// Loading turns on IAVL's index of the newest values, which answers a read without a walk through the tree.
 	if _, err := app.tree.Load(); err != nil {
 		log.Fatal(err)
