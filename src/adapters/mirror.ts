@@ -45,6 +45,12 @@ function readLink(place: string): string {
   }
 }
 
+function relink(target: string, place: string): void {
+  fs.mkdirSync(dirname(place), { recursive: true })
+  fs.rmSync(place, { force: true })
+  fs.symlinkSync(target, place)
+}
+
 /**
  * SQLite reopens its rollback journal for each transaction, and refuses a link there. So a journal is in use for as long
  * as its database is.
@@ -70,6 +76,8 @@ export class Mirror {
   #hasTwinCome = (): boolean => false
   #building: Generator<void> | undefined
   #stateDir = ''
+  /** The state, as the mirror's links spell it. */
+  #linkedState = ''
   /** The names of the code in each folder that the program can write to. */
   readonly #code = new Map<string, Set<string>>()
   /** The other folders. */
@@ -120,8 +128,13 @@ export class Mirror {
     this.build()
     if (this.#bin === undefined) return
     this.#stateDir = resolve(stateDir)
-    fs.rmSync(`${this.#bin}/../state`, { force: true })
-    fs.symlinkSync(this.#stateDir, join(this.#bin, '../state'))
+    // Each sandbox has its own /tmp. So a path of the kept mirror that the program has stored leads a read to its own data.
+    const isInOwnPlace = IS_SANDBOXED && dirname(this.#bin) !== TMP_PLACE
+    this.#linkedState = isInOwnPlace ? `${TMP_PLACE}/state` : this.#stateDir
+    if (isInOwnPlace) relink(this.#stateDir, this.#linkedState)
+    // The program may have stored paths of a mirror that still fitted into /tmp.
+    if (isInOwnPlace) relink(this.#bin, `${TMP_PLACE}/bin`)
+    relink(this.#linkedState, join(this.#bin, '../state'))
     for (const path of isReadOnly ? [] : this.#data) provideData(path, this.#source, this.#stateDir)
     this.#resetLocal()
     for (const folder of this.#code.keys()) {
@@ -172,7 +185,7 @@ export class Mirror {
     const beside = [...this.#kept.keys()].flatMap((folder) =>
       this.#listForeign(folder).map((name) => this.#placeOf(join(folder, name)))
     )
-    const prefix = this.#stateDir + OWN_LINK
+    const prefix = this.#linkedState + OWN_LINK
     for (const place of [...listLinks(this.#stateDir), ...beside]) {
       const target = readLink(place)
       // Within its own folder of the mirror, `#save` takes care of a link.
@@ -282,12 +295,11 @@ export class Mirror {
   }
 
   #targetOf(path: string): string {
-    return findFirstContent(path, this.#source, this.#stateDir) ?? this.#stateDir + OWN_LINK + path
+    return findFirstContent(path, this.#source, this.#stateDir) ?? this.#linkedState + OWN_LINK + path
   }
 
   #link(path: string): void {
-    fs.rmSync(this.#placeOf(path), { force: true })
-    fs.symlinkSync(this.#targetOf(path), this.#placeOf(path))
+    relink(this.#targetOf(path), this.#placeOf(path))
   }
 
   #isLink(path: string): boolean {
