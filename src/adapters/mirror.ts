@@ -18,7 +18,7 @@
  */
 import * as fs from 'node:fs'
 import { basename, dirname, extname, join, resolve } from 'node:path'
-import { FOLDER_MARK, findFirstContent, innerPathOf, isThere, provideData, provideFolder } from './data.js'
+import { BYTECODE, FOLDER_MARK, findFirstContent, innerPathOf, isThere, provideData, provideFolder } from './data.js'
 import { type Entries, findWritten, isWritable, listEntries, listLinks, roomIn } from './files.js'
 import { isAmong, placeLocalPaths } from './local.js'
 import { IS_SANDBOXED, listHeldPaths } from './machine.js'
@@ -67,7 +67,7 @@ export class Mirror {
   /** Relative to bin/. Folders end with a slash. */
   readonly #local: readonly string[]
   readonly #isSurvey: boolean
-  readonly #sharesPackages: boolean
+  readonly #mayShare: boolean
   readonly #ownPlace: string
   #bin: string | undefined
   /** The read-only twin of the kept mirror, if the program runs from there. `#bin` then holds only its data's links. */
@@ -95,12 +95,17 @@ export class Mirror {
     this.#local = placeLocalPaths({ data, local }).inBin
     this.#isSurvey = survey === true
     // Without such paths a node has no mirror, and all of the program lies in one tree. So it must in a survey.
-    this.#sharesPackages = copypackages !== true && data.length + this.#local.length > 0
+    this.#mayShare = copypackages !== true && data.length + this.#local.length > 0
   }
 
   /** Undefined if the program runs from bin/ itself. */
   get bin(): string | undefined {
     return this.#twin ?? this.#bin
+  }
+
+  /** For `check`: true if installed packages are linked, and so do not lie beside the data. */
+  get sharesPackages(): boolean {
+    return this.#shared.some((path) => path !== BYTECODE)
   }
 
   /**
@@ -363,7 +368,7 @@ export class Mirror {
     this.#hasTwinCome = () => false
     this.#clear()
     const written = [...this.#data.map(innerPathOf), ...this.#local.map((path) => path.replace(/\/$/, ''))]
-    const plan = planMirror(this.#source, written, this.#sharesPackages)
+    const plan = planMirror(this.#source, written, this.#mayShare)
     const code = new MirrorCode(this.#source, plan, written, this.#isSurvey)
     // A reader keeps a copy of the state in /tmp too.
     const room = IS_SANDBOXED ? roomIn('/tmp') / 2 : 0

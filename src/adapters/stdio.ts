@@ -133,7 +133,9 @@ export class StdioAdapter {
     const { logged, journaled } = findDatabases(this.#stateDir)
     for (const database of logged) checkpoint(database)
     for (const database of journaled) removeSpentJournal(database)
-    if (this.#options.survey) saveSurvey(this.#stateDir, { beside: this.#mirror?.survey() ?? [] })
+    if (!this.#options.survey) return
+    const mirror = this.#openMirror(false)
+    saveSurvey(this.#stateDir, { beside: mirror.survey(), sharesPackages: mirror.sharesPackages })
   }
 
   #openMirror(isForReads: boolean): Mirror {

@@ -19,6 +19,8 @@ export interface LateSave {
 export interface Survey {
   /** What the program has written beside its code, other than data. Folders end with a slash. */
   beside: string[]
+  /** True if the mirror links installed packages. */
+  sharesPackages?: boolean
   late?: LateSave[]
   /** True if a request was acknowledged, and nothing but logs was written for it while the server ran. */
   hasTraceless?: boolean

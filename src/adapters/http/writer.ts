@@ -375,6 +375,10 @@ export class LedgerServer {
     this.#notePorts()
     const beside = this.#mirror.survey()
     const saves = await survey.finish(() => this.#shutDown())
-    saveSurvey(this.stateDir, { beside: [...new Set([...beside, ...this.#mirror.survey()])], ...saves, ...this.#seen })
+    const layout = {
+      beside: [...new Set([...beside, ...this.#mirror.survey()])],
+      sharesPackages: this.#mirror.sharesPackages
+    }
+    saveSurvey(this.stateDir, { ...layout, ...saves, ...this.#seen })
   }
 }

@@ -26,6 +26,7 @@ import { ADAPTER_HINT, describeHiddenSettings, mayNeedAdapter, remedyUnder } fro
 import { type AdapterFlags, adapterOption, binargsOption } from '../project/adapters/choice.js'
 import { describeEmptyFolders, listEmptyFolders } from '../project/adapters/empty-folders.js'
 import { CONTRACT_JSON, parseContractJson, readContractJson } from '../project/contract-json.js'
+import { listIncludable } from '../project/include.js'
 import { findProjectEdition } from '../project/libraries.js'
 import { CheckProgress } from '../terminal/check-progress.js'
 import { printable, printableLines, printLine, printNote, printValue } from '../terminal/output.js'
@@ -168,6 +169,7 @@ async function checkAdapted(
     subject: subjectOf(seed, senders),
     given: root === undefined ? {} : await readContractJson(root),
     amend,
+    hidden: root === undefined ? [] : await listIncludable(root),
     listEmptyFolders: async (covered: string[]) => (root === undefined ? [] : await listEmptyFolders(root, covered))
   }
   const onTry = ({ key, value }: Need) => shown.note(printable(`trying "${key}": ${JSON.stringify(value)}`))

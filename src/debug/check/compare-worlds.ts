@@ -112,7 +112,7 @@ export async function compareWorlds(lab: Lab, { worlds, plan, isFramed, earlier,
     }
     if (web !== undefined) {
       const files = await listDifferingFiles(first, second)
-      const needs = proposeLocal(files, options ?? {}, 'differ between nodes')
+      const needs = proposeLocal(files, options ?? {}, 'differ between nodes', true)
       const { input = -1 } = step
       // The first ledger also has the writes of the start, and a log must not make a read's ledger void.
       const isOwn = (index > 0 || files.length === 0) && !(web.promoted.has(input) && needs.length > 0)

@@ -34,6 +34,8 @@ export interface AdaptedProject {
   amend(changes: Settings): Promise<Subject | string>
   /** Lists the empty folders of bin/ that these paths do not cover. */
   listEmptyFolders(covered: string[]): Promise<string[]>
+  /** The hidden entries of bin/ that it could include. */
+  hidden?: string[]
 }
 
 export interface SettingsReport extends CheckReport {
@@ -122,7 +124,8 @@ export class SettingsSearch {
     const { data = [], local = [] } = command.options
     const settings = { ...this.project.given, ...settingsFor(needs, this.project.given) }
     const emptyFolders = await this.project.listEmptyFolders([...data, ...local])
-    for (const guess of this.#changes < CHANGES_MAX ? listGuesses({ command, settings, emptyFolders, before }) : []) {
+    const situation = { command, settings, emptyFolders, hidden: this.project.hidden ?? [], before }
+    for (const guess of this.#changes < CHANGES_MAX ? listGuesses(situation) : []) {
       // A guess gets another try once a failure that may have masked its effect is gone.
       const name = JSON.stringify([before.failed, guess.needs.map(({ key, value }) => [key, value])])
       if (this.#tried.has(name)) continue

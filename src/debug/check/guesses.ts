@@ -22,6 +22,8 @@ export interface Situation {
   settings: Settings
   /** The project's empty folders, which nodes lack. */
   emptyFolders: string[]
+  /** The hidden entries of its bin/ that it could include. Folders end with a slash. */
+  hidden?: string[]
   before: Surveyed
 }
 
@@ -44,6 +46,10 @@ const INSTALLED_PATH = /(?<![\w./-])\/(?:etc|opt|srv|snap|var\/lib)(?:\/[\w+@-][
 const COMPLAINT = /\b(fatal|uncaught|exception|traceback|warning)\b|error:/gi
 const FATAL = /\b(fatal|uncaught|traceback)\b|error:/i
 const TRIES_MAX = 4
+/** Editors and other tools keep these hidden folders, and no running program needs them. */
+const OF_TOOLS = /^bin\/\.(vscode|idea|github|gitlab|circleci|husky|devcontainer|venv|tox|turbo|yarn)\/$/
+/** A package that is not copied lies in the real bin/, which is read-only and has no data. */
+const IN_REAL_BIN = /\/hp-contract\/bin\/|EROFS|read-only file system/i
 
 /** A server whose workers crash and are started again never listens. It prints one error many times, and more time is no help. */
 export function isCrashing(printed: string): boolean {
@@ -59,9 +65,8 @@ export function proposeTimeout({ options }: AdaptedCommand, problem: string): Ne
 
 /** Lists the guesses that fit a survey, the cheapest to try first. */
 export function listGuesses(situation: Situation): Guess[] {
-  return [guessPorts, guessLimits, guessEmptyFolders, guessHiddenPaths, guessTimeouts].flatMap((guess) =>
-    guess(situation)
-  )
+  const ofLayout = [guessIncluded, guessEmptyFolders, guessPackages, guessHiddenPaths]
+  return [guessPorts, guessLimits, ...ofLayout, guessTimeouts].flatMap((guess) => guess(situation))
 }
 
 /**
@@ -116,6 +121,36 @@ function guessEmptyFolders({ command, emptyFolders, before }: Situation): Guess[
   const helps = (after: Surveyed) =>
     isBetter(before, after) || (after.failed <= before.failed && after.statuses.join() !== before.statuses.join())
   return [{ needs: needs.map((need) => ({ ...need, problem })), helps }]
+}
+
+/** Every peer could fetch what is included. So a hidden file, which often holds a key, is tried only if the program names it. */
+function guessIncluded({ hidden = [], settings, before }: Situation): Guess[] {
+  if (!isTroubled(before)) return []
+  const given = settings.include ?? []
+  const isNamedIn = ({ said }: Surveyed, path: string) =>
+    said.split(/[\s/'"`:,()]+/).some((word) => word === basename(path))
+  const lacking = hidden.filter((path) => !given.some((each) => basename(each) === basename(path)))
+  const named = lacking.filter((path) => isNamedIn(before, path))
+  const folders = lacking.filter((path) => path.endsWith('/') && !OF_TOOLS.test(path))
+  return [...new Set([...named, ...folders])].slice(0, TRIES_MAX).map((path) => {
+    const problem = `the program needs ${path}, which stays behind. Every peer can fetch what you include, so look for secrets in it first`
+    return {
+      needs: [needOf('include', [...given, path], problem)],
+      // It may now fail on the next file that it misses.
+      helps: (after) =>
+        isBetter(before, after) || (before.failed > 0 && named.includes(path) && !isNamedIn(after, path))
+    }
+  })
+}
+
+function guessPackages({ command: { options }, before }: Situation): Guess[] {
+  if (!before.survey?.sharesPackages || options.copypackages !== undefined) return []
+  if (before.failed === 0 && !before.survey.hasTraceless && !IN_REAL_BIN.test(before.said)) return []
+  const problem = 'an installed package looks for the data from its own location, or writes into its own folder'
+  // A package may hide that it cannot write.
+  const countWritten = ({ survey }: Surveyed) => survey?.beside.length ?? 0
+  const helps = (after: Surveyed) => isBetter(before, after) || countWritten(after) > countWritten(before)
+  return [{ needs: [needOf('copypackages', true, problem)], helps }]
 }
 
 /**

@@ -19,6 +19,7 @@ export interface Need {
 /** Keys of contract.json, each with its whole value. */
 export interface Settings extends Record<string, unknown> {
   data?: string[]
+  include?: string[]
   sandboxpaths?: string[]
   adapteroptions?: Record<string, unknown>
 }
@@ -49,7 +50,10 @@ export function withoutCovered(given: readonly string[]): string[] {
 
 /** A wrong match would keep data from being replicated, so only whole names count: `audit-log.json` is data. */
 const DISPOSABLE_FOLDER = /^.*?\/(logs?|\.?caches?|te?mp|pids)\//i
-const DISPOSABLE_FILE = /\.(log|pid)$/i
+/** LevelDB and its kin keep their data in files such as 000003.log, and their messages in LOG. */
+const DISPOSABLE_FILE = /(?<!\/\d{6,})\.log$|\.pid$/i
+/** A search index is made from other data. It is still worth replicating, unless that is impossible. */
+const SEARCH_INDEX = /^.*?\/(index(es|ers?)?|indices|search[-_]?index)\//i
 /** Sessions and databases are data wherever they lie. */
 const LASTING = /(^|[/._-])sess(ions?)?($|[/._-])|\.(db|sqlite3?)$/i
 
@@ -57,12 +61,13 @@ const LASTING = /(^|[/._-])sess(ions?)?($|[/._-])|\.(db|sqlite3?)$/i
  * Returns the log, pid file or folder of temporary files that a path belongs to by its name, or null.
  *
  * @param others the paths that were written with it. A folder that holds data among them is not disposable.
+ * @param differs the path differs between nodes
  */
-export function findDisposable(path: string, others: readonly string[]): string | null {
-  const folder = DISPOSABLE_FOLDER.exec(path)?.[0]
+export function findDisposable(path: string, others: readonly string[], differs = false): string | null {
+  const folder = (DISPOSABLE_FOLDER.exec(path) ?? (differs ? SEARCH_INDEX.exec(path) : null))?.[0]
   if (folder !== undefined && ![path, ...others].some((each) => each.startsWith(folder) && LASTING.test(each)))
     return folder
-  return DISPOSABLE_FILE.test(path) ? path : null
+  return DISPOSABLE_FILE.test(path) || path.endsWith('/LOG') ? path : null
 }
 
 /**
@@ -70,18 +75,20 @@ export function findDisposable(path: string, others: readonly string[]): string 
  *
  * @param paths begin with `state/`
  * @param trouble what is wrong with them, as the end of a sentence
+ * @param differ they differ between nodes
  */
 export function proposeLocal(
   paths: readonly string[],
   { local = [], data = [] }: PathOptions,
-  trouble: string
+  trouble: string,
+  differ = false
 ): Need[] {
   const stored = data.map((path) => path.replace(/^bin/, 'state'))
   const fresh = paths
-    .flatMap((path) => findDisposable(path, paths) ?? [])
+    .flatMap((path) => findDisposable(path, paths, differ) ?? [])
     // What the project itself calls data stays data.
     .filter((path) => isLocalPath(path) && !isAmong(local, path) && !stored.some((each) => isAmong([path], each)))
   if (fresh.length === 0) return []
-  const problem = `the server's logs or temporary files ${trouble}: ${withoutCovered(fresh).join(', ')}`
+  const problem = `the server's logs, temporary files or indexes ${trouble}: ${withoutCovered(fresh).join(', ')}`
   return [needOf('local', withoutCovered([...local, ...fresh]), problem)]
 }

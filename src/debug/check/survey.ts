@@ -29,6 +29,7 @@ const LATE_SAVE = v.object({
 })
 const SURVEY = v.object({
   beside: v.array(v.string()),
+  sharesPackages: v.optional(v.boolean()),
   late: v.optional(v.array(LATE_SAVE)),
   hasTraceless: v.optional(v.boolean()),
   atShutdown: v.optional(v.array(v.object({ path: v.string(), isDoubtful: v.boolean() }))),

@@ -22,6 +22,12 @@ describe('the settings that check proposes', () => {
     expect(proposeLocal(['state/app.log'], { data: ['bin/app.log'] }, 'differ')).toEqual([])
   })
 
+  it("keep LevelDB's data, and give up a search index only if it differs between nodes", () => {
+    const paths = ['state/db/000003.log', 'state/db/LOG', 'state/indexers/a/root.bolt', 'state/index/all.db']
+    expect(valuesOf(proposeLocal(paths, {}, 'are late')).local).toEqual(['state/db/LOG'])
+    expect(valuesOf(proposeLocal(paths, {}, 'differ', true)).local).toEqual(['state/db/LOG', 'state/indexers/'])
+  })
+
   it('take a folder for data whole if the program writes to several places in it', () => {
     const dataOf = (...beside: string[]) => valuesOf(judgeSurvey({ beside }, {}).needs).data
     expect(dataOf('bin/data/pages/', 'bin/data/meta/')).toEqual(['bin/data/'])
@@ -58,6 +64,27 @@ describe('the settings that check proposes', () => {
     expect(guess({ said: crashing })).toEqual([])
     expect(guess({ said: 'EMFILE' })).toEqual([{ contractfiles: expect.any(Number) }])
     expect(guess({ said: 'EMFILE', refused: 0, failed: 0 })).toEqual([])
+  })
+
+  it('include hidden folders for a program in trouble, and a hidden file only if it is named', () => {
+    const hidden = ['bin/.build/', 'bin/.htpasswd', 'bin/.idea/', 'bin/.next/', 'bin/.sequelizerc']
+    const triedFor = (said: string, failed = 1) => {
+      const before = { survey: null, statuses: [], refused: failed, failed, isMisdirected: false, said }
+      const command = { name: 'http' as const, options: {}, words: ['bin/app'] }
+      return listGuesses({ command, settings: {}, emptyFolders: [], hidden, before }).flatMap(
+        ({ needs }) => needs[0]?.value as string[]
+      )
+    }
+    expect(triedFor("no build in '.next'")).toEqual(['bin/.next/', 'bin/.build/'])
+    expect(triedFor('cannot open /a/bin/.sequelizerc')).toEqual(['bin/.sequelizerc', 'bin/.build/', 'bin/.next/'])
+    expect(triedFor('', 0)).toEqual([])
+  })
+
+  it('have linked packages copied only for a sign that they miss something', () => {
+    const survey = { beside: [], sharesPackages: true }
+    expect(guess({ survey })).toEqual([{ copypackages: true }])
+    expect(guess({ survey, failed: 0 })).toEqual([])
+    expect(guess({ survey: { beside: [] } })).toEqual([])
   })
 
   it('keep the empty folders if they change a status, even of a program that shows its error as a page', () => {
