@@ -2,7 +2,7 @@
  * File system helpers for the mirror of bin/ and for a read server's copy of the state: recursive listings, and the
  * comparison of two listings.
  */
-import { accessSync, type BigIntStats, constants, lstatSync, opendirSync, readdirSync, statfsSync } from 'node:fs'
+import { accessSync, type BigIntStats, constants, lstatSync, readdirSync, statfsSync } from 'node:fs'
 
 /** A folder's entries by their paths in it. A folder comes before its content. */
 export type Entries = Map<string, BigIntStats>
@@ -12,18 +12,13 @@ export function listEntries(root: string): Entries {
   const entries: Entries = new Map()
   const folders = ['']
   for (const folder of folders) {
-    const open = opendirSync(`${root}/${folder}`)
-    try {
-      for (let entry = open.readSync(); entry !== null; entry = open.readSync()) {
-        const path = folder + entry.name
-        // A server may be removing a journal just now.
-        const stats = lstatSync(`${root}/${path}`, { bigint: true, throwIfNoEntry: false })
-        if (stats === undefined) continue
-        entries.set(path, stats)
-        if (stats.isDirectory()) folders.push(`${path}/`)
-      }
-    } finally {
-      open.closeSync()
+    for (const name of readdirSync(`${root}/${folder}`)) {
+      const path = folder + name
+      // A server may be removing a journal just now.
+      const stats = lstatSync(`${root}/${path}`, { bigint: true, throwIfNoEntry: false })
+      if (stats === undefined) continue
+      entries.set(path, stats)
+      if (stats.isDirectory()) folders.push(`${path}/`)
     }
   }
   return entries
@@ -56,13 +51,17 @@ export function isWritable(folder: string): boolean {
   }
 }
 
-function stampOf(stats: BigIntStats | undefined): string {
-  if (stats === undefined) return ''
-  return stats.isDirectory() ? 'folder' : `${stats.ino} ${stats.size} ${stats.mode} ${stats.mtimeNs}`
+function isUnchanged(before: BigIntStats, after: BigIntStats | undefined): boolean {
+  if (after === undefined) return false
+  const { ino, size, mode, mtimeNs } = before
+  const isEqual = ino === after.ino && size === after.size && mode === after.mode && mtimeNs === after.mtimeNs
+  return isEqual || (before.isDirectory() && after.isDirectory())
 }
 
-/** Lists the paths that were added, removed or written between two listings. */
+/** Lists the paths that were added, removed or written between two listings. It runs for each read. */
 export function findWritten(before: Entries, after: Entries): string[] {
-  const paths = new Set([...before.keys(), ...after.keys()])
-  return [...paths].filter((path) => stampOf(before.get(path)) !== stampOf(after.get(path)))
+  const written: string[] = []
+  for (const [path, stats] of before) if (!isUnchanged(stats, after.get(path))) written.push(path)
+  for (const path of after.keys()) if (!before.has(path)) written.push(path)
+  return written
 }
