@@ -158,10 +158,12 @@ describe('the http adapter', () => {
     expect((await fetch(`${one}/crash`, { method: 'POST', body: 'lost' })).status).toBe(502)
     expect((await seenBy(await fetch(`${one}/`))).notes).toBe('one')
     const cookie = `a=${'b'.repeat(16_384)}`
-    const listed = await seenBy(await fetch(`${one}/`, { method: 'PROPFIND', body: '?', headers: { cookie } }))
-    expect(listed).toMatchObject({ notes: 'one?', headers: { cookie, 'hp-readonly': '1' } })
+    const listed = await seenBy(await fetch(`${one}/`, { method: 'PROPFIND', headers: { cookie } }))
+    expect(listed).toMatchObject({ notes: 'one', headers: { cookie, 'hp-readonly': '1' } })
+    // A read that writes goes through a ledger, once. The other node's next request shows that.
+    expect(await seenBy(await fetch(`${one}/`, { method: 'REPORT', body: '?' }))).toMatchObject({ notes: 'one?' })
     const made = await seenBy(await fetch(`${other}/`, { method: 'MKCALENDAR' }))
-    expect(made).toMatchObject({ notes: 'one', headers: { 'hp-request': '1' } })
+    expect(made).toMatchObject({ notes: 'one?', headers: { 'hp-request': '1' } })
 
     const { network, timeMs } = (await (await fetch(`${other}/v1/info`)).json()) as { network: string; timeMs: number }
     const batch = { networkId: network, expiryMs: timeMs + 120_000, nonce: new Uint8Array(16), isRaw: false }
@@ -172,10 +174,10 @@ describe('the http adapter', () => {
       const seen = await seenBy(
         await fetch(`${url}/notes`, { method: 'PUT', body: Buffer.from(body), headers: credentials })
       )
-      expect(seen).toMatchObject({ notes: 'onetwo', headers: { 'hp-user': signer.publicKey } })
+      expect(seen).toMatchObject({ notes: 'one?two', headers: { 'hp-user': signer.publicKey } })
     }
     const read = await seenBy(await fetch(`${other}/`))
-    expect(read).toMatchObject({ notes: 'onetwo', headers: { 'hp-readonly': '1' } })
+    expect(read).toMatchObject({ notes: 'one?two', headers: { 'hp-readonly': '1' } })
 
     // Each attempt has another boundary, and each node another Host.
     const key = { 'Idempotency-Key': `${Math.floor(Date.now() / 1000)}-0123456789abcdef` }
