@@ -136,7 +136,7 @@ class TracedWorld {
   catchUp(beyondMs = 0): void {
     const ledger = this.#ledger()
     if (ledger === null) return
-    if (running.farewellMs !== undefined) this.#holdWallClock(toNs(running.farewellMs) - START_LEAD_NS[3])
+    if (running.farewellMs !== undefined) this.#holdWallClock(toNs(running.farewellMs) - START_LEAD_NS[3] - 1n)
     this.#runTimers(ORDERS.catchUp, toNs(ledger.timems + this.#requests - 1 + beyondMs))
   }
 

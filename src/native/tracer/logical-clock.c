@@ -25,7 +25,7 @@
 #define LUMP_READS 1000
 #define LUMP_NAPS_NS (100 * MILLISECOND_NS)
 /* The third edition: work reads the clock too, so a thread's first lump comes only after this many reads. */
-#define WORK_READS 100000
+#define WORK_READS 50000
 /* Programs take a monotonic time near 0 for "never". */
 #define FIRST_UPTIME_NS (1000 * SECOND_NS)
 /* The third edition's machine boots this often. A longer uptime overflows 31 bits of milliseconds, and later blurs a double's nanoseconds. */
@@ -33,6 +33,7 @@
 /* A held wall clock jumps by this much once it has been awaited for as long. One wait counts only in part, as it may be chance. */
 #define HELD_STEP_NS (3 * SECOND_NS)
 #define HELD_WAIT_NS_MAX SECOND_NS
+#define HELD_READ_NS (30 * MICROSECOND_NS)
 
 /* Each clock is a base, plus what reads have added. Timers go by the monotonic base alone, so stray reads cannot shift them. */
 static long wall_ns, wall_added_ns, wall_reads;
@@ -101,8 +102,9 @@ void hold_wall_clock(long time_ns) {
 static long below_ceiling(long time_ns, long waited_ns) {
   if (time_ns <= ceiling_ns) return time_ns;
   held_ns += waited_ns < HELD_WAIT_NS_MAX ? waited_ns : HELD_WAIT_NS_MAX;
-  if (held_ns >= HELD_STEP_NS) hold_wall_clock(ceiling_ns + HELD_STEP_NS);
-  return ceiling_ns > wall_time() ? ceiling_ns : wall_time();
+  if (held_ns < HELD_STEP_NS) return wall_time();
+  hold_wall_clock(ceiling_ns + HELD_STEP_NS);
+  return wall_time() + HELD_STEP_NS;
 }
 
 void advance_to(long deadline_ns) {
@@ -142,7 +144,7 @@ static long read_wall_clock(struct credit *credit) {
   long step_ns = credit->wall_naps_ns;
   credit->wall_naps_ns = 0;
   if (++wall_reads > FREE_READS) step_ns += wall_reads > SPIN_READS ? SPIN_READ_NS : MICROSECOND_NS;
-  if (step_ns > 0) wall_added_ns = below_ceiling(wall_time() + step_ns, step_ns) - wall_ns;
+  if (step_ns > 0) wall_added_ns = below_ceiling(wall_time() + step_ns, step_ns + HELD_READ_NS) - wall_ns;
   return wall_time();
 }
 
@@ -216,7 +218,7 @@ void end_request(void) {
 
 long catch_up(long time_ns) {
   long step_ns = (time_ns - first_wall_ns) / MILLISECOND_NS * MILLISECOND_NS - running_time();
-  if (time_ns > ceiling_ns) time_ns = ceiling_ns;
+  if (time_ns > ceiling_ns) time_ns = ceiling_ns - ceiling_ns % MILLISECOND_NS;
   if (time_ns > wall_time()) set_wall_clock(time_ns);
   if (step_ns > 0) monotonic_ns += step_ns;
   /* Time passes between two requests to one server, also if its monotonic clock is ahead of the ledger's. */

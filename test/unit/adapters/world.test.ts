@@ -211,7 +211,7 @@ seen = [result, left[1] // 10**6, (time.time_ns() - began) // 10**6]`
 
   it.for([
     ['second', WIRE_8, 7000],
-    ['third', {}, 3999]
+    ['third', {}, 3998]
   ] as const)(
     "runs a server's timers by the ledgers' time, and before a restart, in the %s edition",
     async ([, wire, lastMs]) => {
