@@ -65,8 +65,6 @@ export class JobClock {
   readonly #ticks = new TokenBucket(TICKS.perSecond, TICKS.burst)
   #signer: Signer | undefined
   #last: Executed | null = null
-  /** By the wall clock, which also runs while the machine is suspended. */
-  #lastAtMs = 0
   #isHeldForHalt = false
   /** When the next job is due in the agreed state, on which the last execution has run. */
   #agreedMs = NEVER
@@ -103,7 +101,6 @@ export class JobClock {
     if (run.jobs?.ran) this.#agreedMs = Math.min(this.#agreedMs, header.timeMs)
     this.#isUnknown &&= run.isSkipped
     this.#last = run
-    this.#lastAtMs = Date.now()
     this.#wake()
   }
 
@@ -120,8 +117,9 @@ export class JobClock {
     // Where ledgers are slower than jobs fall due, requests must still get every other one.
     const isUsersTurn = workOf(ledger).some(isTick) && this.#dueMs > ledger.header.timeMs
     // After a halt, the others' proposals may be from before it, and give a new input a time before its deadline.
+    // The ledger's own time tells a halt, because a validator that returns may have executed it only now.
     // Never twice in a row, or a network with a very slow pace would serve no requests.
-    this.#isHeldForHalt = isUsersTurn && !this.#isHeldForHalt && Date.now() - this.#lastAtMs > HALT_MS
+    this.#isHeldForHalt = isUsersTurn && !this.#isHeldForHalt && Date.now() - ledger.header.timeMs > HALT_MS
     return { ticks: [this.#signTick(ledger)], holdsInputs: !isUsersTurn || this.#isHeldForHalt }
   }
 

@@ -49,6 +49,9 @@ describe('the job clock', () => {
   })
 
   it("gives users the ledger after a tick's, but not the first one after a halt", () => {
+    let nowMs = DUE_MS + 1000
+    const clock = vi.spyOn(Date, 'now').mockImplementation(() => nowMs)
+    onTestFinished(() => clock.mockRestore())
     const { execute, propose } = start(() => true)
     const tick = [{ user: CLOCK_KEY }]
     execute(1, 'ok', 'job due', tick)
@@ -56,15 +59,20 @@ describe('the job clock', () => {
 
     stop.abort()
     const halted = start(() => true)
-    let nowMs = Date.now()
-    const clock = vi.spyOn(Date, 'now').mockImplementation(() => nowMs)
-    onTestFinished(() => clock.mockRestore())
     const holds = [1, 2].map((seq) => {
       halted.execute(seq, 'ok', 'job due', tick)
       nowMs += 86_400_000
       return halted.propose().holdsInputs
     })
     expect(holds).toEqual([true, false])
+  })
+
+  it('holds inputs back if it executes the last ledger before a halt only when it returns', () => {
+    const clock = vi.spyOn(Date, 'now').mockReturnValue(DUE_MS + 86_400_000)
+    onTestFinished(() => clock.mockRestore())
+    const { execute, propose } = start(() => true)
+    execute(1, 'ok', 'job due', [{ user: CLOCK_KEY }])
+    expect(propose()).toEqual({ ticks: 1, holdsInputs: true })
   })
 
   it('holds inputs back after the copy of a state with a schedule, until an execution says what is due', () => {
