@@ -16,6 +16,7 @@ import type { SettingsReport } from '../../debug/check/find-settings.js'
 import type { Subject } from '../../debug/check/lab.js'
 import type { Need, Settings } from '../../debug/check/needs.js'
 import type { CheckReport } from '../../debug/check/report.js'
+import { SpareCopies } from '../../debug/check/spare-copies.js'
 import { type Contract, prepareContract } from '../devnet/contract.js'
 import { isDevkitFolder, readDevkitFolder, type Seed } from '../devnet/devkit.js'
 import { CliError } from '../errors.js'
@@ -48,7 +49,7 @@ interface CheckOptions extends AdapterFlags {
   json?: boolean
 }
 
-type Prepared = Seed & Pick<Contract, 'root'>
+type Prepared = Seed | Contract
 type Report = CheckReport & Partial<SettingsReport>
 
 const PRINTED_LINE_MAX = 400
@@ -127,26 +128,26 @@ async function findSenders(inputs: Input[], { root }: Prepared, users: string[] 
   return inputs.flatMap(({ user = users[0] }) => keys.get(user) ?? [])
 }
 
-const subjectOf = ({ binary, binargs, keys = {}, install }: Seed, senders: string[]): Subject => ({
-  senders,
-  binary,
-  binargs,
-  extra: keys,
-  install
-})
+function subjectOf(seed: Prepared, senders: string[], copies: SpareCopies): Subject {
+  const { binary, binargs, keys = {}, install } = seed
+  return { senders, binary, binargs, extra: keys, ...('files' in seed ? copies.lendTo(seed) : { install }) }
+}
+
+interface AdaptedRun {
+  senders: string[]
+  copies: SpareCopies
+  workDir: string
+  signal: AbortSignal
+  options: CheckOptions
+  shown: CheckProgress
+}
 
 /** Checks an adapted program, and finds the settings that it lacks. */
 async function checkAdapted(
   named: string,
   seed: Prepared,
   inputs: Uint8Array[],
-  {
-    senders,
-    workDir,
-    signal,
-    options,
-    shown
-  }: { senders: string[]; workDir: string; signal: AbortSignal; options: CheckOptions; shown: CheckProgress }
+  { senders, copies, workDir, signal, options, shown }: AdaptedRun
 ): Promise<SettingsReport> {
   const { SettingsSearch } = await import('../../debug/check/find-settings.js')
   const { adaptedCommandOf, settingsOf } = await import('../../debug/check/lab.js')
@@ -158,7 +159,8 @@ async function checkAdapted(
       const more = { isBuilt: true, changes: Object.fromEntries(Object.keys(changes).map((key) => [key, valid[key]])) }
       return subjectOf(
         await prepareContract(root ?? ownFirst(named), join(workDir, 'build'), signal, options, more),
-        senders
+        senders,
+        copies
       )
     } catch (error) {
       if (error instanceof CliError || error instanceof ConfigError) return error.message
@@ -166,7 +168,7 @@ async function checkAdapted(
     }
   }
   const project = {
-    subject: subjectOf(seed, senders),
+    subject: subjectOf(seed, senders, copies),
     given: root === undefined ? {} : await readContractJson(root),
     amend,
     hidden: root === undefined ? [] : await listIncludable(root),
@@ -203,12 +205,13 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
       const seed = await prepare(named, isHotPocket, workDir, signal, options)
       const sent = given.length > 0 ? given : ofLastUser(seed.sample)
       const senders = await findSenders(sent, seed, options.user)
-      const subject = subjectOf(seed, senders)
+      const copies = new SpareCopies(workDir)
+      const subject = subjectOf(seed, senders, copies)
       settings = seed.keys?.binsettings
       if (seed.note !== null) printNote(seed.note)
       const inputs = sent.map(({ text }) => Buffer.from(text))
       if (!isHotPocket && adaptedCommandOf(subject) !== null)
-        return await checkAdapted(named, seed, inputs, { senders, workDir, signal, options, shown })
+        return await checkAdapted(named, seed, inputs, { senders, copies, workDir, signal, options, shown })
       const { progress } = shown
       return await checkContract(subject, inputs, { rounds: options.rounds, isHotPocket, workDir, signal, progress })
     })

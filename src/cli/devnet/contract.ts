@@ -11,7 +11,14 @@ import { type AdapterFlags, isAdapter } from '../project/adapters/choice.js'
 import { EXAMPLES, listExamples } from '../project/build.js'
 import { CONTRACT_JSON, nameOfFile, readContractJson } from '../project/contract-json.js'
 import { grantAll } from '../project/grants.js'
-import { type PrepareOptions, type Program, prepareProgram, writeBin, writeProgram } from '../project/prepare.js'
+import {
+  type PrepareOptions,
+  type Program,
+  prepareProgram,
+  writeBin,
+  writeProgram,
+  writeState
+} from '../project/prepare.js'
 import { printable } from '../terminal/output.js'
 
 /** A contract ready to be put into contract directories. */
@@ -26,6 +33,10 @@ export interface Contract {
   sample: string[]
   /** Replaces the program in a contract directory. */
   installProgram(dir: string): Promise<void>
+  /** The files of its bin/. */
+  files: Program['manifest']['files']
+  /** Copies only the initial state into a new contract directory. */
+  installState(dir: string): Promise<void>
   /** Copies the program and the initial state into a new contract directory. */
   install(dir: string): Promise<void>
   /** For a project: the folder that holds its contract.json and the result of its build. */
@@ -48,6 +59,8 @@ export function contractOf(program: Program): Contract {
     binargs: manifest.args,
     keys: grantAll(manifest.settings),
     installProgram: (dir) => writeBin(program, dir),
+    files: manifest.files,
+    installState: (dir) => writeState(program, dir),
     install: (dir) => writeProgram(program, dir),
     note: [...notes, ...(needs.length > 0 ? [granted] : [])].map(printable).join('\n') || null
   }

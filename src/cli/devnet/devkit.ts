@@ -27,7 +27,7 @@ const TAKEN_NAMES = ['bin', 'cfg', 'hist', 'log', 'state', 'patch.cfg']
 const COPY = { recursive: true, verbatimSymlinks: true }
 
 /** The program, state and settings with which the nodes of a new network start. */
-export interface Seed extends Omit<Contract, 'install' | 'installProgram'> {
+export interface Seed extends Omit<Contract, 'install' | 'installProgram' | 'installState' | 'files'> {
   install(dir: string, index: number): Promise<void>
 }
 

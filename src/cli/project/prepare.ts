@@ -331,5 +331,9 @@ export async function writeBin({ manifest, sourceOf }: Program, root: string): P
 /** Fills a new contract directory with the program and its first state. */
 export async function writeProgram(program: Program, dir: string): Promise<void> {
   await writeBin(program, dir)
-  if (program.firstState !== null) await writeFirstState(program.firstState, dir)
+  await writeState(program, dir)
+}
+
+export async function writeState({ firstState }: Program, dir: string): Promise<void> {
+  if (firstState !== null) await writeFirstState(firstState, dir)
 }

@@ -36,6 +36,8 @@ export interface Subject extends Command {
   senders?: readonly PublicKey[]
   /** Puts the program and the first state into a new contract directory. */
   install(dir: string, node: number): Promise<void>
+  /** Takes the unchanged bin/ out of a directory that is about to be removed. */
+  giveBack?(dir: string): Promise<void>
 }
 
 /** The contract of an existing node, which gets stored ledgers as they are. */
@@ -134,7 +136,7 @@ export class Lab {
         config = runs[0]?.result.parts.config ?? config
       }
     } finally {
-      for (const { node } of participants) await node.close()
+      for (const { node } of participants) await this.#close(node)
       for (const { folder } of worlds) await removeTree(join(this.dir, folder), this.dir)
     }
   }
@@ -153,9 +155,16 @@ export class Lab {
       }
       return await work({ node, executionOf, execute })
     } finally {
-      await node?.close()
+      if (node !== undefined) await this.#close(node)
       await removeTree(join(this.dir, world.folder), this.dir)
     }
+  }
+
+  async #close(node: ScratchNode): Promise<void> {
+    const { subject } = this
+    const wasReadOnly = node.runner.sandbox.active
+    await node.close()
+    if (wasReadOnly && 'giveBack' in subject) await subject.giveBack?.(node.dir)
   }
 
   /** Notes what this machine offers, and returns the config of the first ledger. */
