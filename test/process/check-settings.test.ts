@@ -163,20 +163,44 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
     })
   })
 
-  it('proposes only the GET whose token a form needs', ONLY_LONG, async () => {
-    const app = serverOf(
+  const formOf = (draw: string) =>
+    serverOf(
       '',
       `response.setHeader('content-type', 'text/html')
       if (line === 'GET /form') {
-        fs.writeFileSync('token', require('crypto').randomUUID())
+        fs.writeFileSync('token', ${draw})
         return '<form method=post action="/save"><input type="hidden" name="token" value="' + load('token') + '"></form>'
       }
       if (line === 'GET /') return fs.appendFileSync('visits', 'x') ?? 'home'
       if (body !== 'text=hi&token=' + load('token')) response.statusCode = 403
       return 'done'`
     )
-    const project = await makeProject(['GET /', 'GET /form', 'POST /save text=hi'], app, NO_WAIT)
-    expect(await find(project)).toEqual([true, { writes: ['/form'] }])
+  const FORM_SAMPLE = ['GET /', 'GET /form', 'POST /save text=hi']
+
+  it('proposes nothing for a GET whose token a form needs', ONLY_LONG, async () => {
+    const project = await makeProject(FORM_SAMPLE, formOf("require('crypto').randomUUID()"), NO_WAIT)
+    expect(await find(project)).toEqual([true, {}])
+  })
+
+  it('refuses such a GET if its token differs between nodes', ONLY_LONG, async () => {
+    const draw = "require('crypto').createHash('md5').update(load('/proc/self/stat')).digest('hex')"
+    const report = await check(await makeProject(FORM_SAMPLE, formOf(draw), NO_WAIT))
+    expect(report).toMatchObject({ okWithSettings: false, needs: [{ value: ['/form'] }] })
+    expect(report.leaks).not.toEqual([])
+  })
+
+  it('tells a message that is shown once from a session in memory that ends with a logout', ONLY_LONG, async () => {
+    const appOf = (show: string) =>
+      serverOf(
+        "let text = ''",
+        `if (line === 'POST /in') return fs.writeFileSync('seen', ''), response.setHeader('set-cookie', 'a=1'), (text = 'ada'), ''
+        if (line === 'POST /out') return fs.writeFileSync('left', ''), (text = '')
+        ${show}`
+      )
+    const once = await makeProject(['POST /in', 'GET /'], appOf("return [text, (text = '')][0]"), NO_WAIT)
+    expect(await check(once)).toMatchObject({ ok: true, notes: [expect.stringContaining('input 2 differs')] })
+    const session = await makeProject(['POST /in', 'GET /', 'POST /out'], appOf('return text'), NO_WAIT)
+    expect(await find(session)).toEqual([true, { writes: ['/*'] }])
   })
 
   it('proposes restarts for a server that caches rows', ONLY_LONG.skip ? ONLY_LONG : NEEDS_PYTHON, async () => {

@@ -9,7 +9,7 @@
  *
  * Invariant: the report describes the program with exactly the settings that are proposed.
  */
-import { type AdaptedCommand, budgetMsOf, DEFAULT_OPTIONS, START_FACTOR } from '../../adapters/options.js'
+import { type AdaptedCommand, BUSY_START_FACTOR, budgetMsOf, DEFAULT_OPTIONS } from '../../adapters/options.js'
 import { CONFIG_RANGES } from '../../codec/limits.js'
 import { type CheckRun, checkContract, countSteps } from './check.js'
 import { isCrashing, listGuesses, proposeTimeout, TIMED_OUT } from './guesses.js'
@@ -144,7 +144,7 @@ export class SettingsSearch {
     if (survey === null) return []
     const { command } = this.#current
     const { needs } = judgeSurvey(survey, command.options, command.name === 'http')
-    const slowestMs = Math.max(survey.requestMs ?? 0, (survey.startMs ?? 0) / START_FACTOR)
+    const slowestMs = Math.max(survey.requestMs ?? 0, (survey.startMs ?? 0) / BUSY_START_FACTOR)
     if (slowestMs < NEAR_LIMIT * 1000 * (command.options.timeout ?? DEFAULT_OPTIONS.timeout)) return needs
     const problem = 'a request or the start took nearly all the time that it may, so it would fail on a slower node'
     return [...needs, ...proposeTimeout(command, problem)]

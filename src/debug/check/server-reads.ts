@@ -12,10 +12,12 @@
  * | also opens if one GET's writes are rolled back       | a write that got no ledger       | writes: [path] |
  * | closes if each read gets a new server                | a read server caches the data    | restart        |
  */
+import { headerOf } from '../../adapters/http/headers.js'
+import { isSafe } from '../../adapters/http/message.js'
 import { DEFAULT_GRANTS, parseSettings } from '../../config/index.js'
 import { settingsOf } from './lab.js'
 import { type Need, needOf } from './needs.js'
-import { type Answer, type Gap, isSameGap, type Visits, type Way } from './visits.js'
+import { type Answer, bagOf, type Gap, isSameGap, type Visits, type Way } from './visits.js'
 
 /** Each costs a start of the server, or a visit. */
 const RESTARTS_MAX = 3
@@ -74,8 +76,27 @@ async function findAgain(visits: Visits, gaps: Gap[], way: Way): Promise<Gap[]> 
   return gaps.filter((gap) => again.some((one) => isSameGap(gap, one)))
 }
 
+/**
+ * True if a page has only lost a nicety, which is not worth a ledger for every page. A message that is shown once is gone
+ * when the reference shows the page again. A trail of visited pages is shown to the second user too, before any login.
+ */
+function isNicety(visits: Visits, gap: Gap, gaps: Gap[], reference: Answer[]): boolean {
+  const { calls, firstLookAt, secondUserAt } = visits
+  const { call, expected, found } = gap
+  const placeOf = ({ headers }: Answer) => headerOf(headers, 'location')
+  if (!call.isRead || hasOtherStatus(gap) || placeOf(expected) !== placeOf(found)) return false
+  const [lookAt, strangerAt] = [calls.indexOf(call, firstLookAt), calls.indexOf(call, secondUserAt)]
+  // After a write, which may be a logout, that look says nothing.
+  const isLookAlike = calls.slice(calls.indexOf(call), firstLookAt).every(({ request }) => isSafe(request.method))
+  const lasting = isLookAlike ? gaps.find(({ at }) => at === lookAt) : gap
+  if (lasting === undefined) return true
+  const [own, strangers] = [bagOf(lasting.expected), bagOf(reference[strangerAt] as Answer)]
+  return lasting.missing.every((word) => (strangers.get(word) ?? 0) >= (own.get(word) ?? 0))
+}
+
 async function findSharedMemory(visits: Visits, all: Gap[]): Promise<Need[]> {
-  const gaps = all.filter(({ isNumeric }) => !isNumeric).slice(0, RESTARTS_MAX)
+  const reference = await visits.reference()
+  const gaps = all.filter((gap) => !gap.isNumeric && !isNicety(visits, gap, all, reference)).slice(0, RESTARTS_MAX)
   if (gaps.length === 0) return []
   const way = { about: 'trying whether the server keeps sessions in memory', restartsAt: gaps.map(({ at }) => at) }
   const [gap] = await findAgain(visits, gaps, way)
