@@ -17,6 +17,7 @@ import { isSafe } from '../../adapters/http/message.js'
 import { DEFAULT_GRANTS, parseSettings } from '../../config/index.js'
 import { settingsOf } from './lab.js'
 import { type Need, needOf } from './needs.js'
+import { findStaticFiles } from './static-files.js'
 import { type Answer, bagOf, type Gap, isSameGap, type Visits, type Way } from './visits.js'
 
 /** Each costs a start of the server, or a visit. */
@@ -103,7 +104,7 @@ async function findSharedMemory(visits: Visits, all: Gap[]): Promise<Need[]> {
   if (gap === undefined) return []
   // Any page may depend on that memory, and not only those among the inputs.
   const problem = `the answer to input ${gap.call.input + 1} depends on the server's memory, as with sessions or a key that it draws at its start. Reads do not share that memory, and a restart clears it`
-  return [needOf('writes', ['/*'], problem)]
+  return [needOf('writes', ['/*', ...(await findStaticFiles(visits))], problem)]
 }
 
 async function findWritingReads(visits: Visits, gaps: Gap[], answers: Answer[]): Promise<Need[]> {

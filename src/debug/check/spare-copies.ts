@@ -4,9 +4,11 @@
  *
  * Invariant: a spare copy holds exactly the program's files. So only one that a sandbox has kept read-only is taken back.
  */
-import { readdir, rename } from 'node:fs/promises'
+import { mkdir, readdir, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
+import { MIRROR_FOLDER } from '../../adapters/options.js'
+import { ifThere } from '../../base/files.js'
 import { removeTree } from '../../state/disk/files.js'
 import type { Subject } from './lab.js'
 
@@ -15,6 +17,12 @@ export interface Installable {
   files: readonly { path: string }[]
   installProgram(dir: string): Promise<void>
   installState(dir: string): Promise<void>
+}
+
+/** An adapter's mirror goes with its bin/. The next adapter compares the two, and repairs the mirror, as on a node. */
+async function move(from: string, to: string): Promise<void> {
+  await rename(join(from, 'bin'), join(to, 'bin'))
+  await ifThere(rename(join(from, MIRROR_FOLDER), join(to, MIRROR_FOLDER)))
 }
 
 export class SpareCopies {
@@ -35,16 +43,18 @@ export class SpareCopies {
         if (spare === undefined) await installProgram(dir)
         else {
           await removeTree(join(dir, 'bin'), this.folder)
-          await rename(spare, join(dir, 'bin'))
+          await move(spare, dir)
         }
         await installState(dir)
       },
       giveBack: async (dir) => {
         await this.#keepOnly(files)
         const spare = join(this.folder, `spare-${this.#count++}`)
-        await rename(join(dir, 'bin'), spare)
+        await mkdir(spare)
+        await move(dir, spare)
         // A survey adds a file.
-        for (const name of await readdir(spare)) if (!names.has(name)) await removeTree(join(spare, name), this.folder)
+        const added = (await readdir(join(spare, 'bin'))).filter((name) => !names.has(name))
+        for (const name of added) await removeTree(join(spare, 'bin', name), this.folder)
         this.#spare.push(spare)
       }
     }
