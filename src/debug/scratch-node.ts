@@ -9,7 +9,7 @@ import { removeAll } from '../base/files.js'
 import { outputsRootOf } from '../codec/index.js'
 import { LocalResult } from '../compare/result.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
-import type { ContractLimits, ContractRunner, Execution, ExecutionOutcome } from '../contract/index.js'
+import type { ContractLimits, ContractRunner, DeployedProgram, Execution, ExecutionOutcome } from '../contract/index.js'
 import { executeUndoing } from '../contract/run/undo.js'
 import { LOG_FILES } from '../logs/index.js'
 import type { Hash, Ledger } from '../model/index.js'
@@ -35,6 +35,8 @@ export interface ScratchRun {
 
 /** A node's runner and state store without the rest of the node. It executes ledgers in a disposable directory. */
 export class ScratchNode {
+  /** The program that has replaced that of `config` in bin/. */
+  program: DeployedProgram | undefined
   /** The root that the last execution has left, if that succeeded. */
   #leftRoot: Hash | null = null
 
@@ -81,6 +83,7 @@ export class ScratchNode {
     const outcome = await executeUndoing((each) => runner.execute(each), rollBack, {
       continues,
       isUntimed: true,
+      ...(this.program && { program: this.program }),
       ...execution
     }).finally(() => signal.removeEventListener('abort', kill))
     signal.throwIfAborted()

@@ -3,12 +3,13 @@
  * state and program into a copy of the node's directory, and opens a `ScratchNode` on them.
  */
 import { constants } from 'node:fs'
-import { cp, lstat, realpath } from 'node:fs/promises'
+import { cp, lstat, readdir, realpath } from 'node:fs/promises'
 import { join } from 'node:path'
 import { MIRROR_FOLDER } from '../../adapters/options.js'
 import { makeDirs } from '../../base/files.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { contractPaths, type NodeConfig } from '../../config/index.js'
+import { adapterOf } from '../../contract/run/agreed-world.js'
 import { listOwnFiles } from '../../contract/run/own-files.js'
 import type { Intercept } from '../../contract/start/types.js'
 import { type FoundProgram, findProgram } from '../../governance/deploy/store.js'
@@ -62,10 +63,17 @@ export class DirectoryCopy {
     // The last run's files stay until now, so that a kept copy shows them.
     await open?.node.state.rollback()
     if (open !== null && open.program === program && open.intercept === intercept) return open.node
-    await this.close()
     const found = await findProgram(this.config, program)
-    if (found === null) return null
-    return await this.#start(found, contractId, program, intercept)
+    const isServer = open !== null && adapterOf(open.node.program ?? open.node.config.contract) === 'http'
+    // A node shuts its server down within the new program's first execution, and what the server saves then is agreed.
+    if (isServer && found !== null && open.intercept === undefined && intercept === undefined) {
+      const { binary, args, settings } = (await this.install(found, contractId)).contract
+      open.node.program = { hash: program ?? '', binary, args, settings: settings ?? [] }
+      open.program = program
+      return open.node
+    }
+    await this.close()
+    return found && (await this.#start(found, contractId, program, intercept))
   }
 
   /** Returns a node whose state is `root`, with a program that need not be deployed. */
@@ -77,7 +85,13 @@ export class DirectoryCopy {
   /** Puts a program into the copy, and returns the config that starts it there. */
   async install(found: FoundProgram, contractId: string): Promise<NodeConfig> {
     const { config, dir } = this
-    await this.#replace('bin', await realpath(found.bin).catch(() => null))
+    const source = await realpath(found.bin).catch(() => null)
+    if (this.#open === null || source === null) await this.#replace('bin', source)
+    else {
+      // The folder itself stays, as on a node. A program that still runs has it in its sandbox, and would be killed.
+      for (const name of await readdir(join(dir, 'bin')).catch(() => [])) await removeTree(join(dir, 'bin', name), dir)
+      await this.#copy(source, join(dir, 'bin'))
+    }
     const args = found.args.map((word) => word.replaceAll(`${config.dir}/`, `${dir}/`))
     const contract = { ...config.contract, binary: found.binary, settings: found.settings ?? [], args }
     return { ...config, contractId, contract }
@@ -104,7 +118,10 @@ export class DirectoryCopy {
   async #replace(name: string, source: string | null): Promise<void> {
     const target = join(this.dir, name)
     await removeTree(target, this.dir)
-    if (source === null) return
+    if (source !== null) await this.#copy(source, target)
+  }
+
+  async #copy(source: string, target: string): Promise<void> {
     const options = { recursive: true, verbatimSymlinks: true, mode: constants.COPYFILE_FICLONE }
     await cp(source, target, { ...options, filter: (path) => this.#isCopied(path) }).catch((error: unknown) => {
       // A running node removes files meanwhile. A state that lacks any is detected by its root.
