@@ -97,14 +97,17 @@ export function fitVisit({ period = 0, linger }: Program, steps: Step[]): Step[]
 }
 
 /**
- * Without any wait, the save comes in a later ledger. A request may fail in that very ledger. Reads, faults and the end
- * of the visit need the save to be agreed first.
+ * Without any wait, the save comes in a later ledger, and a request may fail in that very ledger. Reads, restarts and the
+ * end of the visit need the save to be agreed first. No server is killed alone, since its timer would get out of step.
  */
 function withOverdueSaves(steps: Step[], periodMs: number): Step[] {
   const pause: Step = { kind: 'pause', ms: 2 * periodMs + 200 }
   const save = [pause, calls({ method: 'POST', action: 'list', target: '/list', node: 0 })]
   const fit = (step: Step): Step[] => {
-    if (step.kind !== 'calls' || step.calls.some(isRead)) return [...save, step]
+    if (step.kind === 'kill server') return []
+    if (step.kind === 'kill node') return [calls(step.call)]
+    if (step.kind !== 'calls') return [...save, step, ...save]
+    if (step.calls.some(isRead)) return [...save, step]
     const [kept, undone] = [step.calls.filter((call) => !isUndone(call)), step.calls.filter(isUndone)]
     return undone.length === 0 ? [step] : [calls(...kept), pause, calls(...undone)]
   }

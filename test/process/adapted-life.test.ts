@@ -178,7 +178,7 @@ describe('an acknowledged write', () => {
     expect([answers.map(brief), fileOf('timed')]).toEqual([['200 1', '200 2'], 'kept'])
   })
 
-  it('is told of when it comes too late and a failed request takes it back', async () => {
+  it('is told of when it comes too late, also in a ledger with a failed request', async () => {
     const { send, dir } = await openAdapted({ ...SERVER, adapteroptions: { linger: 0 } }, FILES)
     await send([post('setInterval(() => fs.existsSync("../bin/signal") && fs.writeFileSync("late", ""), 20); 0')])
     writeFileSync(join(dir, 'bin/signal'), '')

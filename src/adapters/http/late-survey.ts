@@ -20,8 +20,8 @@ const WATCH_MS = { logical: 65_000, real: 13_000 }
 const STEP_MS_MIN = 50
 /** A step is this share of the time that has passed. The first look is coarse, and a measurement fine. */
 const STEP_SHARE = { look: 1 / 10, measure: 1 / 50 }
-/** A server's start is dated this long before the requests. A timer that began then has no longer period than its age. */
-const START_LEAD_MS = 2000
+/** A server has run for at most this long at its first request. A timer of its start has no longer period than its age. */
+const FIRST_AGE_MS = 2000
 const MEASURED_MAX = 3
 const TEXT_BYTES_MAX = 1024 * 1024
 
@@ -74,7 +74,7 @@ export class LateSurvey {
       const [firstMs = 0, lastMs = 0] = [times[0], times.at(-1)]
       // A save may take several steps. A timer that writes on and on has saved with its first.
       const seenMs = lastMs <= SHORT_MS && times.length <= 2 ? lastMs : firstMs
-      const save: LateSave = { path, afterMs: seenMs + START_LEAD_MS }
+      const save: LateSave = { path, afterMs: seenMs + FIRST_AGE_MS }
       this.#late.push(save)
       const isLikely = neverSavesAtOnce || seenMs <= SHORT_MS
       if (isLikely && !this.changes.isLog(path) && measured++ < MEASURED_MAX) await this.#measure(save, seenMs)
