@@ -154,7 +154,8 @@ export function listHeldPaths(pids: number[]): string[] | null {
   return [...open.map(({ path }) => path), ...listMappedPaths(pids)]
 }
 
-function listMappedPaths(pids: number[]): string[] {
+/** Lists the files that these processes have in shared mappings. */
+export function listMappedPaths(pids: number[]): string[] {
   return pids.flatMap((pid) => {
     const maps = orElse(() => fs.readFileSync(`/proc/${pid}/maps`, 'utf8'), '')
     return Array.from(maps.matchAll(/^\S+ ...s \S+ \S+ \S+ +(\/.*)$/gm), ([, path = '']) => path)

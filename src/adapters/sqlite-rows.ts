@@ -12,8 +12,15 @@ import type { Committed } from '../sdk/node/committed-pages.js'
 import { readCommitted } from './wal.js'
 
 export type Value = null | number | bigint | Buffer
-/** Rows count as equal if this gives the same text for them. A table WITHOUT ROWID has null for an id. */
-export type Spell = (table: string, id: bigint | null, values: Value[]) => string
+/** Rows are equal if this gives them the same text, and ignored if it gives null. A table WITHOUT ROWID has no ids. */
+export type Spell = (table: string, id: bigint | null, values: Value[]) => string | null
+
+/** A row that was updated is among both lists, as `Spell` has spelled it. */
+export interface TableChange {
+  table: string
+  removed: string[]
+  added: string[]
+}
 
 const HEADER_BYTES = 100
 const AT = { pageSize: 16, reserved: 20, freeList: 32 }
@@ -182,7 +189,7 @@ function findChangedPages(before: Database, after: Database, isOnlyLog: boolean)
   return new Set(suspects.filter((each) => each <= after.pageCount && !before.page(each).equals(after.page(each))))
 }
 
-function compare(before: Database, after: Database, spell: Spell, isOnlyLog: boolean): string[] | null {
+function compare(before: Database, after: Database, spell: Spell, isOnlyLog: boolean): TableChange[] | null {
   if (before.pageBytes !== after.pageBytes) return null
   const changed = findChangedPages(before, after, isOnlyLog)
   const [old, now] = [before.findOwners(), after.findOwners()]
@@ -195,7 +202,7 @@ function compare(before: Database, after: Database, spell: Spell, isOnlyLog: boo
       const rows = database.rowsOf(number)
       if (table === null) continue
       const counts = surplus.get(table) ?? new Map<string, number>()
-      for (const text of rows.map(({ id, values }) => spell(table, id, values)))
+      for (const text of rows.flatMap(({ id, values }) => spell(table, id, values) ?? []))
         counts.set(text, (counts.get(text) ?? 0) + step)
       surplus.set(table, counts)
     }
@@ -205,7 +212,11 @@ function compare(before: Database, after: Database, spell: Spell, isOnlyLog: boo
   // A long row may change in its overflow alone, which does not lead back to its table.
   const known = [now, after.overflow, after.listFreePages()]
   if ([...changed].some((number) => !known.some((pages) => pages.has(number)))) return null
-  return [...surplus].flatMap(([table, counts]) => ([...counts.values()].some((each) => each !== 0) ? table : []))
+  return [...surplus].flatMap(([table, counts]) => {
+    const listRows = (sign: number) => [...counts].flatMap(([text, each]) => (Math.sign(each) === sign ? text : []))
+    const [removed, added] = [listRows(-1), listRows(1)]
+    return removed.length + added.length > 0 ? { table, removed, added } : []
+  })
 }
 
 /**
@@ -213,7 +224,12 @@ function compare(before: Database, after: Database, spell: Spell, isOnlyLog: boo
  *
  * @param isOnlyLog the main files are known to be equal, and need not be compared
  */
-export function findChangedTables(before: string, after: string, spell: Spell, isOnlyLog = false): string[] | null {
+export function findChangedTables(
+  before: string,
+  after: string,
+  spell: Spell,
+  isOnlyLog = false
+): TableChange[] | null {
   const descriptors: number[] = []
   const open = (path: string): Database => {
     const fd = fs.openSync(path, 'r')

@@ -8,6 +8,7 @@
  * - A cache or a temporary file, unless it holds sessions, or the response refers to it, as to a thumbnail.
  * - A new session file that is empty, and a new folder.
  */
+import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'
 import { basename } from 'node:path'
 import { findChangedTables, type Spell, type Value } from '../sqlite-rows.js'
@@ -20,7 +21,10 @@ import { differsOnlyInTimes, spellWithoutTime, withoutTimes } from './times.js'
 const COMPARED_BYTES_MAX = 4 * 1024 * 1024
 /** Each search goes through the whole response. */
 const SEARCHED_FILES_MAX = 128
+const STAMP_LENGTH = 32
 const COMPANION = /-(wal|shm|journal)$/
+/** The key of a cache's entry is no longer than this. */
+const KEY_BYTES_MAX = 256
 /** SQLite keeps these tables for itself, and changes them only along with others. */
 const BOOKKEEPING = /^sqlite_(sequence|stat\d)$/
 
@@ -33,6 +37,16 @@ export interface WritingRead {
   copyDir: string
 }
 
+export interface NeededWrite {
+  /** One of the paths. */
+  path: string
+  /** A hash of what the read has overwritten. It is null if the read has also added something. */
+  stamp: string | null
+}
+
+/** `old` is what the state has in the place of a write, or null for an addition. */
+type Change = { path: string; old: string | Buffer | null }
+
 /** The words of a table's name may also be joined as in `AuditLog`. */
 const toWords = (table: string): string => table.replace(/(?<=[a-z])(?=[A-Z])/g, '_')
 
@@ -43,15 +57,27 @@ function spellValue(value: Value): string | null {
   return Buffer.isBuffer(value) ? `'${withoutTimes(value.toString('latin1'))}` : spellWithoutTime(value)
 }
 
-/** Session stores prolong a row by replacing it, which gives it a new id. */
-const spellRow: Spell = (table, id, values) =>
-  JSON.stringify([isNamedAsSession(toWords(table)) ? '' : String(id), ...values.map(spellValue)])
+/** Frameworks keep sessions in their cache, under keys that say so. */
+const isSessionKey = (value: Value): boolean =>
+  Buffer.isBuffer(value) && value.length <= KEY_BYTES_MAX && /sess/i.test(value.toString('latin1'))
 
-function isDatabaseNeeded(path: string, { paths, stateDir, copyDir }: WritingRead): boolean {
-  const tables = findChangedTables(`${stateDir}/${path}`, `${copyDir}/${path}`, spellRow, !paths.includes(path))
-  const names = tables?.filter((table) => !BOOKKEEPING.test(table)).map(toWords)
-  if (isDisposable(basename(path))) return names?.some(isNamedAsSession) === true
-  return names === undefined || !names.every(isDisposable)
+function findDatabaseChanges(path: string, { paths, stateDir, copyDir }: WritingRead): Change[] {
+  const isInCache = isDisposable(basename(path))
+  const spell: Spell = (table, id, values) => {
+    const name = toWords(table)
+    if (BOOKKEEPING.test(table) || isNamedAsLog(name)) return null
+    const isCache = isInCache || isNamedAsCache(name) || /cache$/i.test(name)
+    const isSession = isNamedAsSession(name) || (isCache && !isNamedAsLog(basename(path)) && values.some(isSessionKey))
+    if (isCache && !isSession) return null
+    // Session stores prolong a row by replacing it, which gives it a new id.
+    return JSON.stringify([isSession ? '' : String(id), ...values.map(spellValue)])
+  }
+  const changes = findChangedTables(`${stateDir}/${path}`, `${copyDir}/${path}`, spell, !paths.includes(path))
+  if (changes === null) return isInCache ? [] : [{ path, old: null }]
+  return changes.map(({ table, removed, added }) => ({
+    path,
+    old: added.length > removed.length ? null : JSON.stringify([table, removed.sort()])
+  }))
 }
 
 /** A name that the request has brought along tells nothing: the next such request makes the file again. */
@@ -72,29 +98,35 @@ function statOf(place: string): fs.Stats | undefined {
   }
 }
 
-function isFileNeeded(path: string, { stateDir, copyDir }: WritingRead): boolean {
-  const places = [`${stateDir}/${path}`, `${copyDir}/${path}`]
-  const [before, after] = places.map(statOf)
-  if (before === undefined)
-    return after !== undefined && !after.isDirectory() && (after.size > 0 || !isNamedAsSession(path))
-  if (after === undefined || !before.isFile() || !after.isFile()) return true
-  if (Math.max(before.size, after.size) > COMPARED_BYTES_MAX) return true
+function findFileChanges(path: string, { stateDir, copyDir }: WritingRead): Change[] {
+  const [before, after] = [statOf(`${stateDir}/${path}`), statOf(`${copyDir}/${path}`)]
+  const isNothing = after === undefined || after.isDirectory() || (after.size === 0 && isNamedAsSession(path))
+  if (before === undefined) return isNothing ? [] : [{ path, old: null }]
+  if (!before.isFile() || !after?.isFile() || Math.max(before.size, after.size) > COMPARED_BYTES_MAX)
+    return [{ path, old: null }]
   // Only a file's owner may read it without a trace, and only the copy's access times are watched.
   const [old, now] = [fs.readFileSync(`${stateDir}/${path}`), readQuietly(`${copyDir}/${path}`)]
-  return now === undefined || !differsOnlyInTimes(old, now)
+  return now !== undefined && differsOnlyInTimes(old, now) ? [] : [{ path, old }]
 }
 
-/** Returns a path that a later request may need, or null. */
-export function findNeededWrite(read: WritingRead): string | null {
+/** Returns null if no later request needs anything of this read. */
+export function findNeededWrite(read: WritingRead): NeededWrite | null {
   const isDatabase = (path: string) => statOf(`${read.stateDir}/${path}`) && journalModeOf(`${read.stateDir}/${path}`)
   const mainOf = (path: string) => path.replace(COMPANION, '')
   const files = read.paths.filter((path) => !isDatabase(mainOf(path)))
-  const databases = new Set(read.paths.map(mainOf).filter(isDatabase))
   const cached = files.filter((path) => isDisposable(path) && !isNamedAsLog(path)).slice(0, SEARCHED_FILES_MAX)
-  return (
-    files.find((path) => !isDisposable(path) && isFileNeeded(path, read)) ??
-    cached.find((path) => isReferredTo(path, read) && isFileNeeded(path, read)) ??
-    [...databases].find((path) => isDatabaseNeeded(path, read)) ??
-    null
-  )
+  const suspects = [
+    ...files.filter((path) => !isDisposable(path)),
+    ...cached.filter((path) => isReferredTo(path, read))
+  ]
+  const hash = createHash('sha256')
+  let found: string | null = null
+  for (const each of [...suspects, ...new Set(read.paths.map(mainOf).filter(isDatabase))]) {
+    for (const { path, old } of (isDatabase(each) ? findDatabaseChanges : findFileChanges)(each, read)) {
+      if (old === null) return { path, stamp: null }
+      hash.update(`${path}\0${old.length}\0`).update(old)
+      found ??= path
+    }
+  }
+  return found === null ? null : { path: found, stamp: hash.digest('hex').slice(0, STAMP_LENGTH) }
 }

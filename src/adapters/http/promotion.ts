@@ -10,19 +10,22 @@ export interface Promotion {
   cause: 'state' | 'cookie'
   /** The caller's cookies in which the read has replaced one id by another, which only the read server knows. */
   replaced: string[]
+  /** Names what the state has where the read has written, if it has only overwritten. It stays until a ledger writes there. */
+  stamp?: string
 }
 
-const MARK = /^wrote (state|cookie)((?: [!-~]+)*)$/
+const MARK = /^wrote (state|cookie)(?::([\da-f]{32}))?((?: [!-~]+)*)$/
 
-export const encodePromotion = ({ cause, replaced }: Promotion): Header => [
+export const encodePromotion = ({ cause, replaced, stamp }: Promotion): Header => [
   'hp-adapter',
-  ['wrote', cause, ...replaced].join(' ')
+  ['wrote', stamp === undefined ? cause : `${cause}:${stamp}`, ...replaced].join(' ')
 ]
 
 /** Returns null for the answer of a read that stays one. */
 export function findPromotion({ headers }: Pick<HttpResponse, 'headers'>): Promotion | null {
-  const [, cause, names = ''] = MARK.exec(headers.find(([name]) => name === 'hp-adapter')?.[1] ?? '') ?? []
-  return cause === 'state' || cause === 'cookie' ? { cause, replaced: names.split(' ').slice(1) } : null
+  const [, cause, stamp, names = ''] = MARK.exec(headers.find(([name]) => name === 'hp-adapter')?.[1] ?? '') ?? []
+  if (cause !== 'state' && cause !== 'cookie') return null
+  return { cause, replaced: names.split(' ').slice(1), ...(stamp !== undefined && { stamp }) }
 }
 
 /** A failure in the ledger, be it the adapter's or the server's, gives way to the read's answer. */

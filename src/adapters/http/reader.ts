@@ -17,6 +17,7 @@ import type { AdapterOptions } from '../options.js'
 import { asStart, markFailedStart } from '../program.js'
 import { whileStopped } from '../quiet.js'
 import { exchange, type Received } from './exchange.js'
+import { MappedFiles } from './mapped-files.js'
 import { type Header, type HttpRequest, STARTING } from './message.js'
 import { findNeededWrite } from './needed-writes.js'
 import { NewCookies } from './new-cookies.js'
@@ -52,6 +53,7 @@ export class ReadServer {
   #reported = ''
   /** The last request that this run of the server has got. */
   #last: HttpRequest | null = null
+  #mapped: MappedFiles | null = null
   readonly #cookies = new NewCookies()
   /** What was seen when the last read ended. `isClean` is true if nothing but passing writes must be taken back. */
   #look: { atMs: number; isClean: boolean; isPromoted: boolean; isMirrorChanged: boolean } | null = null
@@ -126,6 +128,7 @@ export class ReadServer {
     this.#server = null
     this.#last = null
     this.#look = null
+    this.#mapped = null
   }
 
   get #repeatMs(): number {
@@ -136,6 +139,7 @@ export class ReadServer {
   async #judge(server: WebServer, request: HttpRequest, response: Received, mayRepeat: boolean): Promise<Header[]> {
     if (response.isCut || !isServed(response) || isExceptedPath(this.options.writes, request.target)) return []
     await server.settle(SETTLE_MS)
+    this.#mapped?.stampWritten()
     const isMirrorChanged = this.#mirror.isChanged()
     // A ledger would fail for a stray file beside the code.
     const hasStray = isMirrorChanged && this.#mirror.collect(() => server.pids()) !== null
@@ -154,9 +158,11 @@ export class ReadServer {
     }
     if (needed === null && findCookies().length === 0) return []
     look.isPromoted = true
-    if (needed !== null) this.#report(needed, 'so it asks for a ledger.')
+    if (needed !== null) this.#report(needed.path, 'so it asks for a ledger.')
     const replaced = this.#cookies.findReplaced(request, response)
-    return [encodePromotion({ cause: needed === null ? 'cookie' : 'state', replaced })]
+    // A new cookie needs its ledger even if the write turns out to need none.
+    const stamp = findCookies().length === 0 && needed?.stamp
+    return [encodePromotion({ cause: needed === null ? 'cookie' : 'state', replaced, ...(stamp && { stamp }) })]
   }
 
   async #repeat(server: WebServer, request: HttpRequest): Promise<Received | null> {
@@ -178,7 +184,10 @@ export class ReadServer {
     // A second look would double the cost of a read. What it would have found is found after this read.
     const isSeen =
       look?.isClean === true && !this.#copy.isBehind && (!this.#writesData || performance.now() - look.atMs < LOOK_MS)
-    if (!isSeen) await server.settle(SETTLE_MS)
+    if (!isSeen) {
+      await server.settle(SETTLE_MS)
+      this.#mapped?.stampWritten()
+    }
     const passing = this.#copy.listPassingChanges()
     const writes = await this.#findWrites(server, passing, isSeen)
     const isMirrorChanged = look?.isMirrorChanged === true || (!isSeen && this.#mirror.isChanged())
@@ -242,5 +251,6 @@ export class ReadServer {
     await server.finishStart(SETTLE_MS)
     this.#mirror.collect(() => server.pids())
     await this.#copy.noteStart()
+    this.#mapped = new MappedFiles(this.#copy.dir, () => server.pids())
   }
 }

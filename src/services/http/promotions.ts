@@ -8,6 +8,8 @@
  * - A ledger that is void or undone restarts the servers of all nodes. So a route that fails again and again rests, and
  *   after several failures only those routes are tried that have worked.
  * - While no ledger closes, only one caller at a time waits for one.
+ * - Some writes happen only in reads, as when a server takes over a lease whose process it cannot see. If the state right
+ *   after a promotion still has what the read overwrote, such reads stay reads for a while.
  * - A route whose reads keep writing is remembered, and its next few requests skip the read.
  */
 import type { Logger } from 'pino'
@@ -36,6 +38,7 @@ export const PROMOTION_LIMITS = {
   streak: 3,
   skips: 8,
   skipMs: 60_000,
+  vainMs: 60_000,
   routes: 4096,
   addresses: 65_536
 }
@@ -81,6 +84,8 @@ export class Promotions {
   readonly #now: () => number
   readonly #routes = new BoundedMap<string, Route>(PROMOTION_LIMITS.routes)
   readonly #addresses = new BoundedMap<string, TokenBucket>(PROMOTION_LIMITS.addresses)
+  /** For a read's stamp: the ledger that has run its request, and until when such writes are known to be in vain. */
+  readonly #stamps = new BoundedMap<string, { seq: number; vainUntilMs: number }>(PROMOTION_LIMITS.routes)
   readonly #node: TokenBucket
   #failures: TokenBucket
   #program: unknown
@@ -112,6 +117,23 @@ export class Promotions {
     route.skips = route.streak >= PROMOTION_LIMITS.streak ? PROMOTION_LIMITS.skips : 0
     route.skipsUntilMs = this.#now() + PROMOTION_LIMITS.skipMs
     route.bytes = bytes ?? 0
+  }
+
+  /** This ledger has served the request of a read with this stamp. */
+  noteServed(stamp: string, seq: number): void {
+    this.#stamps.set(stamp, { seq, vainUntilMs: 0 })
+  }
+
+  /**
+   * True if a ledger would not write what this read has. Only the state right after the earlier ledger proves that,
+   * because a later request may have put the old content back.
+   *
+   * @param seq the ledger whose state the read has seen
+   */
+  isInVain(stamp: string, seq: number): boolean {
+    const known = this.#stamps.get(stamp)
+    if (known?.seq === seq) known.vainUntilMs ||= this.#now() + PROMOTION_LIMITS.vainMs
+    return this.#now() < (known?.vainUntilMs ?? 0)
   }
 
   /** The caller has had a ledger for a request such as a POST, and may have one for the form that leads to the next. */
@@ -208,6 +230,7 @@ export class Promotions {
     if (program === this.#program) return
     this.#program = program
     this.#routes.clear()
+    this.#stamps.clear()
     this.#failures = this.#createBucket(PROMOTION_LIMITS.failures)
   }
 

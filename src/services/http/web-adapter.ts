@@ -182,10 +182,15 @@ async function read(
   const part = findPart(first.headers)
   if (part !== null) return await sendParts(exchange, first, part, readPart)
   const promotion = findPromotion(first)
-  if (mayPromote) promotions.noteRead(candidate, promotion?.cause === 'state' ? first.body.length : null)
+  const stamp = promotion?.stamp
+  const lastLedger = () => Number(exchange.headerOfResponse('HP-Ledger'))
+  const cause = stamp !== undefined && promotions.isInVain(stamp, lastLedger()) ? undefined : promotion?.cause
+  if (mayPromote) promotions.noteRead(candidate, cause === 'state' ? first.body.length : null)
   // One attempt is all that a request gets, or it could run twice.
-  const isDue = promotion !== null && mayPromote && !skipsRead && !exchange.ending.aborted
-  await sendResponse(exchange, (isDue ? await promote(first.body.length) : null) ?? withoutLedger(first))
+  const isDue = cause !== undefined && mayPromote && !skipsRead && !exchange.ending.aborted
+  const served = isDue ? await promote(first.body.length) : null
+  if (served !== null && stamp !== undefined) promotions.noteServed(stamp, lastLedger())
+  await sendResponse(exchange, served ?? withoutLedger(first))
 }
 
 function optionsOfPromotion(node: ApiNode, { address }: Exchange, signal: AbortSignal): RequestOptions {

@@ -79,6 +79,8 @@ describe.each(['delete', 'wal'])("a read's write to a database in the mode %s", 
   it.each([
     [true, "INSERT INTO token VALUES ('a')"],
     [true, 'DELETE FROM sessions'],
+    [true, "INSERT INTO objectcache VALUES ('wiki:Session:a')"],
+    [false, "INSERT INTO objectcache VALUES ('wiki:messages')"],
     [true, `UPDATE sessions SET data = '{"flash":1}'`],
     [true, `UPDATE users SET confirmed = ${NOW}`],
     [
@@ -90,7 +92,7 @@ describe.each(['delete', 'wal'])("a read's write to a database in the mode %s", 
     const dir = await makeTempDir()
     run(
       writeTree(join(dir, 'state'), { other: '' }),
-      `PRAGMA journal_mode=${mode}; PRAGMA synchronous=OFF; CREATE TABLE token(id); CREATE TABLE page_cache(html);
+      `PRAGMA journal_mode=${mode}; PRAGMA synchronous=OFF; CREATE TABLE token(id); CREATE TABLE objectcache(key); CREATE TABLE page_cache(html);
       CREATE TABLE AccessLog(id INTEGER PRIMARY KEY AUTOINCREMENT, path);
       CREATE TABLE sessions(id PRIMARY KEY, data, expires); CREATE INDEX due ON sessions(expires);
       INSERT INTO sessions VALUES ('a', '{"expires":"${dateOf(NOW)}"}', ${NOW}000), ('b', '', 0);

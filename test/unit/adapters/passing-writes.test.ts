@@ -132,6 +132,16 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
     expect(await judge('1')).toBeNull()
   })
 
+  it('with a stamp of what it has overwritten, unless it has added something too', async () => {
+    const { judge, commit } = await open('', { lease: 'a' })
+    const write = `fs.writeFileSync('lease', crypto.randomUUID())`
+    const [first, second] = [await judge(write), await judge(write)]
+    expect([first?.stamp?.length, second]).toEqual([32, first])
+    commit({ lease: 'b' })
+    expect(await judge(write)).not.toEqual(first)
+    expect(await judge(`${write}; fs.writeFileSync('token', 'a')`)).toEqual(STATE)
+  })
+
   it('for a new cookie, unless the server sets that in every response', async () => {
     const { judge } = await open('const known = new Set()', { other: '' })
     const set = (name: string) =>

@@ -74,6 +74,17 @@ describe('a read that has written', () => {
     expect((await ask('/')).text).toBe('read')
   })
 
+  it('stays one if the state right after its ledger shows that only reads write there', async () => {
+    const { node, ask, world } = await start()
+    node.readOutput = async () => [Buffer.from(`HTTP 200\nhp-adapter: wrote state:${'a'.repeat(32)}\n\nread`)]
+    const askAt = async (seq: number) => (await ask(`/${seq}`, { headers: { 'hp-after': seq } })).text
+    // The ledger is always the 7th. The 8th may have put the old content back.
+    const seen = [await askAt(6), await askAt(6), await askAt(8), await askAt(7), await askAt(8)]
+    expect(seen).toEqual(['ledger', 'ledger', 'ledger', 'read', 'read'])
+    world.nowMs += PROMOTION_LIMITS.vainMs
+    expect(await askAt(7)).toBe('ledger')
+  })
+
   it('stays a read for HEAD', async () => {
     const { node, ask } = await start()
     expect([(await ask('/', { method: 'HEAD' })).status, node.submitted]).toEqual([200, []])

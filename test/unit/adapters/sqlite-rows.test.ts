@@ -40,7 +40,11 @@ describe('the tables that differ between two databases', NEEDS_PYTHON, () => {
     const dir = await makeTempDir()
     const printed = execFileSync('/usr/bin/python3', ['-c', SCRIPT, mode, IS_LONG ? '2000' : '80'], { cwd: dir })
     const expected: string[][] = JSON.parse(String(printed)).slice(1)
-    const found = expected.map((_, at) => findChangedTables(join(dir, `${at}`), join(dir, `${at + 1}`), spell)?.sort())
+    const found = expected.map((_, at) =>
+      findChangedTables(join(dir, `${at}`), join(dir, `${at + 1}`), spell)
+        ?.map(({ table }) => table)
+        .sort()
+    )
     expect(found).toEqual(expected)
   })
 
