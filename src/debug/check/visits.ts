@@ -188,6 +188,11 @@ export class Visits {
     }
   }
 
+  /** These words of an input's answers make no gap any more. */
+  disregard(input: number, words: readonly string[]): void {
+    this.#unstable.set(input, new Set([...(this.#unstable.get(input) ?? []), ...words]))
+  }
+
   #compare(at: number, expected: Answer, found: Answer): Gap | null {
     const call = this.calls[at] as Call
     // A limit on requests is meant to be forgotten.
