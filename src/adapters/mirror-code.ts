@@ -108,7 +108,11 @@ export class MirrorCode {
     for (const [folder, names] of groupByFolder(entries)) {
       const place = join(bin, folder)
       if (!isNew && isUntouched(fs.statSync(place))) continue
-      for (const name of isNew ? [] : fs.readdirSync(place)) if (!names.has(name)) remove(join(place, name))
+      for (const found of isNew ? [] : fs.readdirSync(place, { withFileTypes: true })) {
+        // A read may be following the link of a data path. mirror.ts sees to those.
+        const isSpared = found.isSymbolicLink() && this.written.includes(join(folder, found.name))
+        if (!names.has(found.name) && !isSpared) remove(join(place, found.name))
+      }
       fs.utimesSync(place, LONG_AGO, LONG_AGO)
     }
   }

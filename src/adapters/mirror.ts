@@ -45,7 +45,9 @@ function readLink(place: string): string {
   }
 }
 
+/** Leaves a link alone that is right, since a read may be following it. */
 function relink(target: string, place: string): void {
+  if (readLink(place) === target) return
   fs.mkdirSync(dirname(place), { recursive: true })
   fs.rmSync(place, { force: true })
   fs.symlinkSync(target, place)
@@ -143,8 +145,11 @@ export class Mirror {
     for (const path of isReadOnly ? [] : this.#data) provideData(path, this.#source, this.#stateDir)
     this.#resetLocal()
     for (const folder of this.#code.keys()) {
-      for (const name of this.#listAdded(folder)) fs.rmSync(join(this.#bin, folder, name), { recursive: true })
       const names = new Set([...this.#listNamed(folder).map(({ name }) => name), ...this.#listCompanions(folder)])
+      for (const name of this.#listAdded(folder)) {
+        const path = join(folder, name)
+        if (!names.has(name) || !this.#isLink(path)) fs.rmSync(this.#placeOf(path), { recursive: true })
+      }
       for (const name of names) this.#link(join(folder, name))
       this.#kept.set(folder, [...names])
     }
@@ -382,6 +387,9 @@ export class Mirror {
     if (!isKept && bytes <= room) yield* code.writeInTmp(plan)
     else if (!isKept) entries = yield* this.#buildOnTwin(code, room, written)
     this.#bin = `${isKept ? this.#ownPlace : TMP_PLACE}/bin`
+    // A read that follows a stored path needs these before this adapter has started the program.
+    for (const path of isKept && IS_SANDBOXED ? this.#data.map(innerPathOf) : [])
+      relink(`${TMP_PLACE}/state${OWN_LINK}${path}`, this.#placeOf(path))
     for (const [folder, names] of groupByFolder(entries)) {
       const isWritten =
         this.#listNamed(folder).length > 0 || this.#local.some((path) => join(dirname(path)) === join(folder))

@@ -15,7 +15,8 @@ const fs = require('fs')
 const { data } = require('./texts/deep/settings.js')
 require('http').createServer(({ method, url }, response) => {
   if (method === 'POST' || url === '/scribble') fs.appendFileSync(data + '/note', url)
-  const path = url.endsWith('.json') ? __dirname + url : data + '/note'
+  if (method === 'POST') fs.writeFileSync('stored', data + '/note')
+  const path = url.endsWith('.json') ? __dirname + url : fs.readFileSync('stored', 'utf8')
   response.end(fs.readFileSync(path))
 }).listen(3000)`
   const files = {
@@ -32,6 +33,7 @@ require('http').createServer(({ method, url }, response) => {
     await send([])
     const first = copiedAt()
     expect((await send(['POST /a'], { continues: false })).answers.map(brief)).toEqual(['200 /a'])
+    await send([], { continues: false })
     expect(copiedAt()).toBe(first)
     const answers = [await read('GET /scribble'), await read('GET /'), await read('GET /texts/a.json')]
     expect(answers.map(brief)).toEqual(['200 /a/scribble', '200 /a', '200 text'])
