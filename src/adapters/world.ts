@@ -40,7 +40,7 @@ const PATIENCE_MS = 1000
 /** The same for a server's start, which takes seconds, and whose threads may poll the clock meanwhile. */
 const START_PATIENCE_MS = 10_000
 /** In the third, a thread that spins keeps the timers of other threads waiting for this share of `patienceMs`. */
-const SPIN_SHARE = 1 / 4
+const SPIN_SHARE = 1 / 10
 /**
  * By edition. A server's start is dated this long before its first request. That request thus has the same time whether or not a
  * start was needed.

@@ -178,6 +178,6 @@ seen = True`
   })
 
   it("runs another thread's timer for a thread that spins on the clock", ONLY_LONG, async () => {
-    expect(await probe(30).run([awaitTimer('pass')])).toEqual([true])
+    expect(await probe(60).run([awaitTimer('pass')])).toEqual([true])
   })
 })
