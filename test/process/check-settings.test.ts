@@ -68,8 +68,10 @@ const SESSIONS = serverOf(
     const id = 'id=' + require('crypto').randomUUID()
     sessions.add(id)
     response.setHeader('set-cookie', id)
-    return 'welcome'
+    response.setHeader('content-type', 'text/html')
+    return '<link href="/static/a.css"><img src="/me.png">'
   }
+  if (line === 'GET /static/a.css') return 'p {}'
   return sessions.has(cookie) ? 'ada' : 'nobody'`
 )
 const NO_WAIT = { adapteroptions: { linger: 0 } }
@@ -84,7 +86,7 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
     }
     const { ok, okWithSettings, settings } = await check(project)
     expect([ok, await visit()]).toEqual([false, 'nobody'])
-    expect(settings).toEqual({ adapteroptions: { timeout: 60, linger: 0, writes: ['/*'] } })
+    expect(settings).toEqual({ adapteroptions: { timeout: 60, linger: 0, writes: ['/*', '!/static/*.css'] } })
     paste(project, settings)
     expect([okWithSettings, await visit()]).toEqual([true, 'ada'])
   })
