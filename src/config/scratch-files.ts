@@ -9,6 +9,8 @@ import { listIfThere, removeAll, statOrNull } from '../base/files.js'
 import { contractPaths } from './paths.js'
 
 const COMMANDS = ['replay', 'dry-run'] as const
+/** The copy that `backup` and `ledger export` make for the standard output, in src/cli/named-file.ts. */
+const STDOUT_COPY = 'stdout-[0-9a-f]{12}\\.tmp'
 /** A file that is being written changes all the time, and a reader that has opened it needs no name. */
 const ABANDONED_MS = 30 * 60_000
 
@@ -19,7 +21,7 @@ export function newScratchPath(dir: string, command: (typeof COMMANDS)[number]):
 /** Also removes the partial files of a node that was killed while it wrote one. */
 export async function removeAbandonedScratch(dir: string): Promise<void> {
   const { hist } = contractPaths(dir)
-  const pattern = new RegExp(`^(${COMMANDS.join('|')})-[0-9a-f-]{36}(\\.\\w+\\.part)?$`)
+  const pattern = new RegExp(`^((${COMMANDS.join('|')})-[0-9a-f-]{36}|${STDOUT_COPY})(\\.\\w+\\.part)?$`)
   for (const name of (await listIfThere(hist)).filter((each) => pattern.test(each))) {
     const found = await statOrNull(join(hist, name))
     if (found !== null && Date.now() - found.mtimeMs > ABANDONED_MS) await removeAll(join(hist, name))
