@@ -220,12 +220,13 @@ export async function submitApproval(
   const names = await loadNames(dirs[0] as string)
   const answers: NodeAnswer[] = []
   const endMs = Date.now() + waitMsOf(options)
+  const isForced = options.force ?? false
   for (const dir of dirs) {
     // A further approval of what was just undone would stay, and count towards doing it again.
     if (answers.length > 0) await check?.(dir)
-    const answer = await askUntilReady(dir, approval, options.force ?? false, endMs)
+    const answer = await askUntilReady(dir, approval, isForced, endMs)
     answers.push(answer)
-    if (!options.json) printAnswer(approval, answer, dirs.length > 1, names)
+    if (!options.json) printAnswer(approval, answer, { isOneOfMany: dirs.length > 1, isForced }, names)
   }
   const taken = answers.filter(({ outcome }) => outcome !== 'failed' && outcome !== 'not-counted')
   const change = taken.at(-1)?.change
@@ -249,13 +250,18 @@ export async function submitApproval(
   finish(answers, late)
 }
 
-function printAnswer(approval: ConfigApproval, answer: NodeAnswer, isOneOfMany: boolean, names: NodeNames): void {
+function printAnswer(
+  approval: ConfigApproval,
+  answer: NodeAnswer,
+  { isOneOfMany, isForced }: { isOneOfMany: boolean; isForced: boolean },
+  names: NodeNames
+): void {
   const prefix = isOneOfMany ? `${answer.dir}: ` : ''
   // The failure of a single node is reported at the end.
   const isReportedAtEnd = answer.outcome === 'failed' || answer.outcome === 'not-counted'
   if (!isReportedAtEnd || isOneOfMany)
     printLine(`${prefix}${printable(describeAnswer(approval, answer, isOneOfMany, names))}`)
-  for (const note of answer.notes) printNote(`${prefix}forced, although ${printable(note)}`)
+  for (const note of answer.notes) printNote(`${prefix}${isForced ? 'forced, although' : 'note:'} ${printable(note)}`)
 }
 
 function finish(answers: NodeAnswer[], late: string | null): void {

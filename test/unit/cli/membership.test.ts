@@ -118,6 +118,12 @@ describe('an approval by the command line', () => {
     expect([code, err]).toEqual([0, 'forced, although the network would halt\n'])
   })
 
+  it('does not call a change forced that only has a note', async () => {
+    const dir = await startNode('a', answering({ notes: ['the removal shuts out its guest'] }))
+    const { code, err } = await callCli(['unl', 'remove', dir, OTHER])
+    expect([code, err]).toEqual([0, 'note: the removal shuts out its guest\n'])
+  })
+
   it('waits until it is in force, or tells who has not approved it', async () => {
     let asked = 0
     const config = () => {
