@@ -114,7 +114,7 @@ export class LedgerTime {
   fits(user: PublicKey = NEW_USER): number {
     // The pool may know nothing of these requests: the key has just moved there, or their execution was discarded.
     const ms = Math.max(this.#costs.expected(user).ms, this.#costs.lastMsOf(user))
-    const fits = Math.floor(Math.min(this.#accountMs, this.#proposalMs) / ms)
+    const fits = Math.floor(Math.min(this.#accountMs, this.#proposalMs, this.#executionMs) / ms)
     return Math.max(1, Math.min(fits, this.#requestRoom.any, REQUEST_BATCH.messages))
   }
 
@@ -136,20 +136,22 @@ export class LedgerTime {
     let singlesLeft = room.singles
     const accounts = new Tally(Math.max(this.#accountMs, this.#pauseMsOf(waiting)))
     const pools = new Tally(this.#proposalMs)
+    const executions = new Tally(this.#executionMs)
     const take = (user: PublicKey, requests: number, isForced = false): boolean => {
       const account = this.#costs.accountOf(user)
       const { pool, ms } = this.#costs.expected(user)
       const ownMs = this.#own.beside(ms)
       const accountMs = requests * this.#costs.estimate(user) + ownMs
       const isSingle = requests === 1 && singlesLeft > 0
-      const fits = () =>
-        accounts.fits(account, accountMs) && pools.hasRoom(pool) && (isSingle || counts.fits(ALL, requests))
+      const hasRoom = pools.hasRoom(pool) && executions.hasRoom(pool)
+      const fits = () => accounts.fits(account, accountMs) && hasRoom && (isSingle || counts.fits(ALL, requests))
       if (!isForced && !fits()) {
         this.#hasBacklog = true
         return false
       }
       accounts.add(account, accountMs)
       pools.add(pool, requests * ms + ownMs)
+      executions.add(pool, requests * ms)
       if (isSingle) singlesLeft--
       else counts.add(ALL, requests)
       return true
@@ -191,10 +193,17 @@ export class LedgerTime {
     return COST_LIMITS.shareMs * (this.#ledgerMs / LEDGER_MS.usual)
   }
 
-  /** Even if all validators begin to propose at the same moment, one pool fills only half of an execution's limit. */
   get #proposalMs(): number {
+    return this.#ledgerMs * this.#share
+  }
+
+  /**
+   * Even if all validators begin to propose at the same moment, one pool fills only half of an execution's limit. The
+   * node's own time is no part of an execution, and must not count here.
+   */
+  get #executionMs(): number {
     const { execTimeoutMs, validators } = this.#network
-    return Math.min(this.#ledgerMs * this.#share, execTimeoutMs / (2 * validators))
+    return execTimeoutMs / (2 * validators)
   }
 }
 

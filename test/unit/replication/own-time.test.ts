@@ -39,8 +39,11 @@ class Model {
   readonly #waiting = new Map<string, { charge: Charge; sent: Sent }>()
   #made = 0
 
-  constructor(public speed: Speed) {
-    this.#pending.time.configure({ unl: ['a', 'b', 'c', 'd'], execTimeoutMs: 30_000, minRoundtimeMs: 0 })
+  constructor(
+    public speed: Speed,
+    execTimeoutMs = 30_000
+  ) {
+    this.#pending.time.configure({ unl: ['a', 'b', 'c', 'd'], execTimeoutMs, minRoundtimeMs: 0 })
   }
 
   get capacity(): number {
@@ -208,6 +211,16 @@ describe('a load that the nodes can carry is never refused', () => {
     model.offer(2, 20_000)
     model.send(10 * model.capacity)
     expect(model.ledger() / model.capacity).toBeGreaterThan(3.5)
+  })
+
+  it('under a short exectimeout, which limits only the contract', () => {
+    const model = new Model({ requestMs: 0.6, inputMs: 1.4, waitMs: 400 }, 1000)
+    const admitted = model.offer(0.7, 30_000)
+    while (model.ledger() > 0);
+    expect(longestWaitOf(admitted)).toBeLessThan(4000)
+    expect(model.refused).toBe(0)
+    model.send(4 * model.capacity)
+    expect(model.ledger() * model.speed.requestMs).toBeCloseTo(1000 / 2, -1)
   })
 
   it.each([1, 3])('from a crowd of 8,000, or in large batches, on a machine that is %i times as slow', (factor) => {
