@@ -7,7 +7,7 @@ import { adaptedCommandOf } from '../../src/debug/check/lab.js'
 import { judgeSurvey, surveyProgram } from '../../src/debug/check/survey.js'
 import { brief, openAdapted, prepareAdapted } from '../helpers/adapted.js'
 import { makeTempDir } from '../helpers/cluster.js'
-import { skipFor } from '../helpers/needs.js'
+import { NEEDS_PYTHON, skipFor } from '../helpers/needs.js'
 import { findTracingLack } from '../helpers/tracing-lack.js'
 
 const NEEDS_WORLD = skipFor(findTracingLack())
@@ -74,6 +74,56 @@ describe('an answered write, with a wrong setting,', NEEDS_WORLD, () => {
     await send(['POST /b'], { minutes: DAY })
     await send([], { minutes: DAY, renews: true })
     expect(fileOf('notes')).toBe('/a/b')
+  })
+})
+
+describe('a background job beside SQLite in WAL mode', { ...NEEDS_PYTHON, ...NEEDS_WORLD }, () => {
+  /** Each path adds a note in memory. The answer has those notes, and the rows that the start has found. */
+  const openServer = (job: string, linger: number) => {
+    const app = `
+import os, socket, sqlite3, threading, time
+connect = lambda: sqlite3.connect('db', isolation_level=None, check_same_thread=False)
+notes, db = [], connect()
+db.executescript('PRAGMA journal_mode=WAL; CREATE TABLE IF NOT EXISTS t(a UNIQUE)')
+assert db.execute('PRAGMA integrity_check').fetchall() == [('ok',)]
+found = ''.join(a for a, in db.execute('SELECT a FROM t'))
+save = lambda: db.executemany('INSERT OR IGNORE INTO t VALUES (?)', [[note] for note in notes])
+def work():
+    while not time.sleep(20): ${job}
+threading.Thread(target=work, daemon=True).start()
+listener = socket.create_server(('127.0.0.1', 8000))
+while connection := listener.accept()[0]:
+    if words := connection.recv(9999).decode().split():
+        notes.append(words[1])
+        if words[1] == '/crash': save(); os._exit(1)
+        connection.sendall(f'HTTP/1.0 200 OK\\r\\n\\r\\n{found}:{"".join(notes)}'.encode())
+    connection.close()`
+    const json = { ...jsonOf({ linger, bytecode: false }), binary: 'python3', binargs: ['-S', 'bin/app.py'] }
+    return openAdapted(json, { 'bin/app.py': app })
+  }
+
+  it('keeps its late save after an undo, without the writes of the failed request', async () => {
+    const { send } = await openServer('save()', 0)
+    await send(['POST /a'])
+    const { answers } = await send(['POST /b', 'POST /crash'], { minutes: 1 })
+    expect(brief(answers[0] ?? '')).toBe('200 /a:/b')
+    await send([], { minutes: 2 })
+    const restarted = await send(['POST /c'], { minutes: 2, continues: false })
+    expect(restarted.answers.map(brief)).toEqual(['200 /a/b:/c'])
+  })
+
+  it('leaves the state of an idle ledger as on a node without a server, if it changes no data', async () => {
+    const { send } = await openServer("db.execute('SELECT * FROM t').fetchall(); open('alive', 'w').close()", 0)
+    await send(['GET /a'])
+    const { stateRoot } = await send([], { minutes: 1 })
+    expect((await send([], { minutes: 2 })).stateRoot).toBe(stateRoot)
+  })
+
+  it('may pause within a transaction of an idle ledger, for as long as in any other', async () => {
+    const { send } = await openServer("db.execute('BEGIN'); save(); time.sleep(0.02); db.execute('COMMIT')", 50)
+    await send(['GET /a'])
+    await send([], { minutes: 1 })
+    expect((await send(['GET /b'], { minutes: 1 })).answers.map(brief)).toEqual(['200 :/a/b'])
   })
 })
 

@@ -39,6 +39,9 @@ export const isAcknowledged = ({ method }: HttpRequest, status: number): boolean
 
 const routeOf = ({ method, target }: HttpRequest): string => `${method} ${/^\/[^/?\d]*/.exec(target)?.[0]}`
 
+/** A folder alone also changes when a job opens or closes a database, or makes a local file. */
+const isSave = (path: string): boolean => !path.endsWith('/')
+
 export class LateWrites {
   /** The routes at which a request has been saved at once. */
   readonly #prompt = new Set<string>()
@@ -84,12 +87,12 @@ export class LateWrites {
   async linger(): Promise<void> {
     const { linger, timeout } = this.options
     if (this.#traceless.size === 0) {
-      const waitMs = linger ?? (this.#hasAcknowledged && this.#hasSavedLate ? GUESS_MS : undefined)
-      if (waitMs !== undefined) await world.pass(waitMs)
-      return
+      if (linger !== undefined) return await world.pass(linger)
+      if (!this.#hasAcknowledged || !this.#hasSavedLate) return
     }
-    // File times decide whether a request is traceless, and they can differ between nodes.
+    // File times decide whether a request is traceless and whether a write is late, and they can differ between nodes.
     world.noteGuess()
+    if (this.#traceless.size === 0) return await world.pass(GUESS_MS)
     const leastMs = linger ?? GUESS_MS
     const overtimeMs = this.#savesLate ? Math.min(OVERTIME_MS, 1000 * timeout, LINGER_MS_MAX - leastMs) : 0
     const late = await this.#watch(leastMs, leastMs + overtimeMs)
@@ -98,7 +101,7 @@ export class LateWrites {
       warnOperator(
         `the server wrote ${late.path} ${late.afterMs} ms after its response. That write is kept, but a later one may be lost: ${REMEDY}`
       )
-    this.#hasSavedLate ||= late.afterMs > (linger ?? 0)
+    this.#hasSavedLate ||= late.afterMs > (linger ?? 0) && isSave(late.path)
     this.mayHoldUnsaved = false
   }
 
@@ -109,6 +112,8 @@ export class LateWrites {
 
   /** Warns of a write that came after its ledger had ended. */
   noteOverdue(path: string, when: string): void {
+    warnOperator(`the server wrote ${path} ${when}. Such a write can be lost, or make the nodes differ: ${REMEDY}`)
+    if (!isSave(path)) return
     // The earlier waits were only too short.
     if (!this.#hasSavedLate) {
       this.#inVainMs.clear()
@@ -116,7 +121,6 @@ export class LateWrites {
     }
     this.#hasSavedLate = true
     this.mayHoldUnsaved = false
-    warnOperator(`the server wrote ${path} ${when}. Such a write can be lost, or make the nodes differ: ${REMEDY}`)
   }
 
   get #isWatching(): boolean {

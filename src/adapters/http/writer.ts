@@ -163,10 +163,15 @@ export class LedgerServer {
     this.#lateCopy.begin(retries.isRepeated)
     this.#lateCopy.drop()
     if (this.#server === null) return this.#mirror.buildAhead()
-    if (this.#aftercareEndsS === null || !world.isLogical) return this.#local.remove()
+    const sinceNs = this.#restsSinceNs
+    if (this.#aftercareEndsS === null || sinceNs === null || !world.isLogical) return this.#local.remove()
     if (timeS >= this.#aftercareEndsS) this.#aftercareEndsS = null
-    // If nothing was written, the state must stay as it is on a node that has no server.
-    if ((await this.#wake()).length > 0) this.#logs.advance(ledgerHash)
+    this.#logs.advanceIfAmong(await this.#wake(), ledgerHash)
+    // A job may have paused within a transaction. It gets the time of any other ledger, before the server must stop for it.
+    if (!(await this.#logs.checkpointUnder(() => this.#server?.pids() ?? []))) {
+      await this.#awaitSaves(this.#server)
+      this.#logs.advanceIfAmong(this.#changes.listSince(sinceNs), ledgerHash)
+    }
     await this.#rest()
   }
 
