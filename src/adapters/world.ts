@@ -12,6 +12,7 @@
  *
  * In the third, no clock goes back. A new adapter knows only the ledger's time, so the program's clocks must never be
  * ahead of the next ledger: `endLedger` waits for real time, and the wall clock is held in a start and before a restart.
+ * The exception is a server that may have yet to save, which matters more.
  */
 import { readdirSync, readlinkSync, writeSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -132,12 +133,20 @@ class TracedWorld {
     if (this.isLogical) this.#order(ORDERS.endRequest)
   }
 
-  /** Moves a server's clocks to just before the next request of this ledger, or beyond, and runs the timers that are due. */
-  catchUp(beyondMs = 0): void {
+  /**
+   * Moves a server's clocks to just before the next request of this ledger, or beyond, and runs the timers that are due.
+   *
+   * @param freeMs before a restart, the wall clock goes this far beyond, even if the next server then begins behind it
+   */
+  catchUp(beyondMs = 0, freeMs = 0): void {
     const ledger = this.#ledger()
     if (ledger === null) return
-    if (running.farewellMs !== undefined) this.#holdWallClock(toNs(running.farewellMs) - START_LEAD_NS[3] - 1n)
-    this.#runTimers(ORDERS.catchUp, toNs(ledger.timems + this.#requests - 1 + beyondMs))
+    const nowMs = ledger.timems + this.#requests - 1
+    if (running.farewellMs !== undefined) {
+      const nextMs = freeMs === 0 ? running.farewellMs : Math.max(running.farewellMs, nowMs + freeMs + 2)
+      this.#holdWallClock(toNs(nextMs) - START_LEAD_NS[3] - 1n)
+    }
+    this.#runTimers(ORDERS.catchUp, toNs(nowMs + beyondMs))
   }
 
   /** Lets exactly this time pass for a server. It takes real time too, or the server's clock would outrun the ledgers. */

@@ -75,6 +75,14 @@ describe('an answered write, with a wrong setting,', NEEDS_WORLD, () => {
     await send([], { minutes: DAY, renews: true })
     expect(fileOf('notes')).toBe('/a/b')
   })
+
+  it('is saved just before a restart by a timer that asks the wall clock whether its time has come', async () => {
+    const saving = 'const saveAt = (ms) => Date.now() < ms ? setTimeout(saveAt, ms - Date.now(), ms) : save()'
+    const { send, fileOf } = await openAdapted(jsonOf({}), notesServer(saving, 'saveAt(Date.now() + 4000)'))
+    await send(['POST /a'])
+    await send([], { renews: true })
+    expect(fileOf('notes')).toBe('/a')
+  })
 })
 
 describe('a background job beside SQLite in WAL mode', { ...NEEDS_PYTHON, ...NEEDS_WORLD }, () => {

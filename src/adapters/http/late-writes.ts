@@ -50,7 +50,8 @@ export class LateWrites {
   /** The routes of this ledger's traceless requests that are worth a wait. */
   readonly #traceless = new Set<string>()
   #hasAcknowledged = false
-  #hasSavedLate = false
+  /** True once the server has written a file later than `linger`. */
+  hasSavedLate = false
   /** True from a traceless request until the next late write. */
   mayHoldUnsaved = false
 
@@ -88,7 +89,7 @@ export class LateWrites {
     const { linger, timeout } = this.options
     if (this.#traceless.size === 0) {
       if (linger !== undefined) return await world.pass(linger)
-      if (!this.#hasAcknowledged || !this.#hasSavedLate) return
+      if (!this.#hasAcknowledged || !this.hasSavedLate) return
     }
     // File times decide whether a request is traceless and whether a write is late, and they can differ between nodes.
     world.noteGuess()
@@ -97,11 +98,11 @@ export class LateWrites {
     const overtimeMs = this.#savesLate ? Math.min(OVERTIME_MS, 1000 * timeout, LINGER_MS_MAX - leastMs) : 0
     const late = await this.#watch(leastMs, leastMs + overtimeMs)
     if (late === null) return this.#noteInVain(leastMs + overtimeMs - (linger ?? 0))
-    if (!this.#hasSavedLate && late.afterMs > (linger ?? 0))
+    if (!this.hasSavedLate && late.afterMs > (linger ?? 0))
       warnOperator(
         `the server wrote ${late.path} ${late.afterMs} ms after its response. That write is kept, but a later one may be lost: ${REMEDY}`
       )
-    this.#hasSavedLate ||= late.afterMs > (linger ?? 0) && isSave(late.path)
+    this.hasSavedLate ||= late.afterMs > (linger ?? 0) && isSave(late.path)
     this.mayHoldUnsaved = false
   }
 
@@ -115,11 +116,11 @@ export class LateWrites {
     warnOperator(`the server wrote ${path} ${when}. Such a write can be lost, or make the nodes differ: ${REMEDY}`)
     if (!isSave(path)) return
     // The earlier waits were only too short.
-    if (!this.#hasSavedLate) {
+    if (!this.hasSavedLate) {
       this.#inVainMs.clear()
       this.#allInVainMs = 0
     }
-    this.#hasSavedLate = true
+    this.hasSavedLate = true
     this.mayHoldUnsaved = false
   }
 
@@ -129,7 +130,7 @@ export class LateWrites {
 
   /** True if the server is known to save by a timer. */
   get #savesLate(): boolean {
-    return this.options.linger !== undefined || this.#hasSavedLate
+    return this.options.linger !== undefined || this.hasSavedLate
   }
 
   #isOpen(route: string): boolean {

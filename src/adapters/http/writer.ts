@@ -182,7 +182,10 @@ export class LedgerServer {
   async stop(): Promise<void> {
     if (this.#server === null) return
     const sinceNs = this.#restsSinceNs
-    const woken = await this.#wake(this.#late.mayHoldUnsaved ? FAREWELL_MS.unsaved : FAREWELL_MS.usual)
+    const { mayHoldUnsaved, hasSavedLate } = this.#late
+    // A timer may ask the wall clock whether its time has come, as that of a debounced save does.
+    const freeMs = mayHoldUnsaved || hasSavedLate ? FAREWELL_MS.usual : 0
+    const woken = await this.#wake(mayHoldUnsaved ? FAREWELL_MS.unsaved : FAREWELL_MS.usual, freeMs)
     const beganNs = await nextFileTime()
     await this.#shutDown()
     const path = this.#changes.findSince(beganNs)
@@ -293,14 +296,14 @@ export class LedgerServer {
   }
 
   /** The server has been paused since the last ledger. This lets its due timers run, and returns what they have written. */
-  async #wake(beyondMs = 0): Promise<string[]> {
+  async #wake(beyondMs = 0, freeMs = 0): Promise<string[]> {
     const sinceNs = this.#restsSinceNs
     this.#restsSinceNs = null
     if (sinceNs === null || this.#server === null) return []
     await this.#server.settle(this.options.timeout * 1000)
     // A node that catches up may get here within the tick of the last ledger's writes.
     if (fileClock() < sinceNs) await nextFileTime()
-    world.catchUp(beyondMs)
+    world.catchUp(beyondMs, freeMs)
     this.#collect()
     const written = this.#changes.listSince(sinceNs)
     const path = written.length === 0 ? null : this.#changes.findDataSince(sinceNs)

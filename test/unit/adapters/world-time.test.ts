@@ -25,6 +25,10 @@ interface Line extends Record<Clock, string> {
   isInWork?: boolean
   /** The server has written it after the node has told its adapter to end. */
   isFarewell?: boolean
+  /** In its farewell, a server whose ticker has written between two ledgers may see the wall clock 5 s ahead. */
+  mayBeAhead?: boolean
+  /** The number of the ledger in which it was written. */
+  ledger: number
 }
 
 const stepOf = (name: string, max: number) => fc.integer({ min: 1, max }).map((value): Step => [name, value])
@@ -70,7 +74,7 @@ async function play(settings: Server | null, all: Ledger[]): Promise<Line[]> {
   const lines: Line[] = []
   // The ledgers begin just after a boot of the agreed machine, so that none lies among them.
   let aheadMs = BOOT_PERIOD_MS - (Date.now() % BOOT_PERIOD_MS) + 60_000
-  for (const { idleMs, restart, requests } of all) {
+  for (const [ledger, { idleMs, restart, requests }] of all.entries()) {
     aheadMs += idleMs
     const messages = requests.map(
       ({ steps, exits }) => `${settings ? `POST /${exits ? 'exit' : ''} ` : ''}${JSON.stringify(steps)}`
@@ -79,9 +83,10 @@ async function play(settings: Server | null, all: Ledger[]): Promise<Line[]> {
     await run(messages, { timeMs: Date.now() + aheadMs, continues: restart !== 'killed', renews })
     const texts = existsSync(path) ? readFileSync(path, 'utf8').trimEnd().split('\n') : []
     const oldPid = renews && settings ? lines.at(-1)?.pid : undefined
+    const hasTicked = settings?.tickMs !== 0 && lines.some((line) => line.pid === oldPid && line.ledger < ledger - 1)
     for (const text of texts.slice(lines.length)) {
       const line = JSON.parse(text) as Line
-      lines.push({ ...line, isFarewell: line.pid === oldPid })
+      lines.push({ ...line, ledger, isFarewell: line.pid === oldPid, mayBeAhead: line.pid === oldPid && hasTicked })
     }
   }
   await runner.stop()
@@ -102,7 +107,10 @@ async function expectInvariants(settings: Server | null, all: Ledger[]): Promise
     a.kind === 'request' || (clock === 'processor' && a.pid !== b.pid) || inMs(clock, b) > inMs(clock, a)
   expect({
     timerInWork: lines.filter(({ isInWork }) => isInWork),
-    wallGoesBack: breaches(lines, (a, b) => passed('wall', a, b) >= 0n),
+    wallGoesBack: breaches(
+      lines,
+      (a, b) => passed('wall', a, b) >= (a.mayBeAhead && !b.isFarewell ? -5_010_000_000n : 0n)
+    ),
     steadyGoesBack: breaches(
       lines.filter(({ isFarewell }) => !isFarewell),
       (a, b) => passed('steady', a, b) >= 0n
@@ -149,6 +157,11 @@ describe('time in the third edition of the agreed world', { ...NEEDS_TRACER, tim
       ledgerOf('none', [['work', 4000]], []),
       ledgerOf('coordinated', [])
     ])
+  })
+
+  it('takes the wall clock back by at most 5 s after a server that has written late', ONLY_LONG, async () => {
+    const all: Ledger[] = [ledgerOf('none', []), { ...ledgerOf('none', []), idleMs: 30 }, ledgerOf('coordinated', [])]
+    await expectInvariants({ tickMs: 15, atStart: [], atStop: [], linger: 0, shutdown: false }, all)
   })
 
   it('gives a request the same time after a start that has slept, and ends a start that waits for the wall clock', async () => {
