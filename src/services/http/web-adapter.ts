@@ -13,7 +13,7 @@
 
 import type { OutgoingHttpHeaders } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
-import { isFromCallers, OVER_TLS } from '../../adapters/http/headers.js'
+import { headerOf, isFromCallers, OVER_TLS } from '../../adapters/http/headers.js'
 import {
   encodeRequest,
   FIRST_PART,
@@ -163,11 +163,10 @@ async function read(
       await delay(START_PAUSE_MS)
     }
   }
-  const { address } = exchange
-  const candidate = { address, method, target: given.target, hasCookies: exchange.header('cookie') !== undefined }
+  const candidate = { address: exchange.address, request: given }
   const promote = (bytes: number | null) =>
-    promotions.attempt(candidate, bytes, (signal) =>
-      toAttempt(request(calls, exchange, method, body, route, optionsOfPromotion(node, exchange, signal)))
+    promotions.attempt(candidate, bytes, () =>
+      toAttempt(request(calls, exchange, method, body, route, optionsOfPromotion(node, exchange)))
     )
   // Nobody has signed a request for a signed read, and a one-time user must not take the signer's place.
   const mayPromote = credentials === null && !NEVER_PROMOTED.includes(exchange.method)
@@ -193,10 +192,10 @@ async function read(
   await sendResponse(exchange, served ?? withoutLedger(first))
 }
 
-function optionsOfPromotion(node: ApiNode, { address }: Exchange, signal: AbortSignal): RequestOptions {
+function optionsOfPromotion(node: ApiNode, { address }: Exchange): RequestOptions {
   const key = { ...createRetryKey(node.now(), false), expiryMs: node.now() + PROMOTION_LIMITS.lifeMs }
   // The key's text names another expiry, and a remedy keeps it from the caller. Pages must not use up the rate of forms.
-  return { key, remedy: 'ask again', account: `reads of ${address}`, signal }
+  return { key, remedy: 'ask again', account: `reads of ${address}` }
 }
 
 async function toAttempt(asking: Promise<RequestAnswer | null>): Promise<Attempt<HttpResponse>> {
@@ -205,10 +204,12 @@ async function toAttempt(asking: Promise<RequestAnswer | null>): Promise<Attempt
     if (answer?.kind === 'error') return { trouble: 'missed', reason: 'the adapter has refused it' }
     const response = toResponse(answer)
     if (isServed(response)) return { answer: response }
-    // The adapter gives 503 for a ledger that is full.
-    return { trouble: response.status === 503 ? 'missed' : 'failed', reason: `status ${response.status} in the ledger` }
+    // The adapter asks for a retry if it has not run the request. Its other errors have cost a restart of the server.
+    const wasRun = response.status !== 503 || headerOf(response.headers, 'retry-after') === undefined
+    return { trouble: wasRun ? 'failed' : 'missed', reason: `status ${response.status} in the ledger` }
   } catch (error) {
     if (!(error instanceof HttpError)) throw error
+    if (error.code === 'cancelled') return { trouble: 'unanswered', reason: error.code }
     return { trouble: error.code === 'void' || error.code === 'failed' ? 'failed' : 'missed', reason: error.code }
   }
 }

@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { decodeRequestBatch } from '../../../src/codec/request-batch.js'
+import { FAILURE_LIMITS } from '../../../src/services/http/promotion-failures.js'
 import { type Attempt, PROMOTION_LIMITS, Promotions } from '../../../src/services/http/promotions.js'
 import { createAdapterFallback } from '../../../src/services/http/web-adapter.js'
 import { HttpCalls } from '../../../src/users/http/api/calls.js'
@@ -102,7 +103,7 @@ describe('a read that has written', () => {
   it('waits briefly in a halted network, and the next one not at all until a ledger closes', async () => {
     const { node, ask, world } = await start()
     const { decide } = node
-    node.stall()
+    node.decide = () => new Promise(() => {})
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'], shouldAdvanceTime: true })
     const asking = ask('/a')
     await waitUntil('the request', () => node.submitted.length === 1)
@@ -111,6 +112,37 @@ describe('a read that has written', () => {
     node.decide = decide
     world.tip++
     expect((await ask('/b')).text).toBe('ledger')
+  })
+
+  it.each<[string, Outcome]>([
+    ['is void', VOID],
+    ['is still being retried', { status: 'unknown', code: 'cancelled', reason: '' }],
+    ['is undone for lack of room', answered('HTTP 503')]
+  ])('rests if it %s, even after its caller has left', async (_, outcome) => {
+    const { node, ask, world } = await start()
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'], shouldAdvanceTime: true })
+    for (const count of [1, 2]) {
+      let end = (): void => {}
+      node.decide = () =>
+        new Promise((resolve) => {
+          end = () => resolve(outcome)
+        })
+      const asking = ask('/slow')
+      await waitUntil('the request', () => node.submitted.length === count)
+      vi.advanceTimersByTime(PROMOTION_LIMITS.closeMs)
+      await vi.waitFor(() => asking)
+      world.tip++
+      end()
+    }
+    node.decide = async () => outcome
+    expect([(await ask('/slow')).text, node.submitted.length]).toEqual(['read', 2])
+  })
+
+  it("does not send another caller's cookies and page to a ledger", async () => {
+    const { node, ask } = await start()
+    for (let count = 0; count < PROMOTION_LIMITS.streak; count++) await ask('/me', { headers: { cookie: 'id=stale' } })
+    node.readOutput = async () => [Buffer.from('HTTP 200\n\nprivate')]
+    expect((await ask('/me', { headers: { cookie: 'id=valid' } })).text).toBe('private')
   })
 
   it('is remembered, forgotten once it writes no more, and never submitted twice', async () => {
@@ -131,11 +163,15 @@ describe('a read that has written', () => {
 describe('the promotions of a node', () => {
   const served: Attempt<string> = { answer: 'ledger' }
   const failed: Attempt<string> = { trouble: 'failed', reason: 'void' }
+  type Asked = { address?: string; target?: string }
+  const candidateOf = ({ address = 'a', target = '/' }: Asked) => ({
+    address,
+    request: { method: 'GET', target, headers: [], body: Buffer.of() }
+  })
   /** Returns how many of these requests are submitted. */
-  async function count(promotions: Promotions, times: number, of: (at: number) => object, result = served) {
+  async function count(promotions: Promotions, times: number, of: (at: number) => Asked, result = served) {
     const submit = vi.fn(async () => result)
-    for (let at = 0; at < times; at++)
-      await promotions.attempt({ address: 'a', method: 'GET', target: '/', hasCookies: false, ...of(at) }, 0, submit)
+    for (let at = 0; at < times; at++) await promotions.attempt(candidateOf(of(at)), 0, submit)
     return submit.mock.calls.length
   }
 
@@ -146,19 +182,62 @@ describe('the promotions of a node', () => {
     promotions.noteWrite('a')
     expect(await count(promotions, 9, () => ({}))).toBe(1)
     expect(await count(promotions, 1000, (at) => ({ address: `${at}` }))).toBe(node.burst - address.burst)
-    world.nowMs += 60_000
-    expect(await count(promotions, 1000, () => ({}))).toBe(address.perMinute)
+    world.nowMs += 120_000
+    expect(await count(promotions, 1000, () => ({}))).toBe(2 * address.perMinute)
+  })
+
+  it('are left for a visitor while many crawlers take all that they get', async () => {
+    const { promotions, world } = create()
+    for (let minute = 0; minute < 8; minute++) {
+      world.nowMs += 60_000
+      await count(promotions, 1600, (at) => ({ address: `${at % 40}` }))
+    }
+    expect(await count(promotions, 5, () => ({ address: 'visitor' }))).toBe(5)
+  })
+
+  it('are left for new forms while a page with endless URLs fails', async () => {
+    const { promotions, world } = create()
+    for (let minute = 0; minute < 120; minute++, world.nowMs += 60_000) {
+      await count(promotions, 9, (at) => ({ target: `/posts/${minute}?${at}` }), failed)
+      expect(await count(promotions, 1, () => ({ target: `/reply?to=${minute}` }))).toBe(1)
+    }
+  })
+
+  it('spare the network a page that fails at random', async () => {
+    const { promotions } = create()
+    await count(promotions, 20, (at) => ({ target: `/posts/${at}` }))
+    let failures = 0
+    for (let at = 0; at < 20; at++) {
+      failures += await count(promotions, 1, () => ({ target: `/posts/${at}` }), failed)
+      await count(promotions, 1, () => ({ target: `/posts/${at}` }))
+    }
+    expect(failures).toBe(2)
+  })
+
+  it('try only two new URLs at once, and no more once they fail', async () => {
+    for (const result of [failed, served]) {
+      const { promotions } = create()
+      const seen = { submitted: 0, running: 0, most: 0 }
+      const submit = async () => {
+        seen.submitted++
+        seen.most = Math.max(seen.most, ++seen.running)
+        await new Promise(setImmediate)
+        seen.running--
+        return result
+      }
+      const candidates = Array.from({ length: 12 }, (_, at) => candidateOf({ target: `/posts/${at}` }))
+      await Promise.all(candidates.map((each) => promotions.attempt(each, 0, submit)))
+      expect([seen.most, seen.submitted === 12]).toEqual([FAILURE_LIMITS.trials, result === served])
+    }
   })
 
   it('spare the network a page that fails in ledgers, until a deploy, and keep those that work', async () => {
     const { promotions, world } = create()
     expect(await count(promotions, 1, () => ({ target: '/form' }))).toBe(1)
     expect(await count(promotions, 9, () => ({}), failed)).toBe(2)
-    world.nowMs += PROMOTION_LIMITS.restMs
+    world.nowMs += FAILURE_LIMITS.restMs
     expect(await count(promotions, 9, () => ({}), failed)).toBe(1)
-    expect(await count(promotions, 99, (at) => ({ target: `/${at}` }), failed)).toBe(
-      PROMOTION_LIMITS.failures.burst - 3
-    )
+    expect(await count(promotions, 99, (at) => ({ target: `/${at}` }), failed)).toBe(FAILURE_LIMITS.node.burst - 3)
     expect(await count(promotions, 1, () => ({ target: '/form' }))).toBe(1)
     world.program = 'second'
     expect(await count(promotions, 1, () => ({}))).toBe(1)

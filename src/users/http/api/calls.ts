@@ -53,8 +53,6 @@ export interface RequestOptions {
   remedy?: string
   /** Whose rate the request counts for, in place of the caller's address. */
   account?: string
-  /** Ends the wait for the answer early. */
-  signal?: AbortSignal
 }
 
 export type AnsweredBatch = Answered & SignedBatch
@@ -101,7 +99,7 @@ export class HttpCalls {
       const batch = isIdempotent
         ? signIdempotent(networkId, dated, { message, isRaw, fingerprint }, signer)
         : signOnce(networkId, dated, { message: options.olderMessage?.() ?? message, isRaw })
-      return this.#submit(exchange, batch, wantsReceipts, repeat, options.signal)
+      return this.#submit(exchange, batch, wantsReceipts, repeat)
     }
     return await exchange.shares.withPlace(options.account ?? exchange.address, 1, () =>
       key.expiryMs === null
@@ -200,8 +198,7 @@ export class HttpCalls {
     exchange: Exchange,
     { user, content, signature, isOneTime = false }: SignedBatch,
     wantsReceipts: boolean,
-    repeat: string,
-    impatience?: AbortSignal
+    repeat: string
   ): Promise<AnsweredBatch> {
     const waiting = new LightSignal()
     const timer = setTimeout(() => waiting.abort(), ANSWER_WAIT_MS)
@@ -210,8 +207,6 @@ export class HttpCalls {
     }
     exchange.ending.addEventListener('abort', interrupt)
     timer.unref()
-    if (impatience?.aborted) waiting.abort()
-    impatience?.addEventListener('abort', () => waiting.abort())
     const submission = {
       user,
       content,
