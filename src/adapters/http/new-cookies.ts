@@ -4,6 +4,8 @@
  *
  * Other servers keep a whole session in its cookie, and set that anew in every response. These pages must stay reads.
  * The two kinds are told apart by repeating the request with the new cookies: only the second kind sets them again.
+ * But so does a logout of the first kind, and to believe that of all pages would end everybody's session. So a name is
+ * spared the test only if several tests have agreed, and none has ever shown it to be an id.
  */
 import type { Header, HttpRequest, HttpResponse } from './message.js'
 import { withoutTimes } from './times.js'
@@ -11,6 +13,7 @@ import { withoutTimes } from './times.js'
 /** A shorter value is a preference or a counter, and no id. */
 const ID_LENGTH_MIN = 8
 const NAMES_MAX = 256
+const TESTS = 4
 const PAIR = /^\s*([\w!#$%&'*+.^`|~-]+)\s*=\s*([^;]*)/
 
 type Cookies = Map<string, string>
@@ -38,15 +41,19 @@ const setBy = ({ headers }: HttpResponse): Cookies =>
 const lengthOf = (value: string): number => value.replace(/%[\da-f]{2}/gi, '%').length
 
 export class NewCookies {
-  /** The names of the cookies that the server sets again although it has just got them. */
-  readonly #renewed = new Set<string>()
+  /** How often the server has set a cookie of this name again although it had just got it. An id has -Infinity. */
+  readonly #renewals = new Map<string, number>()
+  /** The names that the repetition of this response's request has set again. */
+  readonly #renewed = new WeakMap<HttpResponse, Cookies>()
 
   /** Lists the cookies of a response that are new to the caller, and not known to be set in every response. */
   find(request: HttpRequest, response: HttpResponse): string[] {
     const sent = sentBy(request)
+    const isRenewed = (name: string) =>
+      this.#renewed.get(response)?.has(name) || (this.#renewals.get(name) ?? 0) >= TESTS
     const isNew = ([name, value]: [string, string]) => {
       const plain = withoutTimes(value)
-      return plain.length >= ID_LENGTH_MIN && plain !== withoutTimes(sent.get(name) ?? '') && !this.#renewed.has(name)
+      return plain.length >= ID_LENGTH_MIN && plain !== withoutTimes(sent.get(name) ?? '') && !isRenewed(name)
     }
     return [...setBy(response)].filter(isNew).map(([name]) => name)
   }
@@ -69,7 +76,11 @@ export class NewCookies {
     const cookie = [...new Map([...sentBy(request), ...set])].map((pair) => pair.join('=')).join('; ')
     const others = request.headers.filter(([name]) => name !== 'cookie')
     const again = await send({ ...request, headers: [...others, ['cookie', cookie]] })
-    if (this.#renewed.size > NAMES_MAX) this.#renewed.clear()
-    for (const name of again === null ? [] : setBy(again).keys()) if (set.has(name)) this.#renewed.add(name)
+    if (again === null) return
+    const renewed = setBy(again)
+    this.#renewed.set(response, renewed)
+    if (this.#renewals.size > NAMES_MAX) this.#renewals.clear()
+    for (const name of set.keys())
+      this.#renewals.set(name, renewed.has(name) ? (this.#renewals.get(name) ?? 0) + 1 : Number.NEGATIVE_INFINITY)
   }
 }

@@ -154,6 +154,17 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
     expect(await judge(`response.setHeader('set-cookie', ['lang=en', 'id=deleted-now; Max-Age=0'])`)).toBeNull()
   })
 
+  it('for a session in memory, although a page such as a logout always makes a new one', async () => {
+    const { judge } = await open('const known = new Set()', { other: '' })
+    const renew = `id = 'id=' + crypto.randomUUID(); known.add(id); response.setHeader('set-cookie', id)`
+    const ofLedger = `id=${'0'.repeat(36)}`
+    for (const logouts of [1, 9]) {
+      for (let count = 0; count < logouts; count++) await judge(renew, ofLedger)
+      const page = await judge(`if (!known.has(headers.cookie)) { ${renew} }`, ofLedger)
+      expect(page).toEqual({ cause: 'cookie', replaced: ['id'] })
+    }
+  })
+
   it("and that ledger's session and log line restart no server, unlike a file that it may have cached", async () => {
     const start = `const log = fs.openSync('app.log', 'a')`
     const { read, judge, commit } = await open(start, { 'app.log': 'old,', 'sessions/list': '' })
