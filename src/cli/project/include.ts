@@ -36,25 +36,14 @@ export function readIncludedPaths(value: unknown): string[] {
   return value
 }
 
-/**
- * Returns the hidden entries that a project's program has. A folder in which the command names a file needs no entry.
- *
- * @param words the command
- */
-export async function findIncluded(root: string, given: readonly string[], words: readonly string[]) {
+/** Returns the hidden entries that a project's program has. */
+export async function findIncluded(root: string, given: readonly string[]): Promise<string[]> {
   const listed = given.map(withoutSlash)
   for (const path of listed) {
     if ((await statOrNull(join(root, path))) === null)
       throw new CliError(`include in contract.json has ${path}, which does not exist: build it, or remove the entry`)
   }
-  const named = new Set<string>()
-  for (const word of words) {
-    const [, path = '', folder = ''] = /^(?:[\w.-]+=)?(?:\.\/)?((bin\/\.[^/]+)\/.+)$/.exec(word) ?? []
-    if (isIncludable(folder) && !listed.includes(folder) && (await statOrNull(join(root, path)))?.isFile())
-      named.add(folder)
-  }
-  const notes = [...named].map((folder) => `every peer can fetch ${folder}/, because the command names a file in it`)
-  return { included: [...new Set([...listed, ...named])].sort(), notes }
+  return [...new Set(listed)].sort()
 }
 
 /** Adds the file that tells a node which hidden entries it may hand out. */

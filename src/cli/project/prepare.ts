@@ -189,8 +189,7 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
   }
   const adapter = isAdapter(choice) ? { name: choice, options: adapterOptions } : null
   notes.push(...describeIdleOptions(adapter?.name ?? null, json.adapteroptions ?? {}))
-  const { included, notes: ofIncluded } = await findIncluded(root, json.include ?? [], [json.binary, ...json.binargs])
-  notes.push(...ofIncluded)
+  const included = await findIncluded(root, json.include ?? [])
   const own = await list(join(root, 'bin'), [root, folder], options.signal, included)
   const listing = await withIncludedFile(own, included, options.workDir)
   const written = { binary: json.binary, args: json.binargs, settings: toSettings({ ...json, adapter: 'none' }) }

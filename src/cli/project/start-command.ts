@@ -111,11 +111,12 @@ export function checkCommand(
 ): void {
   for (const word of [binary, ...args].filter(isInBin)) {
     if (findEntry(files, word) !== null) continue
-    if (isIncludable(normalize(word).replace(/\/$/, '')))
+    const top = normalize(word).split('/', 2).join('/')
+    if (isIncludable(top) && findEntry(files, top) === null && !isLeftOut(normalize(word), [top]))
       throw new CliError(
-        `the command needs ${word}, which stays behind as a hidden file: name it in "include" of contract.json`
+        `the command needs ${word}, which stays behind as a hidden file: if every peer may fetch all of ${top}, add "include": ["${top}"] to contract.json`
       )
-    if (isLeftOut(normalize(word)))
+    if (isLeftOut(normalize(word), isIncludable(top) ? [top] : []))
       throw new CliError(`the command needs ${word}, which stays behind as a hidden or temporary file: rename it`)
     if (isInPipScriptFolder(files, normalize(word))) {
       const why = "the commands that pip installs stay behind, because they name this machine's Python"

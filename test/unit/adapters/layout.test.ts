@@ -114,21 +114,24 @@ describe('hidden entries of bin/', () => {
     expect([hiddenOf(manifest), notes]).toEqual([[], [expect.stringContaining('name it in "include"')]])
   })
 
-  it.each([{ include: ['bin/.out/'] }, { binargs: ['bin/.out/page.js'] }])(
-    'reach a node and its peers without secrets, by %j',
-    async (json) => {
-      const program = await prepare(json, files)
-      expect(hiddenOf(program.manifest)).toEqual(['bin/.out/page.js'])
-      const dir = join(await makeTempDir(), 'node')
-      await createContractDir(dir, { binary: 'node', binargs: program.manifest.args })
-      await writeBin(program, dir)
-      writeTree(dir, files)
-      const config = await loadConfig(dir)
-      expect((await readManifest(config)).files).toEqual(program.manifest.files)
-      expect(`${await readPiece(config, ['bin/.out/page.js'], 0)}`).toBe('text')
-      for (const path of hidden.slice(1)) await expect(readPiece(config, [`bin/${path}`], 0)).rejects.toThrow('no file')
-    }
-  )
+  it('are not published because the command names a file in them', async () => {
+    const { manifest } = await prepare({ binargs: ['-e', '1', '--key=bin/.out/page.js'] }, files)
+    expect(hiddenOf(manifest)).toEqual([])
+    await expect(prepare({ binargs: ['bin/.out/page.js'] }, files)).rejects.toThrow('"include": ["bin/.out"]')
+  })
+
+  it('reach a node and its peers without secrets', async () => {
+    const program = await prepare({ include: ['bin/.out/'] }, files)
+    expect(hiddenOf(program.manifest)).toEqual(['bin/.out/page.js'])
+    const dir = join(await makeTempDir(), 'node')
+    await createContractDir(dir, { binary: 'node', binargs: program.manifest.args })
+    await writeBin(program, dir)
+    writeTree(dir, files)
+    const config = await loadConfig(dir)
+    expect((await readManifest(config)).files).toEqual(program.manifest.files)
+    expect(`${await readPiece(config, ['bin/.out/page.js'], 0)}`).toBe('text')
+    for (const path of hidden.slice(1)) await expect(readPiece(config, [`bin/${path}`], 0)).rejects.toThrow('no file')
+  })
 
   it.each([
     ['bin/.env', 'the usual name of a secret'],
