@@ -6,7 +6,7 @@
  * 1. It logs in at node 1, writes at node 2, uploads 1.5 MB at node 3, and reads both at node 1.
  * 2. Node 4 is killed as soon as it has acknowledged a write. Node 1 takes a write without it. Node 4 starts again, and
  *    takes a write.
- * 3. The server of node 2 is killed between two writes there.
+ * 3. The server of node 2 is killed between two writes there. Node 1 then lists the writes.
  * 4. The other writes follow, mostly at all four nodes at once.
  * 5. Each node must show every write and the upload.
  * 6. The page that lists the writes is timed at node 1 and at the bare program, in turns.

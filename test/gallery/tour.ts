@@ -136,6 +136,8 @@ export async function takeTour(visit: Visit, site: Site, { writes, timeout, onSt
   await site.killServer(1)
   await tourist.write(1)
   await tourist.write(2)
+  // A server that has started alone may first differ in a page that goes through a ledger. All servers then restart.
+  await tourist.read(0)
 
   await site.expectCalm()
   await tourist.write(0, 1, 2, 3)
