@@ -4,9 +4,11 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it, onTestFinished } from 'vitest'
 import { HotPocketClient, loadOrCreateKeyFile, QuorumClient, verifyReceipt } from '../../src/client/node.js'
+import { callCli } from '../helpers/call-cli.js'
 import { runCli } from '../helpers/cli.js'
 import { Cluster } from '../helpers/cluster.js'
 import { NEEDS_PYTHON } from '../helpers/needs.js'
+import { writeTree } from '../helpers/trees.js'
 
 const fileOf = (path: string) => new URL(path, import.meta.url).pathname
 const SLOW = { timeoutMs: 200_000 }
@@ -50,6 +52,19 @@ it.each([-20, 20])(
   },
   300_000
 )
+
+it('`deploy` warns of a web server that no browser could write to', async () => {
+  const notesOn = async (name: string, keys: object) => {
+    const tree = { 'contract.json': JSON.stringify({ binary: 'node', binargs: ['bin/a.js'], ...keys }), 'bin/a.js': '' }
+    const project = writeTree(join(cluster.dir, name), tree)
+    const { code, stderr } = await callCli(['deploy', validator.dir, project, '--dry-run', '--no-try'])
+    expect(code).toBe(0)
+    return stderr
+  }
+  expect(await notesOn('shut', { adapter: 'http' })).toMatch(/403 signed_only.*"onetimeusers": true/)
+  expect(await notesOn('inviting', { adapter: 'http', onetimeusers: true })).not.toContain('signed_only')
+  expect(await notesOn('no-server', {})).not.toContain('signed_only')
+}, 300_000)
 
 it('a QuorumClient works where only signed inputs count', async () => {
   const client = await QuorumClient.connect([validator.userUrl, observer.userUrl], { agree: 2 })

@@ -26,6 +26,7 @@ import { adviseOnEntry, adviseOnKey, loadRekey, readAgreed } from '../operator/n
 import { loadNode } from '../operator/node-api.js'
 import { warnIfExposed } from '../operator/open-network.js'
 import { findContract, findImportsBehind } from '../operator/own-program.js'
+import { warnIfUnsignedRefused } from '../operator/signed-only.js'
 import { addPortOptions, type JsonOption, type PortOptions, requireContractDir } from '../options.js'
 import { type AdapterChoice, adapterOption, isAdapter } from '../project/adapters/choice.js'
 import { moveFirstDataToState } from '../project/adapters/first-data.js'
@@ -173,6 +174,7 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
   const id = identify(config)
   const remedy = 'make it with --closed, or set "restrict": true in cfg/hp.cfg'
   warnIfExposed(config.contract.settings, config.network.restrict, remedy)
+  warnIfUnsignedRefused(config.consensus.signedOnly === true, config.contract.settings)
   if (options.json) return printValue({ dir, ...id, binary })
   const copied = program && `${join(dir, 'bin', basename(program))}, copied from ${program}`
   const built = project

@@ -39,6 +39,7 @@ import { type ApprovalOptions, describePending, nameProgram, submitApproval, wai
 import { LONG_TASK_TIMEOUT_MS, untilSignal } from '../operator/long-task.js'
 import { loadNames } from '../operator/node-names.js'
 import { warnIfExposed } from '../operator/open-network.js'
+import { warnIfUnsignedRefused } from '../operator/signed-only.js'
 import type { JsonOption } from '../options.js'
 import { isAdapter } from '../project/adapters/choice.js'
 import { withoutSpentData } from '../project/adapters/first-data.js'
@@ -148,8 +149,9 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
         printNote(
           `this program was undone at ledger ${last.seq + 1}, and \`hp-p2p status\` says why: a quorum's approvals try it again`
         )
-      if (target.wantsSignedOnly && !(await adminRequest(dir, '/v1/config')).agreed.signedOnly)
-        printNote(TAKES_UNSIGNED)
+      const signedOnly = (await adminRequest(dir, '/v1/config')).agreed.signedOnly === true
+      if (target.wantsSignedOnly && !signedOnly) printNote(TAKES_UNSIGNED)
+      warnIfUnsignedRefused(signedOnly, target.program.settings, current.settings)
       warnIfExposed(target.program.settings, (await adminRequest(dir, '/v1/status')).isClosed !== false, CLOSING_ADVICE)
       await warnOfLongBudget(dir, target.program)
       // Deploying the program in force withdraws an approval, which no check may prevent.

@@ -137,6 +137,14 @@ describe('new', () => {
     expect((await loadConfig(join(base, 'closed'))).network.restrict).toBe(true)
   })
 
+  it('warns of a web server in a network that takes only signed inputs', async () => {
+    const keys = { adapter: 'http', binary: 'bin/run', unsignedinputs: 'off' }
+    await mkdir(join(base, 'web/bin'), { recursive: true })
+    await writeFile(join(base, 'web/bin/run'), '#!/bin/sh\n', { mode: 0o755 })
+    await writeFile(join(base, 'web/contract.json'), JSON.stringify(keys))
+    expect((await runNew('node', '--binary', 'web', '--closed')).err).toMatch(/403 signed_only.*"onetimeusers": true/)
+  })
+
   it('says which program of an interpreter is to be put into bin/', async () => {
     const { code, err } = await runNew('node', '--binary', '/bin/sh', '--binargs', 'bin/later.sh')
     expect([code, err]).toEqual([
