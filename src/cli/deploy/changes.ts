@@ -28,6 +28,17 @@ export function findChanges(from: ProgramView, to: ProgramView): FileChange[] {
   return [...changes, ...[...old.keys()].map((path) => ({ kind: 'removed' as const, path }))]
 }
 
+/**
+ * Orders changes for a list that is cut after `most`. By name, installed packages would fill it and push out the author's
+ * own files. Those lie outside node_modules, and mostly nearer to the top of bin/ than what pip has put there.
+ */
+export function ownFilesFirst(changes: FileChange[], most: number): FileChange[] {
+  if (changes.length <= most) return changes
+  const isPackage = ({ path }: FileChange) => Number(path.includes('/node_modules/'))
+  const depthOf = ({ path }: FileChange) => path.split('/').length
+  return changes.toSorted((a, b) => isPackage(a) - isPackage(b) || depthOf(a) - depthOf(b))
+}
+
 const formatCommand = ({ binary, args }: ProgramView): string => [binary, ...args].map(shellWord).join(' ')
 
 async function describeCommand(from: ProgramView, to: ProgramView, original: string): Promise<string> {
@@ -74,7 +85,7 @@ export async function describeChanges(
   original = ''
 ): Promise<[string, string | string[]][]> {
   const changes = findChanges(from, to)
-  const lines = changes.map(({ kind, path }) => `${kind.padEnd(7)} ${path}`)
+  const lines = ownFilesFirst(changes, LISTED_MAX).map(({ kind, path }) => `${kind.padEnd(7)} ${path}`)
   const more = lines.length > LISTED_MAX ? [`and ${lines.length - LISTED_MAX} more: --dry-run --json lists all`] : []
   const bytes = to.files.reduce((sum, file) => sum + file.bytes, 0)
   return [

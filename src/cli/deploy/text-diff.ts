@@ -10,7 +10,7 @@ import type { ProgramView } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'
 import { tryDecodeText } from '../../codec/frames.js'
 import { printable } from '../terminal/output.js'
-import { findChanges } from './changes.js'
+import { findChanges, ownFilesFirst } from './changes.js'
 
 const LIMITS = { files: 40, fileBytes: 4 * 1024 * 1024, edits: 2000, lines: 300, lineLength: 500 }
 /** These have no shape, yet they make two strings differ, and some are valid names in JavaScript. */
@@ -55,7 +55,8 @@ function diffLines(before: string | null, after: string | null): string[] {
 
 /** Returns printable lines for the added and changed files. */
 export async function describeTextChanges(from: ProgramOnDisk, to: ProgramOnDisk): Promise<string[]> {
-  const paths = findChanges(from, to).flatMap(({ kind, path }) => (kind === 'removed' ? [] : [path]))
+  const changes = findChanges(from, to).filter(({ kind }) => kind !== 'removed')
+  const paths = ownFilesFirst(changes, LIMITS.files).map(({ path }) => path)
   const lines: string[] = []
   for (const path of paths.slice(0, LIMITS.files))
     lines.push('', `=== ${path}`, ...diffLines(await readText(from, path), await readText(to, path)))

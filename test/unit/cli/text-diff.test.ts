@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { describeChanges } from '../../../src/cli/deploy/changes.js'
 import { describeTextChanges, type ProgramOnDisk } from '../../../src/cli/deploy/text-diff.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { writeTree } from '../../helpers/trees.js'
@@ -47,4 +48,15 @@ it('lets no long line hide the changes beside it', async () => {
     'not shown: an unchanged line of 600 characters',
     ...['-a', '+b', 'not shown: an added line of 602 characters']
   ])
+})
+
+it.each([
+  ['npm', 'node_modules/a', 'packages/server/src/index.js'],
+  ['pip', 'click', 'main.py']
+])("shows the author's files although %s has installed more than are shown", async (_, installed, own) => {
+  const packages = Array.from({ length: 50 }, (_, index) => [`${installed}/${index}`, 'x'])
+  const from = await programOf({})
+  const to = await programOf({ ...Object.fromEntries(packages), [own]: 'x' })
+  expect(await describeTextChanges(from, to)).toContain(`=== bin/${own}`)
+  expect(Object.fromEntries(await describeChanges(from, to)).changes).toContain(`added   bin/${own}`)
 })
