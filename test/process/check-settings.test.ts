@@ -225,6 +225,15 @@ wsgiref.simple_server.make_server('127.0.0.1', 3000, serve).serve_forever()`
     expect(await find(project)).toEqual([true, { restart: true }])
   })
 
+  it('says where a file of the home folder belongs, if the server does not start without it', async () => {
+    const app = serverOf(`fs.readFileSync(require('os').homedir() + '/.config/app.json')`, '')
+    const { code, stdout, stderr } = await callCli(['check', await makeProject(['GET /'], app), '--rounds', '1'])
+    expect([code, stdout]).toEqual([1, expect.stringContaining('before it was ready')])
+    expect(stdout).not.toContain('hp-p2p logs')
+    expect(stderr).toContain('into the project as state/.config/app.json,')
+    expect(stderr).toContain('the server does not start')
+  })
+
   const HIDDEN = '/etc/shells'
   const WITH_HIDDEN = existsSync(HIDDEN) ? ONLY_LONG : skipFor(`${HIDDEN} is missing`)
 

@@ -12,6 +12,7 @@ import { describeStaleRead } from '../../compare/stale-read.js'
 import { ConfigError } from '../../config/index.js'
 import { describeCoverage, isAllRefused } from '../../debug/check/coverage.js'
 import { describeLeak } from '../../debug/check/describe-leak.js'
+import { describeMissingHomeFile, hasNeverStarted, withoutLogAdvice } from '../../debug/check/failures.js'
 import type { SettingsReport } from '../../debug/check/find-settings.js'
 import type { Subject } from '../../debug/check/lab.js'
 import type { Need, Settings } from '../../debug/check/needs.js'
@@ -112,8 +113,8 @@ function formatRuns(report: CheckReport, settings: unknown): string[] {
   }
   const failed = ledgers.flatMap(({ seq, about, failure }) => (failure === null ? [] : [{ seq, about, ...failure }]))
   const lines = failed.flatMap(({ seq, about, reason, printed }, index) => [
-    `ledger ${seq} (${about}) failed: ${reason}`,
-    ...(index === 0 && printed !== '' ? indent(printed.split('\n').map(shorten)) : [])
+    `ledger ${seq} (${about}) failed: ${withoutLogAdvice(reason)}`,
+    ...(index === 0 && printed !== '' ? indent(withoutLogAdvice(printed).split('\n').map(shorten)) : [])
   ])
   const last = ledgers.at(-1)
   if (leaks.length > 0) lines.push(`ledger ${last?.seq} (${last?.about}) gave different results`)
@@ -188,6 +189,7 @@ async function checkAdapted(
   // With -n, PHP reads no settings of the machine.
   if (!args.includes('-n')) report.notes.push(...describeHiddenSettings(program, settingsOf(search.subject)))
   if (root !== undefined) report.notes.push(...(await describeEmptyFolders(root, [...data, ...local])))
+  report.notes.push(...describeMissingHomeFile(report.ledgers))
   return report
 }
 
@@ -226,6 +228,7 @@ async function runCheck(named: string, options: CheckOptions): Promise<void> {
   if (report.needs !== undefined) throw new CliError('the program fails even with the proposed settings')
   if (report.leaks.length > 0) throw new CliError('the contract is not deterministic')
   if (report.staleRead !== undefined) throw new CliError('the contract answers reads with outdated values')
+  if (hasNeverStarted(report.ledgers)) throw new CliError('the server does not start, so nothing was checked')
   if (!report.ok) throw new CliError('the contract failed, so the check is incomplete: --input sends other inputs')
   if (isEmpty)
     throw new CliError(
