@@ -41,7 +41,8 @@ const REPEAT_SHARE = 0.3
 /** A look at the copy that is younger than this serves the next read too. */
 const LOOK_MS = 100
 const STILL_STARTING = "the server is starting: ask again. If that lasts, the node's log/reads has its last lines"
-const KEEP = 'To keep such writes, add the path of its URL to "writes" in "adapteroptions" of contract.json.'
+const KEEP =
+  'A cache or a prolonged session may be lost. To keep other writes, add the path of its URL to "writes" in "adapteroptions" of contract.json.'
 
 export class ReadServer {
   readonly #copy: StateCopy

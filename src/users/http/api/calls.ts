@@ -80,7 +80,8 @@ export class HttpCalls {
     const { signedOnly, inputBytes } = this.#node.facts()
     if (signedOnly && !this.#node.invitesOneTimeUsers()) {
       const reason =
-        'this network takes only signed requests: use a client library or `hp-p2p client --request`, or send a batch with HP-User and HP-Signature'
+        'this network takes only signed requests: use a client library or `hp-p2p client --request`, or send a batch with HP-User and HP-Signature. ' +
+        'To serve unsigned ones, its operators deploy a program with "onetimeusers": true'
       throw new HttpError(403, 'signed_only', reason)
     }
     const most = inputBytes - REQUEST_BATCH.headBytes - REQUEST_BATCH.lengthBytes
