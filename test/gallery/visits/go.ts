@@ -52,6 +52,7 @@ export const gitea: Visit = {
   name: 'gitea',
   runtime: 'Go',
   tools: ['micromamba', 'git'],
+  departure: 'no SSH, queues, scheduled jobs or search index',
   async begin(browser) {
     const json = { name: 'visit', scopes: ['all'] }
     const answer = await browser.send('POST', `/api/v1/users/${USER}/tokens`, 201, {
