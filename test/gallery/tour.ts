@@ -136,6 +136,7 @@ export async function takeTour(visit: Visit, site: Site, { writes, timeout, onSt
   await site.killServer(1)
   await tourist.write(1)
   await tourist.write(2)
+  await site.settle()
   // A server that has started alone may first differ in a page that goes through a ledger. All servers then restart.
   await tourist.read(0)
 
