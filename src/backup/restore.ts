@@ -23,6 +23,7 @@ import {
   writeConfig
 } from '../config/index.js'
 import { createKeyPair } from '../crypto/index.js'
+import { fullNetworkIdOf } from '../ledger/config-dates.js'
 import { type LedgerStore, verifyChain } from '../ledger/index.js'
 import type { Hash, LedgerHeader, PublicKey } from '../model/index.js'
 import { StateError } from '../state/index.js'
@@ -51,6 +52,8 @@ export interface RestoreReport {
   /** Validators in that UNL. */
   validators: number
   networkId: Hash
+  /** Also names the validators after the last ledger. */
+  fullNetworkId: string
   /** The newest ledger that agreed on the state. The state has the effects of all earlier ledgers. */
   seq: number
   timeMs: number
@@ -194,7 +197,8 @@ class Restore {
       notes.push(...warnings, ...(await findProgramFaults(this.#dir, store, seq, this.#options)))
       const place = { seq, timeMs, hasOpenInputs: hasWork(agreeing), stateRoot, first, tip }
       const role = { isValidator: unl.includes(publicKey), validators: unl.length, isNewKey: !keys }
-      return { publicKey, ...role, networkId, ...place, notes }
+      const fullNetworkId = (await fullNetworkIdOf(store)) ?? networkId
+      return { publicKey, ...role, networkId, fullNetworkId, ...place, notes }
     })
   }
 

@@ -6,6 +6,7 @@
  * those, so all nodes arrive at the same dates.
  */
 
+import { networkIdOf } from '../codec/index.js'
 import { REQUEST_BATCH } from '../codec/request-batch.js'
 import { quorumOf, safeFaults } from '../consensus/quorum.js'
 import type { ConsensusConfig, Hash, LedgerHeader, PublicKey } from '../model/index.js'
@@ -85,4 +86,11 @@ export class ConfigDates {
     const needed = safeFaults(unl.length, quorumOf(unl.length, threshold)) + 1
     return formatNetworkId(networkId, { since: this.#validatorsSince, needed, prefixes: unl.map(prefixOf) })
   }
+}
+
+/** Returns the full network id after the store's last ledger, or null if the store has no genesis. */
+export async function fullNetworkIdOf(store: LedgerStore): Promise<string | null> {
+  const genesis = store.getGenesis()
+  const agreed = genesis && (await store.configAt(store.tip().seq + 1))
+  return agreed && (await ConfigDates.read(store, genesis.config, agreed)).fullIdOf(networkIdOf(genesis))
 }

@@ -10,9 +10,8 @@ import { rethrowAsAdminError } from '../admin/index.js'
 import type { RequestSearch, RequestsFound } from '../admin/request-list.js'
 import { openLedgerStore } from '../backup/stores.js'
 import type { StrayErrors } from '../base/stray-errors.js'
-import { networkIdOf } from '../codec/index.js'
 import type { NodeConfig } from '../config/index.js'
-import { ConfigDates } from '../ledger/config-dates.js'
+import { fullNetworkIdOf } from '../ledger/config-dates.js'
 import {
   type LedgerStore,
   type LedgerSummary,
@@ -128,11 +127,7 @@ export async function openOfflineLedgers(
     verify: (onProgress) => verifyKept(store, { onProgress }),
     stateRoot: (root) => findStateRoot(store, root),
     config: async () => (store.getGenesis() === null ? null : await store.configAt(store.tip().seq + 1)),
-    async fullNetworkId() {
-      const genesis = store.getGenesis()
-      const agreed = genesis && (await store.configAt(store.tip().seq + 1))
-      return agreed && (await ConfigDates.read(store, genesis.config, agreed)).fullIdOf(networkIdOf(genesis))
-    },
+    fullNetworkId: () => fullNetworkIdOf(store),
     async close() {
       await store.close()
       await lock.release()

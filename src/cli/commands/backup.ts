@@ -12,7 +12,6 @@ import { parseConfigText, readConfigText } from '../../config/index.js'
 import { withCommandLock } from '../../system/directory-lock.js'
 import { STDIO, withInputFile, withOutputFile } from '../named-file.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
-import { readFullNetworkId } from '../operator/network-id.js'
 import { adviseOnEntry, loadRekey } from '../operator/new-key.js'
 import { loadBackup, orOffline } from '../operator/node-api.js'
 import { type JsonOption, requireContractDir } from '../options.js'
@@ -89,7 +88,7 @@ async function runRestore(file: string, dir: string, options: JsonOption & { rep
   printFields([
     ['directory', report.dir],
     ['public key', report.publicKey],
-    ['network id', await readFullNetworkId(dir, report.networkId)],
+    ['network id', report.fullNetworkId],
     ['ledgers', formatRange(report.first, report.tip)],
     ['state of ledger', String(report.seq)],
     ['state root', report.stateRoot]
