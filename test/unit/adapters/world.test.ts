@@ -210,11 +210,11 @@ seen = [result, left[1] // 10**6, (time.time_ns() - began) // 10**6]`
   })
 
   it.for([
-    ['second', WIRE_8, 7000],
-    ['third', {}, 3998]
+    ['second', WIRE_8],
+    ['third', {}]
   ] as const)(
     "runs a server's timers by the ledgers' time, and before a restart, in the %s edition",
-    async ([, wire, lastMs]) => {
+    async ([, wire]) => {
       const { runner, run } = adapt('http', ['node', 'bin/server.cjs'], [fixture('server.cjs')], {}, [
         'timeout=60',
         'linger=0'
@@ -227,7 +227,8 @@ seen = [result, left[1] // 10**6, (time.time_ns() - began) // 10**6]`
       await run(['POST /later'], wire)
       expect(savedMs()).toBe(1999)
       await run([], { ...wire, renews: true, timeMs: START_MS + 4000 })
-      expect(savedMs()).toBe(lastMs)
+      // This server has written late, so even the third edition lets its wall clock pass the coming ledger.
+      expect(savedMs()).toBe(7000)
     }
   )
 
