@@ -69,8 +69,8 @@ const isLong = process.env.HP_LONG !== undefined
 const exclude = isLong ? [] : LONG
 // Networks that starve miss their timeouts, so a busy machine runs fewer files at a time.
 const cores = await countIdleCores()
-// A file of real nodes uses less than half a core, and waits for the rest of its time. So do many unit tests.
-const maxWorkers = Math.min(Math.floor(2.5 * cores), PORT_SHARES)
+// A file waits for about half of its time. More workers than this gain nothing, and starve the networks.
+const maxWorkers = Math.min(2 * cores, PORT_SHARES)
 
 // Both kinds share one queue, so that no core idles while the last networks end.
 const units = { ...common, maxWorkers, sequence: { groupOrder: 2 }, testTimeout: 60_000, hookTimeout: 60_000 }

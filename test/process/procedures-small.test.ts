@@ -7,6 +7,7 @@ import { IS_LONG } from '../helpers/long.js'
 import { Section } from '../helpers/manual.js'
 import type { NodeProcess } from '../helpers/node-process.js'
 import { Rehearsal } from '../helpers/rehearsal.js'
+import { PATIENCE_MS } from '../helpers/wait.js'
 
 // The network begins as `new` makes it: with one validator, and without a wire version.
 const cluster = await Cluster.start({ nodes: 1, contract: 'obedient.sh', config: { wireversion: undefined } })
@@ -153,7 +154,9 @@ describe("the manual's procedures under load, where every validator is needed", 
       // On a starved machine the minute of silence may rightly be over by now.
       const { pendingChanges, quorum } = await other.waitFor(
         'the approval to be held back',
-        (status) => /abstains: /.test(status.pendingChanges[0]?.heldBack ?? '') || status.quorum.validators === 4
+        (status) => /abstains: /.test(status.pendingChanges[0]?.heldBack ?? '') || status.quorum.validators === 4,
+        // The approval begins only when the new node has caught up with a busy network.
+        2 * PATIENCE_MS
       )
       if (quorum.validators === 3)
         expect(pendingChanges[0]?.heldBack).toMatch(/would need 3 of .* and only 2 would vote/)
