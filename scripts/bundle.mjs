@@ -90,6 +90,21 @@ for (const system of readdirSync(SODIUM).filter((name) => /^(linux|darwin)-/.tes
   cpSync(`${SODIUM}/${system}/sodium-native.node`, `${OUT}/sodium/${system}.node`)
 }
 
+// The thread that verifies a crowd's signatures loads only this.
+await build({
+  entryPoints: ['src/crypto/verifier-main.ts'],
+  outfile: `${OUT}/verifier.cjs`,
+  bundle: true,
+  format: 'cjs',
+  platform: 'node',
+  target: 'node20',
+  plugins: LIBRARY_PLUGINS,
+  define: { 'import.meta.url': 'MODULE_URL' },
+  banner: { js: "const MODULE_URL = require('node:url').pathToFileURL(__filename).href;" },
+  minify: true,
+  logLevel: 'warning'
+})
+
 // The adapters become one file of each program that uses one. It stays readable, since operators approve it.
 await build({
   entryPoints: ['src/adapters/main.ts'],

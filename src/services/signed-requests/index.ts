@@ -1,12 +1,15 @@
 /**
  * Assembles the service that takes a batch of signed requests from a client and resolves with its outcome. A submission
- * passes through four layers, each of which wraps the next:
+ * passes through five layers, each of which wraps the next:
+ * - `VerifyAhead` has the signatures of a crowd verified on another thread.
  * - `YoungNetwork` holds it while a new network does not support batches yet.
  * - `NoEffectProofs` adds validators' signatures to the outcome "not executed".
  * - `Outcomes` searches the stored ledgers if the batch is too old for the deduplication log.
  * - `RequestService` queues the batch, waits for its ledger and its answers, and adds receipts.
  */
 
+import { messageOf } from '../../base/thrown.js'
+import { VerifierThread } from '../../crypto/verifier-thread.js'
 import type { Ledger } from '../../model/index.js'
 import type { TimeProof } from '../../model/no-effect-proof.js'
 import type { LedgerListener } from '../../replication/driver/chain.js'
@@ -19,6 +22,7 @@ import { NoEffectProofs, type NoEffectProofsOptions } from './no-effect-proofs.j
 import { OldBatches, type SearchedLedgers } from './old-batches.js'
 import { Outcomes } from './outcomes.js'
 import { RequestService } from './request-service.js'
+import { VerifyAhead } from './verify-ahead.js'
 import { YoungNetwork, type YoungNetworkOptions } from './young-network.js'
 
 export type SignedRequestsParts = LedgerResultsOptions &
@@ -46,8 +50,12 @@ export function createSignedRequests(parts: SignedRequestsParts): SignedRequests
   )
   const requests = new NoEffectProofs({ ...parts, outcomes, proofs })
   const young = new YoungNetwork({ ...parts, requests })
+  const thread = new VerifierThread((error) =>
+    parts.log.warn(`signatures are verified on the main thread: ${messageOf(error)}`)
+  )
+  parts.signal.addEventListener('abort', () => thread.stop())
   return {
-    requests: young,
+    requests: new VerifyAhead(young, thread),
     results,
     proveTime: () => requests.proveTime(),
     serve: async () => void (await Promise.all([nextLedger.serve(), requests.serve()])),

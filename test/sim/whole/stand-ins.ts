@@ -58,6 +58,12 @@ export const STAND_INS: ReadonlyMap<string, object> = new Map(
     'contract/index': { ContractRunner: SimRunner, ContractError, DEFAULT_LIMITS: CONTRACT_LIMITS },
     'crypto/blake3-library': { BLAKE3: QUICK_HASH, BLAKE3_WARNINGS: [] },
     'crypto/keys': SIM_KEYS,
+    'crypto/verifier-thread': {
+      VerifierThread: class {
+        isUsable = false
+        stop(): void {}
+      }
+    },
     'network/index': {
       openNetwork,
       groupOf,
