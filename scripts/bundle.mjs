@@ -19,23 +19,24 @@ const OUT = 'dist/program'
 const LIBRARY = 'dist/library'
 const OUTSIDE = ['koffi', '@libp2p/webrtc']
 
+/** CommonJS has no `import.meta`. */
+const SET_MODULE_URL = "const MODULE_URL = require('node:url').pathToFileURL(__filename).href;"
+const COMMON_JS = { format: 'cjs', define: { 'import.meta.url': 'MODULE_URL' }, banner: { js: SET_MODULE_URL } }
+
+const bundleForNode = (options) =>
+  build({ bundle: true, format: 'esm', platform: 'node', target: 'node20', logLevel: 'warning', ...options })
+
 for (const folder of [OUT, LIBRARY]) rmSync(folder, { recursive: true, force: true })
-const { metafile } = await build({
+const { metafile } = await bundleForNode({
+  ...COMMON_JS,
   entryPoints: ['src/cli/main.ts'],
   outfile: `${OUT}/main.cjs`,
-  bundle: true,
-  format: 'cjs',
-  platform: 'node',
-  target: 'node20',
   // Node.js 20 refuses `import()` in code that comes from V8's cache.
   supported: { 'dynamic-import': false },
   external: OUTSIDE,
   plugins: PLUGINS,
-  define: { 'import.meta.url': 'MODULE_URL' },
   // A function, as Node makes of each module itself: src/cli/start/compiled.cts calls it.
-  banner: {
-    js: "(function (exports, require, module, __filename, __dirname) { const MODULE_URL = require('node:url').pathToFileURL(__filename).href;"
-  },
+  banner: { js: `(function (exports, require, module, __filename, __dirname) { ${SET_MODULE_URL}` },
   footer: { js: '})' },
   // One byte for each character in memory, too.
   charset: 'ascii',
@@ -44,21 +45,16 @@ const { metafile } = await build({
   minifySyntax: true,
   lineLimit: 200,
   legalComments: 'none',
-  metafile: true,
-  logLevel: 'warning'
+  metafile: true
 })
 
 // The program is loaded as Latin-1, and esbuild escapes other characters in strings but not in regular expressions.
 const garbled = readFileSync(join(OUT, 'main.cjs'), 'utf8').match(/\P{ASCII}.{0,40}/u)
 if (garbled !== null) throw new Error(`write this with \\u escapes: ${garbled[0]}`)
 
-const library = await build({
+const library = await bundleForNode({
   entryPoints: { index: 'src/index.ts', client: 'src/client/node.ts' },
   outdir: LIBRARY,
-  bundle: true,
-  format: 'esm',
-  platform: 'node',
-  target: 'node20',
   external: [...OUTSIDE, 'classic-level', 'pino'],
   plugins: LIBRARY_PLUGINS,
   // Node.js 20 lacks this function, and the library must not add it to the globals of its host.
@@ -79,8 +75,7 @@ function WITH_RESOLVERS() {
   legalComments: 'none',
   metafile: true,
   // White space stays, because the comments name each bundled package, and let bundlers leave parts out.
-  minifySyntax: true,
-  logLevel: 'warning'
+  minifySyntax: true
 })
 pruneTypes('dist', `${LIBRARY}/types`, ['index.d.ts', 'client/index.d.ts', 'client/node.d.ts', 'client/seal.d.ts'])
 
@@ -91,56 +86,35 @@ for (const system of readdirSync(SODIUM).filter((name) => /^(linux|darwin)-/.tes
 }
 
 // The thread that verifies a crowd's signatures loads only this.
-await build({
+await bundleForNode({
+  ...COMMON_JS,
   entryPoints: ['src/crypto/verifier-main.ts'],
   outfile: `${OUT}/verifier.cjs`,
-  bundle: true,
-  format: 'cjs',
-  platform: 'node',
-  target: 'node20',
   plugins: LIBRARY_PLUGINS,
-  define: { 'import.meta.url': 'MODULE_URL' },
-  banner: { js: "const MODULE_URL = require('node:url').pathToFileURL(__filename).href;" },
-  minify: true,
-  logLevel: 'warning'
+  minify: true
 })
 
 // The adapters become one file of each program that uses one. It stays readable, since operators approve it.
-await build({
+await bundleForNode({
   entryPoints: ['src/adapters/main.ts'],
   outfile: `${OUT}/hp-adapter.mjs`,
-  bundle: true,
-  platform: 'node',
-  format: 'esm',
-  target: 'node20',
-  banner: { js: '// The adapters of hp-p2p, with its contract library (MIT licence). docs/adapters.md is the manual.' },
-  logLevel: 'warning'
+  banner: { js: '// The adapters of hp-p2p, with its contract library (MIT licence). docs/adapters.md is the manual.' }
 })
 
 // `check` puts this beside the adapter for its survey.
-await build({
+await bundleForNode({
   entryPoints: ['src/debug/check/visitor/visitor.ts'],
-  outfile: `${OUT}/hp-visitor.mjs`,
-  bundle: true,
-  platform: 'node',
-  format: 'esm',
-  target: 'node20',
-  logLevel: 'warning'
+  outfile: `${OUT}/hp-visitor.mjs`
 })
 
 // An operator's query runs in a process of its own. SQLite looks for its WebAssembly beside the script.
-const query = await build({
+const query = await bundleForNode({
   entryPoints: ['src/query/main.ts'],
   outfile: `${OUT}/query/main.mjs`,
-  bundle: true,
-  platform: 'node',
-  format: 'esm',
-  target: 'node20',
   minifyWhitespace: true,
   lineLimit: 200,
   legalComments: 'none',
-  metafile: true,
-  logLevel: 'warning'
+  metafile: true
 })
 cpSync(fileURLToPath(import.meta.resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm')), `${OUT}/query/sqlite3.wasm`)
 
