@@ -10,8 +10,13 @@ import type { PublicKey } from '../model/index.js'
 import { PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from './keys.js'
 
 const PROGRAM = join(PACKAGE_DIR, 'dist/program/verifier.cjs')
-const IDLE_MS = 60_000
 const CONTENT_AT = PUBLIC_KEY_BYTES + SIGNATURE_BYTES
+
+export const VERIFIER_LIMITS = {
+  idleMs: 60_000,
+  /** The thread takes no more while this many signatures await their verdicts. */
+  backlog: 4096
+}
 
 /** The key and the signature must be well-formed. */
 export interface SignedContent {
@@ -20,59 +25,108 @@ export interface SignedContent {
   content: Uint8Array
 }
 
+/** The buffer holds key, signature and content of each item, and `sizes` has the length of each. */
+export interface VerifierJob {
+  id: number
+  buffer: ArrayBuffer
+  sizes: number[]
+}
+
+export interface VerifierReply {
+  id: number
+  verdicts: boolean[]
+}
+
 export class VerifierThread {
   #worker: Worker | undefined
   #idleTimer: NodeJS.Timeout | undefined
   /** The thread answers in order. */
-  readonly #waiting: ((verdicts: boolean[]) => void)[] = []
-  #hasFailed = false
+  readonly #waiting: { id: number; count: number; done(verdicts: boolean[]): void }[] = []
+  #backlog = 0
+  #lastId = 0
+  #isStopped = false
 
-  constructor(private readonly onError: (error: unknown) => void) {}
+  /** @param onError is called at most once. The thread is not started again. */
+  constructor(
+    private readonly onError: (error: unknown) => void,
+    private readonly program = PROGRAM
+  ) {}
 
   get isUsable(): boolean {
-    return !this.#hasFailed
+    return !this.#isStopped && this.#backlog < VERIFIER_LIMITS.backlog
   }
 
   /** Calls `done` once, in the order of the calls. Verdicts may be missing. */
   verify(items: readonly SignedContent[], done: (verdicts: boolean[]) => void): void {
-    const sizes = items.map(({ content }) => CONTENT_AT + content.length)
-    const bytes = Buffer.from(new ArrayBuffer(sizes.reduce((sum, size) => sum + size, 0)))
-    let at = 0
-    for (const { user, signature, content } of items) {
-      bytes.write(user, at, PUBLIC_KEY_BYTES, 'hex')
-      bytes.set(signature, at + PUBLIC_KEY_BYTES)
-      bytes.set(content, at + CONTENT_AT)
-      at += CONTENT_AT + content.length
-    }
-    this.#waiting.push(done)
+    if (this.#isStopped) return void done([])
+    const id = ++this.#lastId
+    this.#waiting.push({ id, count: items.length, done })
+    this.#backlog += items.length
     try {
+      const job = jobOf(id, items)
       this.#worker ??= this.#start()
-      this.#worker.postMessage({ buffer: bytes.buffer, sizes }, [bytes.buffer])
+      this.#worker.postMessage(job, [job.buffer])
       this.#idleTimer?.refresh()
     } catch (error) {
       this.#fail(error)
     }
   }
 
+  /** Ends the thread for good. */
   stop(): void {
-    clearTimeout(this.#idleTimer)
-    void this.#worker?.removeAllListeners('message').terminate()
-    this.#worker = undefined
-    for (const done of this.#waiting.splice(0)) done([])
+    this.#isStopped = true
+    this.#endWorker()
   }
 
   #start(): Worker {
     // A worker refuses the flags for V8 that it would inherit.
-    const worker = new Worker(PROGRAM, { execArgv: [] })
-    worker.on('message', (verdicts: boolean[]) => this.#waiting.shift()?.(verdicts))
-    worker.on('error', (error) => this.#fail(error)).unref()
-    this.#idleTimer = setTimeout(() => this.stop(), IDLE_MS).unref()
+    const worker = new Worker(this.program, { execArgv: [] })
+    const fail = (error: unknown): void => {
+      if (worker === this.#worker) this.#fail(error)
+    }
+    worker.on('message', (reply: VerifierReply) => {
+      if (worker === this.#worker) this.#receive(reply)
+    })
+    worker.on('error', fail).on('exit', (code) => fail(new Error(`the thread has ended with code ${code}`)))
+    worker.unref()
+    this.#idleTimer = setTimeout(() => this.#endWorker(), VERIFIER_LIMITS.idleMs).unref()
     return worker
   }
 
-  #fail(error: unknown): void {
-    this.#hasFailed = true
-    this.onError(error)
-    this.stop()
+  #receive({ id, verdicts }: VerifierReply): void {
+    const [first] = this.#waiting
+    // After a lost message, the verdicts would be taken for those of other signatures.
+    if (first === undefined || first.id !== id) return void this.#fail(new Error('the thread has answered out of turn'))
+    this.#waiting.shift()
+    this.#backlog -= first.count
+    first.done(verdicts)
   }
+
+  #endWorker(): void {
+    clearTimeout(this.#idleTimer)
+    void this.#worker?.terminate()
+    this.#worker = undefined
+    this.#backlog = 0
+    for (const { done } of this.#waiting.splice(0)) done([])
+  }
+
+  #fail(error: unknown): void {
+    this.stop()
+    this.onError(error)
+  }
+}
+
+function jobOf(id: number, items: readonly SignedContent[]): VerifierJob {
+  const sizes = items.map(({ content }) => CONTENT_AT + content.length)
+  // A buffer from Node's pool could not be transferred.
+  const buffer = new ArrayBuffer(sizes.reduce((sum, size) => sum + size, 0))
+  const bytes = Buffer.from(buffer)
+  let at = 0
+  for (const { user, signature, content } of items) {
+    bytes.write(user, at, PUBLIC_KEY_BYTES, 'hex')
+    bytes.set(signature, at + PUBLIC_KEY_BYTES)
+    bytes.set(content, at + CONTENT_AT)
+    at += CONTENT_AT + content.length
+  }
+  return { id, buffer, sizes }
 }

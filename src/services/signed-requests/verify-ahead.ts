@@ -16,8 +16,7 @@ export const AHEAD_LIMITS = {
   gapMs: 1,
   /** So many go to the thread in one message. */
   group: 16,
-  /** Beyond these bounds, all that wait are passed on without a verdict. */
-  waiting: 4096,
+  /** Before a larger submission, all that wait are passed on without a verdict. */
   contentBytes: 4096
 }
 
@@ -38,8 +37,8 @@ export class VerifyAhead implements Requests {
   ) {}
 
   submit(submission: Submission): Promise<Outcome> {
-    // A transport that verifies has no order among its submissions.
-    if (submission.isVerified) return this.requests.submit(submission)
+    // This node has signed it, and no earlier batch of its user can wait here.
+    if (submission.isOneTime) return this.requests.submit(submission)
     const nowMs = performance.now()
     this.#streak = nowMs - this.#lastMs < AHEAD_LIMITS.gapMs ? this.#streak + 1 : 0
     this.#lastMs = nowMs
@@ -57,9 +56,9 @@ export class VerifyAhead implements Requests {
     })
   }
 
-  #fits({ user, signature, content }: Submission): boolean {
-    const hasRoom = this.#waiting.size < AHEAD_LIMITS.waiting && content.length <= AHEAD_LIMITS.contentBytes
-    return hasRoom && this.thread.isUsable && signature.length === SIGNATURE_BYTES && isPublicKey(user)
+  #fits({ user, signature, content, isVerified }: Submission): boolean {
+    if (isVerified || !this.thread.isUsable) return false
+    return content.length <= AHEAD_LIMITS.contentBytes && signature.length === SIGNATURE_BYTES && isPublicKey(user)
   }
 
   #send(): void {
@@ -77,6 +76,11 @@ export class VerifyAhead implements Requests {
   #pass(waiting: Waiting, isValid: boolean): void {
     if (!this.#waiting.delete(waiting)) return
     if (isValid) waiting.submission.isVerified = true
-    waiting.resolve(this.requests.submit(waiting.submission))
+    try {
+      waiting.resolve(this.requests.submit(waiting.submission))
+    } catch (error) {
+      // The rest of its group must still be passed on.
+      waiting.resolve(Promise.reject(error))
+    }
   }
 }
