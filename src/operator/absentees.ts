@@ -17,7 +17,7 @@ const LOST_VOTES: readonly NonVotingReason[] = ['journal-lost', 'ledgers-lost', 
 const ASK_IT = '`hp-p2p doctor` on that node'
 
 /** Whether ledgers close without the absent validators. */
-type Outlook = 'closes' | 'halted' | 'halted-until-votes-are-forgotten'
+type Outlook = 'closes' | 'halted' | 'too-few-remember' | 'halted-until-votes-are-forgotten'
 
 /** @param isStalled true if no ledger has closed for a long time */
 export function findAbsentees(node: VotersView, isStalled: boolean): Absentee[] {
@@ -32,7 +32,7 @@ export function findAbsentees(node: VotersView, isStalled: boolean): Absentee[] 
   const withLostVotes = absent.filter(({ obstacle }) => hasLostVotes(obstacle))
   let outlook: Outlook = absent.length > spare ? 'halted' : 'closes'
   // Forgetting votes risks a fork, so it is advised only when no other validator's return would help.
-  if (isStalled && withLostVotes.length > spare) outlook = 'halted-until-votes-are-forgotten'
+  if (withLostVotes.length > spare) outlook = isStalled ? 'halted-until-votes-are-forgotten' : 'too-few-remember'
   return absent.map(({ publicKey, obstacle }) => ({
     publicKey,
     cause: nameCause(obstacle),
@@ -133,6 +133,8 @@ function adviseOnNonVoting(reason: NonVotingReason, outlook: Outlook): string {
     if (outlook === 'closes') return 'wait, and keep the other validators running: it votes again within about a minute'
     if (outlook === 'halted')
       return 'it votes again after ledgers have closed without it: bring back the other validators'
+    if (outlook === 'too-few-remember')
+      return 'too few validators remember their votes: keep all nodes running; if no ledger closes, the next step appears here'
     return 'too few validators remember their votes: once no node has newer ledgers, stop the validators that abstain, run `hp-p2p forget-votes` on each, and start them'
   }
   if (isAbstentionCause(reason))

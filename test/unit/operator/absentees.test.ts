@@ -49,7 +49,7 @@ it('advises to forget votes only when ledgers stand and no return of a validator
   delete peers[key(3)]
   expect(remedy(true)).toMatch(/bring back the other validators/)
   facts[key(2)] = { nonVotingReasons: ['ledgers-lost'] }
-  expect(remedy(false)).not.toMatch(/forget-votes/)
+  expect(remedy(false)).not.toMatch(/forget-votes|bring back/)
   expect(remedy(true)).toMatch(/forget-votes/)
 })
 
