@@ -70,28 +70,33 @@ const lazyLibraries = {
 }
 
 /** A plugin that edits the matching files. The build fails when an update of a file has removed the text. */
-const replacing = (filter, text, replacement) => ({
+const replacing = (filter, text, replacement, shorten = (source) => source) => ({
   name: `replace ${text}`,
   setup(bundler) {
     bundler.onLoad({ filter }, ({ path }) => {
       const source = readFileSync(path, 'utf8')
       if (!source.includes(text)) throw new Error(`${path} no longer contains ${text}`)
-      return { contents: source.replaceAll(text, replacement), loader: 'default' }
+      return { contents: shorten(source).replaceAll(text, replacement), loader: 'default' }
     })
   }
 })
 
 /** libsodium's wrapper is bundled, and loads the copy of its machine code that bundle.mjs makes. */
-const sodium = [
+const sodium = (shorten) => [
   replacing(/src\/crypto\/sodium\.ts$/, "createRequire(import.meta.url)('sodium-native')", "require('sodium-native')"),
   replacing(
     /sodium-native\/index\.js$/,
     "const binding = require('./binding')",
     `const libc = require('node:fs').existsSync('/etc/alpine-release') ? '-musl' : ''
     const outside = require('node:module').createRequire(MODULE_URL)
-    const binding = outside('../program/sodium/' + process.platform + '-' + process.arch + libc + '.node')`
+    const binding = outside('../program/sodium/' + process.platform + '-' + process.arch + libc + '.node')`,
+    shorten
   )
 ]
+
+/** esbuild cannot leave out unused exports of CommonJS, and the wrapper has hundreds. */
+const keepOnlyVerification = (source) =>
+  source.replace(/^exports\.(?!crypto_sign_verify_detached )\w+ = function .*?^\}$/gms, '')
 
 /** The library changes nothing in its host's process. test/process/host.test.ts checks that. */
 const unchangedHost = [
@@ -101,5 +106,6 @@ const unchangedHost = [
   replacing(/mortice\/dist\/src\/mortice\.js$/, 'implementation = impl(opts)', 'implementation = new EventTarget()')
 ]
 
-export const PLUGINS = [lazyBuiltins, sharedBuiltins, lazyLibraries, levelBinding, ...sodium]
-export const LIBRARY_PLUGINS = [...sodium, ...unchangedHost]
+export const PLUGINS = [lazyBuiltins, sharedBuiltins, lazyLibraries, levelBinding, ...sodium()]
+export const LIBRARY_PLUGINS = [...sodium(), ...unchangedHost]
+export const VERIFIER_PLUGINS = sodium(keepOnlyVerification)

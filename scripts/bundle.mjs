@@ -10,7 +10,7 @@ import { build } from 'esbuild'
 import './bundle-contract-library.mjs'
 import './join-go-library.mjs'
 import './join-python-library.mjs'
-import { LIBRARY_PLUGINS, PLUGINS } from './bundle-plugins.mjs'
+import { LIBRARY_PLUGINS, PLUGINS, VERIFIER_PLUGINS } from './bundle-plugins.mjs'
 import { billOf, findBundled, licensesOf } from './bundled-packages.mjs'
 import { pruneTypes } from './prune-types.mjs'
 import { stateVersions } from './state-versions.mjs'
@@ -90,7 +90,7 @@ await bundleForNode({
   ...COMMON_JS,
   entryPoints: ['src/crypto/verifier-main.ts'],
   outfile: `${OUT}/verifier.cjs`,
-  plugins: LIBRARY_PLUGINS,
+  plugins: VERIFIER_PLUGINS,
   minify: true
 })
 
