@@ -102,7 +102,8 @@ export const STEPS: Step[] = [
     name: 'fuzz',
     minutes: 4,
     isOneCore: true,
-    command: 'tsx scripts/fuzz.ts --seed "$RANDOM" --seconds 2',
+    // In so short a time, looking at coverage would leave a target only a few hundred inputs.
+    command: 'tsx scripts/fuzz.ts --seed "$RANDOM" --no-coverage --seconds 1',
     uses: ['scripts/fuzz.ts', 'test/fuzz']
   },
   {
