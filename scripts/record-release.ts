@@ -7,7 +7,7 @@ import { execFileSync } from 'node:child_process'
 import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { brotliCompressSync, constants } from 'node:zlib'
-import type { LedgerSummary, NodeStatus } from '../src/admin/index.js'
+import type { LedgerSummary, NodeStatus, VerifyResult } from '../src/admin/index.js'
 import { VERSION } from '../src/base/package.js'
 import { type ContractEvent, fromRecoveryPhrase, HotPocketClient } from '../src/client/node.js'
 import { seal } from '../src/client/seal.js'
@@ -37,11 +37,18 @@ function handle({ text, file, user }, ledger) {
   return total + amount
 }
 
-serve(handle, {
-  mayUpload: () => true,
-  migrations: [(ledger) => ledger.schedule('ring', { every: 60 })],
-  jobs: { ring: (job, ledger) => ledger.state.set('rang', ledger.time) }
-})
+// Requests wait for all missed runs, so a short "every" would make the stored network slower to open with each day.
+function ring(job, ledger) {
+  ledger.state.set('rang', ledger.time)
+  ledger.schedule('ring', { at: ledger.time + 60 })
+}
+
+function plan(ledger) {
+  ledger.schedule('ring', { at: ledger.time + 60 })
+  ledger.schedule('monthly', { every: 30 * 86400 })
+}
+
+serve(handle, { mayUpload: () => true, migrations: [plan], jobs: { ring, monthly: () => {} } })
 `
 
 const NOTES = `from hp_contract import serve
@@ -58,11 +65,24 @@ PADDING = "create table padding as select zeroblob(1200000)"
 serve(handle, migrations=["create table note(text)", PADDING])
 `
 
-const DICE = `[ "$(cat)" = throw ] && od -An -N8 -tx8 /dev/urandom >> throws
-cat throws
+const DICE = `[ "$(cat)" = throw ] && od -An -N8 -tx8 /dev/urandom >> "$HP_BIN/throws"
+cat "$HP_BIN/throws"
 `
 
-const PACKED = ['network', 'sqlite-network', 'adapted-network', 'project', 'node2.hpb', 'ledgers.hpl']
+const BAD_JOBS = `import { serve } from './hp-contract.mjs'
+
+function handle({ text }, ledger) {
+  if (text === 'plan') for (const name of ['throws', 'crashes']) ledger.schedule(name, { at: ledger.time })
+  return text
+}
+
+serve(handle, { jobs: { throws: () => JSON.parse('{'), crashes: () => process.exit(1) } })
+`
+
+const NETWORKS = ['network', 'sqlite-network', 'adapted-network']
+const PACKED = [...NETWORKS, 'project', 'node2.hpb', 'ledgers.hpl', 'absent/node4', 'absent/node4.hpb']
+/** Well above the 192 ledgers that every node keeps for peers that return. */
+const MISSED = 300
 /** The public key of the first test vector of RFC 8032. */
 const GUEST = 'd75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a'
 const SECRET = 'for one user only'
@@ -151,7 +171,7 @@ async function recordSurface(): Promise<void> {
   await save('surface.json', surface)
 }
 
-async function recordCounter(throws: string): Promise<void> {
+async function recordCounter(others: Pick<Sample, 'throws' | 'absent'>): Promise<void> {
   await makeProject('counter', 'node', 'contract.mjs', COUNTER)
   await (await start('--dir', 'network', '--contract', './counter')).stop()
   for (const number of [1, 2, 3, 4]) await setInFile(`network/node${number}/cfg/hp.cfg`, { restrict: true })
@@ -175,7 +195,7 @@ async function recordCounter(throws: string): Promise<void> {
     events,
     outcomes,
     guests: [GUEST],
-    throws,
+    ...others,
     secret: SECRET,
     receipt: { network: networkId, request: 'add 3', answer: '5' }
   }
@@ -195,15 +215,46 @@ async function recordDatabase(): Promise<void> {
 
 /** Returns what a program under an adapter has drawn from the agreed random bytes. */
 async function recordAdapted(): Promise<string> {
-  await writeFile('dice.sh', DICE)
-  const program = ['--adapter', 'stdio', '--contract', './dice.sh']
-  const { userUrls, stop } = await start('--dir', 'adapted-network', ...program, '--nodes', '2')
+  await mkdir('dice/bin', { recursive: true })
+  await writeFile('dice/bin/dice.sh', DICE)
+  await writeFile('dice/bin/throws', 'first data\n')
+  const manifest = { adapter: 'stdio', binary: 'sh', binargs: ['bin/dice.sh'], data: ['bin/throws'] }
+  await writeFile('dice/contract.json', JSON.stringify(manifest))
+  const { userUrls, stop } = await start('--dir', 'adapted-network', '--contract', './dice', '--nodes', '2')
   const client = await HotPocketClient.connect(userUrls)
   const throws = await client.request<string>('throw')
   await client.close()
   await awaitNextLedger('adapted-network/node1')
   await stop()
   return throws
+}
+
+/** Leaves a node with failed jobs, and with a gap in its ledgers because its peers have pruned what it missed. */
+async function recordAbsent(): Promise<NonNullable<Sample['absent']>> {
+  await makeProject('jobs', 'node', 'contract.mjs', BAD_JOBS)
+  await (await start('--dir', 'absent', '--contract', './jobs')).stop()
+  for (const number of [1, 2, 3, 4])
+    await setInFile(`absent/node${number}/cfg/hp.cfg`, { history: number === 4 ? 100_000 : 16 })
+  const before = await start('--dir', 'absent')
+  const client = await HotPocketClient.connect(before.userUrls[0] as string)
+  await client.request('plan')
+  const listJobs = () => runJson<Record<string, unknown>[]>(['query', 'absent/node4', '--jobs'])
+  await waitUntil('both jobs have failed', async () => (await listJobs()).filter((job) => job.failure).length === 2)
+  assert.equal((await runCli(['stop', 'absent/node4'])).code, 0)
+  for (let count = 0; count < MISSED; count++) await client.request('hello')
+  await client.close()
+  await before.stop()
+  const after = await start('--dir', 'absent')
+  await waitUntil('the fourth node is back', async () => {
+    // It does not answer while it restarts behind the gap.
+    const status = await readStatus('absent/node4').catch(() => null)
+    return status?.sync === 'synced' && status.seq > MISSED
+  })
+  await after.stop()
+  await runJson(['backup', 'absent/node4', 'absent/node4.hpb'])
+  const { earlier } = await runJson<VerifyResult>(['ledger', 'verify', 'absent/node4'])
+  assert.equal(earlier?.length, 1)
+  return { earlier, jobs: await listJobs() }
 }
 
 /** Logs and the files' owners would name the recording machine. */
@@ -220,7 +271,7 @@ try {
   process.chdir(work)
   await mkdir(folder, { recursive: true })
   await runJson(['init', 'project'])
-  await recordCounter(await recordAdapted())
+  await recordCounter({ throws: await recordAdapted(), absent: await recordAbsent() })
   await recordSurface()
   await recordDatabase()
   await pack()

@@ -27,6 +27,7 @@ export const QUESTIONS: Question[] = [
   { method: 'POST', path: '/v1/ledgers/search', body: { user: USER.keyPrefix, upwards: true } },
   { method: 'POST', path: '/v1/ledgers/requests', body: { count: 1 } },
   { method: 'POST', path: '/v1/state/query', body: { list: 'keys', limit: 1 } },
+  { method: 'POST', path: '/v1/state/query', body: { list: 'jobs' } },
   { method: 'POST', path: '/v1/ping', body: { peer: '{peer}', count: 2 } },
   { method: 'POST', path: '/v1/state/diff', body: { peer: '{peer}', files: true } },
   { method: 'POST', path: '/v1/export', body: { path: '{out}/ledgers', from: 2, to: 9 } },

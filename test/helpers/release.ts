@@ -27,6 +27,8 @@ export interface Sample {
   throws?: string
   /** The value that a private event holds, sealed for `USER`. */
   secret?: string
+  /** The ledgers before the gap of absent/node4, and its jobs as `query` lists them. */
+  absent?: { earlier: { first: number; last: number }[]; jobs: Record<string, unknown>[] }
   /** What receipt.json proves. */
   receipt?: { network: string; request: string; answer: string }
 }

@@ -128,11 +128,16 @@ function merge(one: Shape, other: Shape): Shape {
   )
 }
 
+/** An answer has these fields only at some moments: `agreement` is absent until the next ledger has closed. */
+const TRANSIENT = ['agreement']
+
 export function shapeOf(value: unknown): Shape {
   if (value === null) return 'null'
   if (Array.isArray(value)) return [value.map(shapeOf).reduce(merge, 'null')]
   if (typeof value !== 'object') return typeof value
-  return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, shapeOf(part)]))
+  return Object.fromEntries(
+    Object.entries(value).map(([name, part]) => [TRANSIENT.includes(name) ? `${name}?` : name, shapeOf(part)])
+  )
 }
 
 /** Lists the paths at which a value lacks a part of the shape. Additional fields are allowed. */

@@ -21,6 +21,7 @@ import { makeTempDir, onCleanup } from '../helpers/cluster.js'
 import { HotPocketUser } from '../helpers/hotpocket-user.js'
 import { forRelease } from '../helpers/long.js'
 import { MAIN } from '../helpers/node-process.js'
+import { PREVIOUS_RELEASE } from '../helpers/old-release.js'
 import { findFreeRow } from '../helpers/ports.js'
 import { needsLanguage } from '../helpers/projects.js'
 import {
@@ -38,7 +39,8 @@ import { findMissing } from '../helpers/surface.js'
 import { User } from '../helpers/user.js'
 import { waitUntil } from '../helpers/wait.js'
 
-const NEWEST = listReleases().at(-1)
+/** That is not the newest folder while a release is being made. */
+const isPrevious = (name: string): boolean => PREVIOUS_RELEASE.name === `release 0.${name}`
 
 const startNetwork = (dir: string) => startDevnet(['--dir', dir], onCleanup)
 
@@ -151,7 +153,7 @@ describe.each(listReleases())('what release 0.%s has stored', (name) => {
   it('is a network that goes on with a node from its backup, and answers its operators and users as before', () =>
     expectToGoOn(true))
 
-  it('is a network that goes on as it is', forRelease(name === NEWEST), () => expectToGoOn(false))
+  it('is a network that goes on as it is', forRelease(isPrevious(name)), () => expectToGoOn(false))
 
   it('is an export, which a directory without ledgers takes', async () => {
     const base = await makeTempDir()
@@ -187,7 +189,7 @@ describe('what else release 0.2 has stored', () => {
   })
 })
 
-describe.each(['3', '4', '5'])('what else release 0.%s has stored', (name) => {
+describe.each(['3', '4', '5', '6'])('what else release 0.%s has stored', (name) => {
   it('is a network with a database, which goes on', needsLanguage('python'), async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
@@ -201,23 +203,23 @@ describe.each(['3', '4', '5'])('what else release 0.%s has stored', (name) => {
   })
 })
 
-describe('the counter that release 0.5 has stored', () => {
+describe.each(['5', '6'])('the counter that release 0.%s has stored', (name) => {
   it('still runs its job, and has its private event for its user', async () => {
     const base = await makeTempDir()
-    await unpackRelease('5', base)
+    await unpackRelease(name, base)
     const start = Math.floor(Date.now() / 1000)
     const network = await startNetwork(join(base, 'network'))
     const keyPair = fromRecoveryPhrase(USER.phrase)
     const client = await HotPocketClient.connect(network.userUrls, { keyPair })
     onCleanup(() => client.close())
     const { value: event } = await (await client.subscribe('whispered', { cursor: 0 }))[Symbol.asyncIterator]().next()
-    expect(await unseal(event?.value as string, keyPair)).toBe(readReleaseSample('5').secret)
+    expect(await unseal(event?.value as string, keyPair)).toBe(readReleaseSample(name).secret)
     await expect.poll(() => client.read<number>('rang'), { timeout: 120_000 }).toBeGreaterThanOrEqual(start)
     await network.stop()
   })
 })
 
-describe.each(['4', '5'])('the adapted program that release 0.%s has stored', (name) => {
+describe.each(['4', '5', '6'])('the adapted program that release 0.%s has stored', (name) => {
   it('keeps its random bytes', async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
@@ -228,6 +230,20 @@ describe.each(['4', '5'])('the adapted program that release 0.%s has stored', (n
     expect(await client.request('show')).toBe(readReleaseSample(name).throws)
     await network.stop()
     await expectSound(dir, 2)
+  })
+})
+
+describe('the node that release 0.6 has stored after a long absence', () => {
+  it('has its ledgers from before the gap and its failed jobs, and so has its backup', async () => {
+    const base = await makeTempDir()
+    await unpackRelease('6', base)
+    const { earlier, jobs } = readReleaseSample('6').absent ?? expect.unreachable()
+    const restored = join(base, 'restored')
+    expect(await callCli(['restore', join(base, 'absent', 'node4.hpb'), restored])).toMatchObject({ code: 0 })
+    for (const node of [join(base, 'absent', 'node4'), restored]) {
+      expect(await callJson(['ledger', 'verify', node])).toMatchObject({ ok: true, earlier })
+      expect(await runJson(['query', node, '--jobs'])).toMatchObject(jobs)
+    }
   })
 })
 
@@ -288,9 +304,10 @@ describe('a project as init made it', () => {
     ['2', 'pyproject', 'python'],
     ['3', 'project', 'node'],
     ['4', 'project', 'node'],
-    ['5', 'project', 'node']
+    ['5', 'project', 'node'],
+    ['6', 'project', 'node']
   ] as const) {
-    const when = { ...needsLanguage(language), ...forRelease(release === NEWEST) }
+    const when = { ...needsLanguage(language), ...forRelease(isPrevious(release)) }
     it(`runs with the ${language} library of release 0.${release}`, when, async () => {
       const base = await makeTempDir()
       await unpackRelease(release, base)
