@@ -7,6 +7,8 @@ export const PRODUCT = [
   'src',
   'cfg',
   'examples',
+  // Only the steps `ci` and `gallery` use these projects.
+  ':!examples/gallery',
   'templates',
   'protocols',
   'scripts/*.mjs',
@@ -65,7 +67,7 @@ export const STEPS: Step[] = [
     name: 'ci',
     minutes: 30,
     command: '.ci/run',
-    uses: [...TESTS, 'scripts', '.ci'],
+    uses: [...TESTS, 'scripts', '.ci', 'examples/gallery'],
     needs: [ROOT, SANDBOX, HISTORY, MICROMAMBA],
     mustNotPrint: /^.*: NOT checked.*|^Missing: .*/m
   },
@@ -140,7 +142,7 @@ export const STEPS: Step[] = [
     name: 'gallery',
     minutes: 30,
     command: 'tsx scripts/gallery.ts --writes 40',
-    uses: ['scripts/gallery.ts', 'test/gallery'],
+    uses: ['scripts/gallery.ts', 'test/gallery', 'examples/gallery'],
     needs: [SANDBOX]
   },
   {
