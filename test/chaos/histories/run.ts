@@ -17,7 +17,14 @@ import { askFinals } from './finals.js'
 import type { Call, History } from './history.js'
 import { checkHistory, type Finding, survivingCalls } from './model.js'
 import { Operators } from './operators.js'
-import { drawNetwork, drawOperations, OPERATIONS, type Operation, type RoundOperations } from './scenario.js'
+import {
+  drawNetwork,
+  drawOperations,
+  FOR_SERVERS,
+  OPERATIONS,
+  type Operation,
+  type RoundOperations
+} from './scenario.js'
 import { type Variant, writeRegister } from './variants.js'
 import { OVERLOAD, Workload } from './workload.js'
 
@@ -70,8 +77,7 @@ export async function runHistory(options: HistoryOptions): Promise<HistoryOutcom
     const project = join(workDir, 'register')
     await writeRegister(project, variant, build, options.packages)
     const manifest = drawNetwork(seed, {
-      // A program gets the agreed clock and bytes only in a sandbox.
-      ...(variant.store === 'server' && { sandbox: 'auto' as const }),
+      ...(variant.store === 'server' && FOR_SERVERS),
       ...(options.hasOverload && { execTimeoutMs: OVERLOAD.execTimeoutMs }),
       ...options.override
     })
