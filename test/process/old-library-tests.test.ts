@@ -51,7 +51,7 @@ const RELEASES: Release[] = [
 /** Checks a release out, and puts today's libraries wherever its tests look for its own. */
 async function prepare({ edition, commit, wrong }: Release): Promise<string> {
   const dir = await makeTempDir()
-  checkOut(commit, ['src', 'test', 'templates', 'package.json', 'tsconfig.json'], dir)
+  checkOut(commit, ['src', 'test', 'docs', 'templates', 'package.json', 'tsconfig.json'], dir)
   await cp(join(PACKAGE_DIR, 'dist/sdk'), join(dir, 'dist/sdk'), { recursive: true })
   for (const name of ['contract.js', 'hp_contract.py', 'hp_testing.py', 'hp_client.py', 'hp.go']) {
     const library = withEdition(await readFile(join(dir, 'dist/sdk', name), 'utf8'), edition)
