@@ -90,7 +90,7 @@ export const STEPS: Step[] = [
     needs: [SANDBOX, HISTORY, PYTHON]
   },
   ...['node-state', 'python-db', 'web-server'].map(histories),
-  simulator('mutants', 6, 'tsx scripts/mutants.ts'),
+  simulator('mutants', 12, 'tsx scripts/mutants.ts'),
   simulator('whole-nodes', 6, 'tsx scripts/sim.ts --whole --seed 10001 --count 500'),
   {
     name: 'differential',
