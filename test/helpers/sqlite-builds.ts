@@ -40,8 +40,11 @@ export async function installBetterSqlite(): Promise<string> {
   const dir = await installOnce(`better-sqlite3-${process.versions.modules}`, async (cwd) => {
     const manifest = { dependencies: { 'better-sqlite3': '12.4.1' }, allowScripts: { 'better-sqlite3': true } }
     await writeFile(join(cwd, 'package.json'), JSON.stringify(manifest))
+    // An npmrc may name the headers of another Node.js than the one that runs the tests.
+    const prefix = join(process.execPath, '../..')
+    const headers = existsSync(join(prefix, 'include/node/node.h')) && { npm_config_nodedir: prefix }
     // Optimising SQLite would take minutes.
-    const env = { ...process.env, CFLAGS: '-O0', CXXFLAGS: '-O0', JOBS: '2' }
+    const env = { ...process.env, ...headers, CFLAGS: '-O0', CXXFLAGS: '-O0', JOBS: '2' }
     await run('npm', ['install', '--no-audit', '--no-fund'], { cwd, env })
   })
   return join(dir, 'node_modules')
