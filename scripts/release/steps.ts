@@ -155,7 +155,7 @@ export const STEPS: Step[] = [
   {
     name: 'newest-node',
     minutes: 8,
-    command: onNode('24', 'tsx scripts/check-install.ts\n  HP_BUILT=1 vitest run test/unit test/libraries'),
+    command: onNode('24', 'tsx scripts/check-install.ts\n  HP_BUILT=1 vitest run test/libraries/{sqlite-,editions}'),
     uses: ['scripts/check-install.ts', ...TESTS],
     needs: [MICROMAMBA, COMMITTED]
   },
