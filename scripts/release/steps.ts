@@ -1,4 +1,5 @@
 /** The checks of a release, sized for two and a half hours on two cores. docs/development/releasing.md explains them. */
+import { VISITS } from '../../test/gallery/visits/index.js'
 import { PREVIOUS_RELEASE } from '../../test/helpers/old-release.js'
 import type { Need, Step } from './runner.js'
 
@@ -7,7 +8,7 @@ export const PRODUCT = [
   'src',
   'cfg',
   'examples',
-  // Only the steps `ci` and `gallery` use these projects.
+  // Only CI and the gallery's steps use these projects.
   ':!examples/gallery',
   'templates',
   'protocols',
@@ -53,6 +54,17 @@ const histories = (variant: string): Step => ({
   needs: [SANDBOX]
 })
 
+const LARGE_PROGRAMS = ['mediawiki', 'dokuwiki', 'wiremock', 'gitea', 'rails', 'otterwiki']
+
+const gallery = (part: string, minutes: number, args: string[]): Step => ({
+  name: `gallery-${part}`,
+  minutes,
+  isOneCore: true,
+  command: `tsx scripts/gallery.ts --writes 40 ${args.join(' ')}`,
+  uses: ['scripts/gallery.ts', 'test/gallery', 'examples/gallery'],
+  needs: [SANDBOX]
+})
+
 const simulator = (name: string, minutes: number, command: string): Step => ({
   name,
   minutes,
@@ -65,7 +77,7 @@ const simulator = (name: string, minutes: number, command: string): Step => ({
 export const STEPS: Step[] = [
   {
     name: 'ci',
-    minutes: 30,
+    minutes: 35,
     command: '.ci/run',
     uses: [...TESTS, 'scripts', '.ci', 'examples/gallery'],
     needs: [ROOT, SANDBOX, HISTORY, MICROMAMBA],
@@ -73,13 +85,20 @@ export const STEPS: Step[] = [
   },
   {
     name: 'rolling-update',
-    minutes: 5,
+    minutes: 4,
     ...longTests('process/rolling-update-load'),
     needs: [SANDBOX, HISTORY, PYTHON]
   },
+  // Without a longer timeout, MediaWiki and four JVMs can be too slow beside another step.
+  gallery('large', 33, ['--timeout 19', ...LARGE_PROGRAMS]),
+  gallery(
+    'small',
+    27,
+    VISITS.map(({ name }) => name).filter((name) => !LARGE_PROGRAMS.includes(name))
+  ),
   {
     name: 'old-releases',
-    minutes: 10,
+    minutes: 20,
     isOneCore: true,
     ...longTests(
       'process/rolling-update',
@@ -89,8 +108,28 @@ export const STEPS: Step[] = [
     ),
     needs: [SANDBOX, HISTORY, PYTHON]
   },
-  ...['node-state', 'python-db', 'web-server'].map(histories),
+  {
+    name: 'long-tests',
+    minutes: 16,
+    isOneCore: true,
+    ...longTests(
+      ...['absence', 'disk-full', 'growing', 'hostile-users', 'procedures', 'state-damage'].map(
+        (name) => `process/${name}`
+      ),
+      'netns/delay',
+      'netns/nat'
+    ),
+    needs: [ROOT, program('nft'), program('miniupnpd')]
+  },
   simulator('mutants', 12, 'tsx scripts/mutants.ts'),
+  ...['node-state', 'python-db', 'web-server'].map(histories),
+  {
+    name: 'soak',
+    minutes: 7,
+    isOneCore: true,
+    command: 'tsx scripts/soak.ts --minutes 6',
+    uses: ['scripts/soak.ts', 'test/chaos']
+  },
   simulator('whole-nodes', 6, 'tsx scripts/sim.ts --whole --seed 10001 --count 500'),
   {
     name: 'differential',
@@ -102,7 +141,7 @@ export const STEPS: Step[] = [
   },
   {
     name: 'fuzz',
-    minutes: 4,
+    minutes: 5,
     isOneCore: true,
     // In so short a time, looking at coverage would leave a target only a few hundred inputs.
     command: 'tsx scripts/fuzz.ts --seed "$RANDOM" --no-coverage --seconds 1',
@@ -115,46 +154,28 @@ export const STEPS: Step[] = [
     command: 'tsx scripts/fuzz-ports.ts --seed "$RANDOM" --minutes 3',
     uses: ['scripts/fuzz-ports.ts', 'test/fuzz/ports']
   },
-  simulator('core', 3, 'tsx scripts/sim.ts --seed 10001 --count 1400'),
-  simulator('search', 2, 'tsx scripts/search.ts --games 1000'),
   {
     name: 'chaos',
     minutes: 4,
+    isOneCore: true,
     command: 'tsx scripts/chaos.ts --seed 1 --count 3 --seconds 45',
     uses: ['scripts/chaos.ts', 'test/chaos'],
     // After a signal it ends early, with the exit code 0.
     mustPrint: /^seed 3: /m
   },
-  { name: 'soak', minutes: 7, command: 'tsx scripts/soak.ts --minutes 6', uses: ['scripts/soak.ts', 'test/chaos'] },
-  {
-    name: 'long-tests',
-    minutes: 14,
-    ...longTests(
-      ...['absence', 'disk-full', 'growing', 'hostile-users', 'procedures', 'state-damage'].map(
-        (name) => `process/${name}`
-      ),
-      'netns/delay',
-      'netns/nat'
-    ),
-    needs: [ROOT, program('nft'), program('miniupnpd')]
-  },
-  {
-    name: 'gallery',
-    minutes: 30,
-    command: 'tsx scripts/gallery.ts --writes 40',
-    uses: ['scripts/gallery.ts', 'test/gallery', 'examples/gallery'],
-    needs: [SANDBOX]
-  },
   {
     name: 'oldest-node',
     minutes: 4,
+    isOneCore: true,
     command: onNode('20.19', 'tsx scripts/check-install.ts'),
     uses: ['scripts/check-install.ts'],
     needs: [MICROMAMBA, COMMITTED]
   },
+  simulator('core', 3, 'tsx scripts/sim.ts --seed 10001 --count 1400'),
+  simulator('search', 2, 'tsx scripts/search.ts --games 1000'),
   {
     name: 'newest-node',
-    minutes: 8,
+    minutes: 6,
     command: onNode('24', 'tsx scripts/check-install.ts\n  HP_BUILT=1 vitest run test/libraries/{sqlite-,editions}'),
     uses: ['scripts/check-install.ts', ...TESTS],
     needs: [MICROMAMBA, COMMITTED]
