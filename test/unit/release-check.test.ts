@@ -111,7 +111,8 @@ describe('the list', () => {
       for (const path of command.match(/\b(?:test|scripts)\/\S+\.ts\b/g) ?? []) read(path)
       for (const [, script = '', words = ''] of command.matchAll(/tsx (\S+)(.*)/g)) {
         const source = read(script.replace('bench/main', 'bench/bank/index'))
-        for (const flag of words.match(/(?<=--)[\w-]+/g) ?? [])
+        const flags = source.includes('allowNegative: true') ? words.replaceAll('--no-', '--') : words
+        for (const flag of flags.match(/(?<=--)[\w-]+/g) ?? [])
           expect(source, `${script} --${flag}`).toMatch(new RegExp(`\\b${flag}'?: \\{ type:`))
       }
     }
