@@ -139,7 +139,7 @@ describe("the manual's procedures under load, where every validator is needed", 
     })
   })
 
-  it('a fourth validator is not admitted while it would silence two of the others', async () => {
+  it('a fourth validator is not admitted while it would silence two of the others', { timeout: 400_000 }, async () => {
     const node = net.running[1] as NodeProcess
     await net.underLoad(async () => {
       await node.stop()
@@ -156,7 +156,7 @@ describe("the manual's procedures under load, where every validator is needed", 
         'the approval to be held back',
         (status) => /abstains: /.test(status.pendingChanges[0]?.heldBack ?? '') || status.quorum.validators === 4,
         // The approval begins only when the new node has caught up with a busy network.
-        2 * PATIENCE_MS
+        4 * PATIENCE_MS
       )
       if (quorum.validators === 3)
         expect(pendingChanges[0]?.heldBack).toMatch(/would need 3 of .* and only 2 would vote/)

@@ -13,15 +13,22 @@ interface Scene {
   copyMs: (ledgers: number) => number
   /** The first ledger that this node can execute. */
   executesFrom?: number
+  /** A peer always claims this many ledgers more than there are. */
+  lie?: number
 }
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
 /** Drives a backlog as the executor does, in virtual time, beside a network that goes on closing ledgers. */
-async function follow({ missed, executionMs, copyMs, executesFrom = 0 }: Scene, forMs: number, inStep = 1) {
+async function follow({ missed, executionMs, copyMs, executesFrom = 0, lie = 0 }: Scene, forMs: number, inStep = 1) {
   const stop = new AbortController()
-  const backlog = new Backlog({ target: 0 }, stop.signal)
+  const claims = {
+    get target(): number {
+      return backlog.newest + lie
+    }
+  }
+  const backlog: Backlog = new Backlog(claims, stop.signal)
   const seen = { inStepMs: Number.POSITIVE_INFINITY, copies: 0, executions: 0, longest: 0 }
   const startMs = performance.now()
   backlog.startAt(1, missed)
@@ -74,6 +81,11 @@ describe('a node that executes faster than its network', () => {
     }
   })
 
+  it.for([20, 2 ** 40])('gets in step although a peer always claims %i ledgers more', async (lie) => {
+    const { inStepMs } = await follow({ missed: 150, executionMs: () => 150, copyMs: () => 60_000, lie }, 600_000)
+    expect(inStepMs).toBeLessThan(3 * replayMs(150, 150))
+  })
+
   it('copies where that is quicker, as after a join', async () => {
     const { inStepMs } = await follow({ missed: 100_000, executionMs: () => 150, copyMs: link(8, 1) }, 60_000)
     // The copy takes 8 s, a second one is given up after 3 s, and the rest is replayed.
@@ -104,4 +116,51 @@ it('a node that executes just as fast as its network tries a copy again', async 
   const copyMs = () => (++tries < 3 ? 600_000 : 100)
   const { inStepMs } = await follow({ missed: 150, executionMs: () => PERIOD_MS, copyMs }, 1_200_000)
   expect(inStepMs).toBeLessThan(1_200_000)
+})
+
+describe('a node whose missed ledgers arrive slowly', () => {
+  const EXECUTION_MS = 150
+
+  /** Returns when it is in step, counted from the last missed ledger's arrival. No copy can begin before that. */
+  async function join(missed: number, perSecond: number, copyMs: number): Promise<number> {
+    const stop = new AbortController()
+    const backlog = new Backlog({ target: missed }, stop.signal)
+    backlog.startAt(1, 1)
+    const arriving = setInterval(() => {
+      if (backlog.newest < missed) backlog.add({ header: { seq: backlog.newest + 1 } } as Ledger)
+    }, 1000 / perSecond)
+    const copy = async (signal: AbortSignal): Promise<boolean> => {
+      while (backlog.newest < missed && !signal.aborted) await pause(25, signal)
+      await pause(copyMs, signal)
+      if (!signal.aborted) backlog.skipTo(missed)
+      return !signal.aborted
+    }
+    const arrivedMs = performance.now() + (1000 * missed) / perSecond
+    let inStepMs = Number.POSITIVE_INFINITY
+    const running = (async () => {
+      while (!stop.signal.aborted && (backlog.newest < missed || backlog.size > 1)) {
+        if (backlog.isTooLong() && (await backlog.tryCopy(copy))) continue
+        backlog.began()
+        await pause(EXECUTION_MS, stop.signal)
+        backlog.executed(backlog.next as number)
+      }
+      if (!stop.signal.aborted) inStepMs = performance.now() - arrivedMs
+    })()
+    await vi.advanceTimersByTimeAsync(4 * missed * EXECUTION_MS)
+    stop.abort()
+    clearInterval(arriving)
+    await running
+    return inStepMs
+  }
+
+  const scenes = [200, 500, 1000, 3000].flatMap((missed) => [10, 25, 50].map((perSecond) => ({ missed, perSecond })))
+
+  it.for(scenes)('copies a small state once it has them: $missed at $perSecond a second', async (scene) => {
+    expect(await join(scene.missed, scene.perSecond, 500)).toBeLessThan(5000)
+  })
+
+  it('replays if a copy takes too long', async () => {
+    for (const { missed, perSecond } of scenes)
+      expect(await join(missed, perSecond, 3_600_000)).toBeLessThan(3 * missed * EXECUTION_MS)
+  })
 })
