@@ -97,7 +97,9 @@ export class Executor implements LedgerListener {
     const run = await findUncommittedRun(ledgers, state)
     if (run === null) await commitIfAgreed(ledgers, state)
     const first = run?.ledger.header.seq ?? (await findFirstToExecute(ledgers, state))
-    if (first === null)
+    // A node that joins a network with first data has no state yet, and nothing is wrong with it.
+    if (first === null && tip === 0) log.info("the network's first data is not here yet: it is copied from peers")
+    else if (first === null)
       log.error('the state directory holds no agreed state of the kept ledgers: it is copied from peers')
     fastForward.resume(first ?? tip)
     backlog.startAt(first ?? tip, tip)
