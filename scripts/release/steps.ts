@@ -84,6 +84,16 @@ export const STEPS: Step[] = [
     mustNotPrint: /^.*: NOT checked.*|^Missing: .*/m
   },
   {
+    name: 'bank',
+    minutes: 18,
+    isQuiet: true,
+    command: `git archive ${PREVIOUS_RELEASE.commit} | tar -x -C "$SCRATCH"
+  (cd "$SCRATCH" && npm ci)
+  tsx scripts/bench/main.ts bank --before "$SCRATCH" --seconds 40 --save "$RESULTS/bank.jsonl"`,
+    uses: ['scripts/bench', 'test/fixtures/bank'],
+    needs: [SANDBOX, HISTORY, PYTHON, program('go')]
+  },
+  {
     name: 'rolling-update',
     minutes: 4,
     ...longTests('process/rolling-update-load'),
@@ -179,15 +189,5 @@ export const STEPS: Step[] = [
     command: onNode('24', 'tsx scripts/check-install.ts\n  HP_BUILT=1 vitest run test/libraries/{sqlite-,editions}'),
     uses: ['scripts/check-install.ts', ...TESTS],
     needs: [MICROMAMBA, COMMITTED]
-  },
-  {
-    name: 'bank',
-    minutes: 18,
-    isQuiet: true,
-    command: `git archive ${PREVIOUS_RELEASE.commit} | tar -x -C "$SCRATCH"
-  (cd "$SCRATCH" && npm ci)
-  tsx scripts/bench/main.ts bank --before "$SCRATCH" --seconds 40 --save "$RESULTS/bank.jsonl"`,
-    uses: ['scripts/bench', 'test/fixtures/bank'],
-    needs: [SANDBOX, HISTORY, PYTHON, program('go')]
   }
 ]
