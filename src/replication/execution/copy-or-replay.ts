@@ -4,8 +4,8 @@
  * `Backlog` asks before each ledger. This file has no I/O and no clock, and all times are in ms.
  *
  * A copy gets as much time as the replay would take, and is aborted after that. A copy that finishes has thus gained at
- * least as much as a replay. After an aborted copy, the next is tried only when the replay would take twice that
- * time, or has gained nothing for a long time.
+ * least as much as a replay. After an aborted copy, the next is tried only when the replay has become twice as long,
+ * during that copy or after it, or has gained nothing for a long time.
  *
  * For example, 500 ledgers at 20 ms each give a copy 10 s. For 50 such ledgers, no copy is tried.
  */
@@ -85,9 +85,11 @@ export class CopyOrReplay {
   /** @param size the ledgers that wait now */
   gaveUp(size: number, limitMs: number, nowMs: number): void {
     this.#toBeat = { size: size - USUAL_BACKLOG, atMs: nowMs + REPLAY_TRIAL_FACTOR * limitMs }
-    // Only the limit is known of the copy's cost. A backlog that has doubled meanwhile grows faster than a replay works
-    // it off, as while missed ledgers still arrive. No copy can finish before they have, so the next one follows at once.
-    this.#copy = { ms: 2 * limitMs, ledgers: 0 }
+    const replayMs = size * this.executionMs
+    // A backlog that has doubled during the copy grows faster than a replay works it off, as while missed ledgers still
+    // arrive. No copy can finish before they have, so the next one need not wait for another doubling.
+    const hasDoubled = replayMs >= 2 * limitMs
+    this.#copy = { ms: 2 * (hasDoubled ? limitMs : Math.max(limitMs, replayMs)), ledgers: 0 }
     this.#probes = { count: 0, leftMs: limitMs }
   }
 }

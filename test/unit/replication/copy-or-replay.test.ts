@@ -86,6 +86,14 @@ describe('a node that executes faster than its network', () => {
     expect(inStepMs).toBeLessThan(3 * replayMs(150, 150))
   })
 
+  it('is not sent back to copying by a slow execution now and then', async () => {
+    const executionMs = (count: number) => (count % 10 === 9 ? 1500 : 200)
+    for (const missed of [100, 150, 300, 600]) {
+      const { inStepMs } = await follow({ missed, executionMs, copyMs: link(60, 1) }, 3_600_000)
+      expect(inStepMs, `${missed} ledgers`).toBeLessThan(3_600_000)
+    }
+  })
+
   it('copies where that is quicker, as after a join', async () => {
     const { inStepMs } = await follow({ missed: 100_000, executionMs: () => 150, copyMs: link(8, 1) }, 60_000)
     // The copy takes 8 s, a second one is given up after 3 s, and the rest is replayed.
