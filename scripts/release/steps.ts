@@ -54,7 +54,7 @@ const histories = (variant: string): Step => ({
   needs: [SANDBOX]
 })
 
-const LARGE_PROGRAMS = ['mediawiki', 'dokuwiki', 'wiremock', 'gitea', 'rails', 'otterwiki']
+const LARGE_PROGRAMS = ['mediawiki', 'dokuwiki', 'gitea', 'rails', 'otterwiki']
 
 const gallery = (part: string, minutes: number, args: string[]): Step => ({
   name: `gallery-${part}`,
@@ -99,12 +99,14 @@ export const STEPS: Step[] = [
     ...longTests('process/rolling-update-load'),
     needs: [SANDBOX, HISTORY, PYTHON]
   },
-  // Without a longer timeout, MediaWiki and four JVMs can be too slow beside another step.
-  gallery('large', 33, ['--timeout 19', ...LARGE_PROGRAMS]),
+  // Beside another step, one of four JVMs starts so slowly that its node never catches up.
+  { ...gallery('java', 5, ['--timeout 19', 'wiremock']), isOneCore: false },
+  // Without a longer timeout, MediaWiki can be too slow beside another step.
+  gallery('large', 27, ['--timeout 19', ...LARGE_PROGRAMS]),
   gallery(
     'small',
     27,
-    VISITS.map(({ name }) => name).filter((name) => !LARGE_PROGRAMS.includes(name))
+    VISITS.map(({ name }) => name).filter((name) => name !== 'wiremock' && !LARGE_PROGRAMS.includes(name))
   ),
   {
     name: 'old-releases',
