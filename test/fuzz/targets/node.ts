@@ -314,6 +314,7 @@ export const nodeTargets = [
     'party line messages of a hostile validator are delivered as they are, or rejected',
     () => {
       let delivered = 0
+      let isBareEnd = false
       const bridge = new NplBridge({
         networkId: NETWORK_ID,
         signer: SIGNERS[3]!,
@@ -326,6 +327,7 @@ export const nodeTargets = [
         deliver: (message) => {
           claim(Number.isSafeInteger(message.seq) && Number.isSafeInteger(message.ordinal), 'a number that is none')
           delivered += 1
+          isBareEnd = message.end === true && message.ordinal === 0 && message.sender === SECOND.publicKey
         }
       })
       const lcl = new Uint8Array(Buffer.from(LEDGER, 'hex'))
@@ -348,6 +350,11 @@ export const nodeTargets = [
         run: (input) => {
           const before = delivered
           const verdict = bridge.receive(input, SECOND.publicKey)
+          // The end of a contract that has sent nothing is not relayed by its author's peers.
+          if (delivered === before + 1 && isBareEnd) {
+            claim(verdict === 'ignore', `${verdict} for an end without messages`)
+            return verdict
+          }
           claim(
             (verdict === 'accept' || verdict === 'uncharged') === (delivered === before + 1),
             `${verdict}, and ${delivered - before} delivered`
