@@ -9,7 +9,9 @@ const SHARE_PORTS = 550
 
 /** Each vitest worker has its own share, because the port of a stopped node looks free to every other worker. */
 const worker = process.env.VITEST_POOL_ID
-const start = FIRST + (Number(worker ?? 0) % PORT_SHARES) * SHARE_PORTS
+/** Runs of vitest beside each other number their workers alike, so each names the share at which it begins. */
+const firstShare = Number(process.env.HP_FIRST_PORT_SHARE ?? 0)
+const start = worker === undefined ? FIRST : FIRST + ((firstShare + Number(worker)) % PORT_SHARES) * SHARE_PORTS
 const size = worker === undefined ? PORT_SHARES * SHARE_PORTS : SHARE_PORTS
 let cursor = Math.floor(Math.random() * size)
 
