@@ -1,12 +1,12 @@
 import { readdirSync, readFileSync, realpathSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { availableParallelism, tmpdir } from 'node:os'
 import { defineConfig } from 'vitest/config'
 import { builtSources } from './test/helpers/built-sources.js'
-import { countIdleCores } from './test/helpers/idle-cores.js'
+import { CpuReporter } from './test/helpers/cpu-report.js'
 import { PORT_SHARES } from './test/helpers/port-shares.js'
-import { setOf } from './test/helpers/sets.js'
 import { patternOf, readSkipped, SkipReporter } from './test/helpers/skip-report.js'
 import { SlowestFirst } from './test/helpers/slowest-first.js'
+import { TIERS, tierOf } from './test/helpers/tiers.js'
 
 // Node.js parses these certificates at every start, which takes longer than the start itself. No test needs them.
 delete process.env.NODE_EXTRA_CA_CERTS
@@ -14,15 +14,6 @@ delete process.env.NODE_EXTRA_CA_CERTS
 process.env.HP_P2P_STRICT = '1'
 // Tests compare paths, and on macOS the temporary directory lies behind a symlink.
 process.env.TMPDIR = realpathSync(tmpdir())
-
-/** Run by `npm run test:long` alone: minutes of real networks each. */
-const LONG = [
-  'test/process/{absence,disk-full,growing,hostile-users,procedures,soak,state-damage}.test.ts',
-  'test/netns/{delay,nat}.test.ts'
-]
-
-/** These files use up the machine on purpose, or need it undisturbed, and would fail beside others. */
-const EXCLUSIVE = ['test/process/fork-bomb.test.ts', 'test/process/floods.test.ts']
 
 /** Vitest can replace only the modules that it has transformed itself. */
 const REPLACES_MODULES = /vi\.(mock|doMock)\(/
@@ -36,98 +27,79 @@ const allFiles = readdirSync(new URL('test', import.meta.url), { recursive: true
   .filter((file) => file.endsWith('.test.ts'))
   .map((file) => `test/${file}`)
 
-// HP_SET chooses the tests. `skipped` are those that the last `npm test` skipped, for a run with more rights.
-const set = process.env.HP_SET
-if (set !== undefined && !['quick', 'rest', 'all', 'skipped'].includes(set)) {
-  throw new Error(`HP_SET is ${set}: use quick, rest, all or skipped`)
+// HP_TIER names the tiers that run, with commas. `skipped` repeats what the last run skipped, for a user with more rights.
+const tiers = process.env.HP_TIER?.split(',')
+if (tiers?.some((tier) => ![...TIERS, 'skipped'].includes(tier))) {
+  throw new Error(`HP_TIER is ${tiers}: use ${TIERS.join(', ')} or skipped`)
 }
-const skipped = set === 'skipped' ? readSkipped() : undefined
-const files = allFiles.filter((file) => {
-  if (skipped !== undefined) return skipped.some((test) => test.file === file)
-  return set === undefined || set === 'all' || set === setOf(file, textOf(file))
-})
+const skipped = tiers?.includes('skipped') ? readSkipped() : undefined
+const chosen = skipped && patternOf(skipped)
+const files = allFiles.filter(
+  (file) => skipped?.some((test) => test.file === file) ?? tiers?.includes(tierOf(file)) ?? true
+)
 
-const labFiles = files.filter((file) => file.startsWith('test/netns/'))
-const processFiles = files.filter((file) => /^test\/(process\/|smoke\/network)/.test(file))
-// A file in any other folder runs too.
-const unitFiles = files.filter((file) => !labFiles.includes(file) && !processFiles.includes(file))
-// The simulators compile the sources themselves, and leave large heaps behind.
-const onSources = unitFiles.filter((file) => !/^test\/(unit|fuzz)\//.test(file) || REPLACES_MODULES.test(textOf(file)))
-// The fuzzer measures CPU time and turns on V8's coverage.
-const isolated = unitFiles.filter((file) => file.startsWith('test/fuzz/') || NEEDS_OWN_PROCESS.test(textOf(file)))
+/** How a file runs. The first rule that fits decides. */
+function projectOf(file: string): string {
+  // These use up the machine on purpose, or need it undisturbed.
+  if (file.startsWith('test/long/alone/')) return 'alone'
+  // The simulators compile the sources themselves, and leave large heaps behind.
+  if (/^test\/((long\/)?sim\/|smoke\/simulators)/.test(file) || REPLACES_MODULES.test(textOf(file))) return 'sources'
+  if (tierOf(file) === 'long') return 'long'
+  if (/^test\/(process|netns|smoke)\//.test(file)) return 'process'
+  // The fuzzer measures CPU time and turns on V8's coverage.
+  if (!/^test\/(unit|integration)\//.test(file) || NEEDS_OWN_PROCESS.test(textOf(file))) return 'isolated'
+  return 'shared'
+}
+const projects = new Map(files.map((file) => [file, projectOf(file)]))
+const named = (name: string) => ({ name, include: files.filter((file) => projects.get(file) === name) })
 
 // `npm test` has just built dist/ and says so. Other runs take the sources, because dist/ may be stale.
 const plugins = process.env.HP_BUILT === undefined ? [] : [builtSources]
 
-const common = {
-  setupFiles: ['test/helpers/equal-bytes.ts'],
+const units = {
+  setupFiles: ['cpu-time', 'equal-bytes', 'seeded-properties'].map((name) => `test/helpers/${name}.ts`),
   // The built package is loaded by Node.js itself, as it is for its users.
-  server: { deps: { external: [/\/dist\//] } }
+  server: { deps: { external: [/\/dist\//] } },
+  // A file waits for about half of its time. More workers than this gain nothing, and starve the networks.
+  maxWorkers: Math.min(2 * availableParallelism(), PORT_SHARES),
+  // The projects share one queue, so that no core idles while the last networks end.
+  sequence: { groupOrder: 1 },
+  testTimeout: 60_000,
+  hookTimeout: 60_000
 }
+const realNodes = { ...units, testTimeout: 240_000, hookTimeout: 90_000 }
+const long = { ...realNodes, env: { HP_LONG: '1' } }
 
-const isLong = process.env.HP_LONG !== undefined
-const exclude = isLong ? [] : LONG
-// Networks that starve miss their timeouts, so a busy machine runs fewer files at a time.
-const cores = await countIdleCores()
-// A file waits for about half of its time. More workers than this gain nothing, and starve the networks.
-const maxWorkers = Math.min(2 * cores, PORT_SHARES)
-
-// Both kinds share one queue, so that no core idles while the last networks end.
-const units = { ...common, maxWorkers, sequence: { groupOrder: 2 }, testTimeout: 60_000, hookTimeout: 60_000 }
-const realNodes = {
-  ...units,
-  // The long tests put a network under full load.
-  ...(isLong ? { maxWorkers: 1, sequence: { groupOrder: 1 } } : {}),
-  isolate: false,
-  testTimeout: 240_000,
-  hookTimeout: 90_000
-}
+const { HP_FAIL_ON_SKIP, HP_TIMES } = process.env
+const skips = { filesLeftOut: allFiles.length - files.length, failsOnSkip: HP_FAIL_ON_SKIP !== undefined, chosen }
 
 export default defineConfig({
   test: {
     sequence: { sequencer: SlowestFirst },
-    ...(set === 'quick' || set === 'all'
-      ? { reporters: ['default', new SkipReporter(allFiles.length - files.length)] }
-      : {}),
-    ...(skipped === undefined ? {} : { testNamePattern: patternOf(skipped), passWithNoTests: true }),
+    reporters: [
+      'default',
+      ...(tiers === undefined ? [] : [new SkipReporter(skips)]),
+      ...(HP_TIMES === undefined ? [] : [new CpuReporter(HP_TIMES)])
+    ],
+    ...(chosen === undefined ? {} : { testNamePattern: chosen, passWithNoTests: true }),
     projects: [
-      // Real nodes in network namespaces; skipped with a word where they cannot be made.
-      { plugins, test: { ...realNodes, name: 'netns', include: labFiles, exclude } },
-      {
-        plugins,
-        test: {
-          ...realNodes,
-          name: 'process',
-          include: processFiles,
-          exclude: [...exclude, ...EXCLUSIVE]
-        }
-      },
-      {
-        plugins,
-        test: {
-          ...realNodes,
-          name: 'process-exclusive',
-          include: processFiles.filter((file) => EXCLUSIVE.includes(file)),
-          maxWorkers: 1,
-          sequence: { groupOrder: 3 }
-        }
-      },
+      { plugins, test: { ...long, ...named('long') } },
+      { plugins, test: { ...long, ...named('alone'), maxWorkers: 1, sequence: { groupOrder: 2 } } },
+      { plugins, test: { ...realNodes, ...named('process'), isolate: false } },
+      { test: { ...units, ...named('sources') } },
+      { plugins, test: { ...units, ...named('isolated') } },
       {
         plugins,
         test: {
           ...units,
-          name: 'unit',
-          include: unitFiles,
-          exclude: [...isolated, ...onSources],
+          ...named('shared'),
           // Loading libp2p anew for each file would take longer than most files' tests.
           isolate: false,
           // Under V8's default limits, tests with large buffers spend a third of their time in full collections.
           execArgv: ['--initial-old-space-size=512', '--min-semi-space-size=16'],
-          setupFiles: [...common.setupFiles, 'test/helpers/restore-globals.ts']
+          setupFiles: [...units.setupFiles, 'test/helpers/restore-globals.ts']
         }
-      },
-      { plugins, test: { ...units, name: 'unit-isolated', include: isolated, exclude: onSources } },
-      { test: { ...units, name: 'unit-sources', include: onSources } }
+      }
     ]
   }
 })

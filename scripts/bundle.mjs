@@ -142,7 +142,7 @@ async function bundleForBrowsers(entryPoint, file, title) {
     entryPoints: [entryPoint],
     bundle: true,
     format: 'esm',
-    // test/process/bundlers.test.ts checks the functions that the client calls against the same browsers.
+    // test/long/bundlers.test.ts checks the functions that the client calls against the same browsers.
     target: ['chrome115', 'firefox115', 'safari16'],
     minify: true,
     legalComments: 'none',

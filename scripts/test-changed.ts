@@ -1,8 +1,8 @@
 /** The second half of `npm run test:changed [-- COMMIT]`: the slow tests of the areas that differ from main. */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { chooseTests } from '../test/helpers/areas.js'
-import { setOf } from '../test/helpers/sets.js'
+import { tierOf } from '../test/helpers/tiers.js'
 
 const git = (...args: string[]): string =>
   execFileSync('git', args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] })
@@ -20,7 +20,7 @@ const changed = [
   ...untracked
 ]
 const slow = [...listFiles('ls-files'), ...untracked].filter(
-  (file) => /^test\/.*\.test\.ts$/.test(file) && existsSync(file) && setOf(file, readFileSync(file, 'utf8')) === 'rest'
+  (file) => /^test\/.*\.test\.ts$/.test(file) && existsSync(file) && tierOf(file) !== 'quick'
 )
 const chosen = chooseTests(changed, slow)
 
@@ -28,7 +28,7 @@ console.log(
   `${changed.length} files differ from ${other}. They concern ${chosen.length} of ${slow.length} slow test files.`
 )
 if (chosen.length > 0) {
-  const env = { ...process.env, HP_BUILT: '1', HP_SET: 'rest' }
+  const env = { ...process.env, HP_BUILT: '1' }
   const args = ['node_modules/vitest/vitest.mjs', 'run', '--passWithNoTests', ...chosen]
   process.exitCode = spawnSync(process.execPath, args, { env, stdio: 'inherit' }).status ?? 1
 }

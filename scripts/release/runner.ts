@@ -9,11 +9,9 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chmodSync, closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { availableParallelism } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import * as v from 'valibot'
-import { countIdleCores } from '../../test/helpers/idle-cores.js'
 import { hashSources } from './sources.js'
 
 /** Something that the machine must have. `probe` is a shell command that succeeds if it does. */
@@ -32,8 +30,6 @@ export interface Step {
   uses?: string[]
   /** It may run beside another such step. All others run alone. */
   isOneCore?: boolean
-  /** It measures times, and starts only if all cores are idle. */
-  isQuiet?: boolean
   needs?: Need[]
   /** For commands whose exit code can be 0 although they have left something out. */
   mustPrint?: RegExp
@@ -64,7 +60,6 @@ export interface RunnerOptions {
 const HANG_FACTOR = 5
 /** The time that a step gets for stopping its nodes. */
 const STOP_MS = 20_000
-const QUIET_TRIES = 30
 
 export class Runner {
   /** Holds each step's log and result. */
@@ -135,7 +130,6 @@ export class Runner {
   async #judge(step: Step): Promise<Verdict> {
     const lacks = this.lacksOf(step)
     if (lacks.length > 0) return { status: 'cannot run', why: `needs ${lacks.join(', ')}` }
-    if (step.isQuiet && !(await isMachineQuiet())) return { status: 'cannot run', why: 'other programs are busy' }
     if (this.#hashProduct() !== this.#productHash) return { status: 'interrupted', why: 'the sources have changed' }
 
     const hang = AbortSignal.timeout(Math.round(HANG_FACTOR * step.minutes * 60_000))
@@ -196,10 +190,4 @@ function signalGroup(pid: number | undefined, signal: NodeJS.Signals): void {
   } catch {
     // The group has no process left.
   }
-}
-
-/** Waits about half a minute, as the disk may still be busy with the previous step. */
-async function isMachineQuiet(): Promise<boolean> {
-  for (let tries = 0; tries < QUIET_TRIES; tries++) if ((await countIdleCores()) >= availableParallelism()) return true
-  return false
 }

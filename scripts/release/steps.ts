@@ -1,5 +1,3 @@
-/** The checks of a release, sized for two and a half hours on two cores. docs/development/releasing.md explains them. */
-import { VISITS } from '../../test/gallery/visits/index.js'
 import { PREVIOUS_RELEASE } from '../../test/helpers/old-release.js'
 import type { Need, Step } from './runner.js'
 
@@ -8,7 +6,7 @@ export const PRODUCT = [
   'src',
   'cfg',
   'examples',
-  // Only CI and the gallery's steps use these projects.
+  // Only the tests use these projects.
   ':!examples/gallery',
   'templates',
   'protocols',
@@ -28,16 +26,6 @@ const MICROMAMBA = program('micromamba')
 
 const TESTS = ['test', 'vitest.config.ts']
 
-/** Vitest exits with 0 if a test is skipped because the machine lacks something, so the summary must name no skip. */
-function longTests(...names: string[]): Pick<Step, 'command' | 'uses' | 'mustPrint'> {
-  const files = names.map((name) => `test/${name}.test.ts`)
-  return {
-    command: `HP_LONG=1 HP_BUILT=1 vitest run ${files.join(' ')}`,
-    uses: files,
-    mustPrint: new RegExp(`^ *Test Files +${files.length} passed \\(\\d+\\)\\n +Tests +\\d+ passed \\(\\d+\\)$`, 'm')
-  }
-}
-
 /** The prefix is below /tmp, because the user nobody must be able to read it. */
 const onNode = (version: string, command: string): string =>
   `micromamba create --yes --quiet --no-rc --prefix "$SCRATCH/node" --override-channels --channel conda-forge nodejs=${version}
@@ -54,17 +42,6 @@ const histories = (variant: string): Step => ({
   needs: [SANDBOX]
 })
 
-const LARGE_PROGRAMS = ['mediawiki', 'dokuwiki', 'gitea', 'rails', 'otterwiki']
-
-const gallery = (part: string, minutes: number, args: string[]): Step => ({
-  name: `gallery-${part}`,
-  minutes,
-  isOneCore: true,
-  command: `tsx scripts/gallery.ts --writes 40 ${args.join(' ')}`,
-  uses: ['scripts/gallery.ts', 'test/gallery', 'examples/gallery'],
-  needs: [SANDBOX]
-})
-
 const simulator = (name: string, minutes: number, command: string): Step => ({
   name,
   minutes,
@@ -77,71 +54,20 @@ const simulator = (name: string, minutes: number, command: string): Step => ({
 export const STEPS: Step[] = [
   {
     name: 'ci',
-    minutes: 35,
+    minutes: 20,
     command: '.ci/run',
     uses: [...TESTS, 'scripts', '.ci', 'examples/gallery'],
     needs: [ROOT, SANDBOX, HISTORY, MICROMAMBA],
     mustNotPrint: /^.*: NOT checked.*|^Missing: .*/m
   },
   {
-    name: 'bank',
-    minutes: 18,
-    isQuiet: true,
-    command: `git archive ${PREVIOUS_RELEASE.commit} | tar -x -C "$SCRATCH"
-  (cd "$SCRATCH" && npm ci)
-  tsx scripts/bench/main.ts bank --before "$SCRATCH" --seconds 40 --save "$RESULTS/bank.jsonl"`,
-    uses: ['scripts/bench', 'test/fixtures/bank'],
-    needs: [SANDBOX, HISTORY, PYTHON, program('go')]
-  },
-  {
-    name: 'rolling-update',
-    minutes: 4,
-    ...longTests('process/rolling-update-load'),
-    needs: [SANDBOX, HISTORY, PYTHON]
-  },
-  // Beside another step, one of four JVMs starts so slowly that its node never catches up.
-  { ...gallery('java', 5, ['--timeout 19', 'wiremock']), isOneCore: false },
-  // Without a longer timeout, MediaWiki can be too slow beside another step.
-  gallery('large', 27, ['--timeout 19', ...LARGE_PROGRAMS]),
-  gallery(
-    'small',
-    27,
-    VISITS.map(({ name }) => name).filter((name) => name !== 'wiremock' && !LARGE_PROGRAMS.includes(name))
-  ),
-  {
-    name: 'old-releases',
-    minutes: 20,
-    isOneCore: true,
-    ...longTests(
-      'process/rolling-update',
-      'process/old-client-tests',
-      'process/old-library-tests',
-      'process/old-adapters'
-    ),
-    needs: [SANDBOX, HISTORY, PYTHON]
-  },
-  {
     name: 'long-tests',
-    minutes: 16,
-    isOneCore: true,
-    ...longTests(
-      ...['absence', 'disk-full', 'growing', 'hostile-users', 'procedures', 'state-damage'].map(
-        (name) => `process/${name}`
-      ),
-      'netns/delay',
-      'netns/nat'
-    ),
-    needs: [ROOT, program('nft'), program('miniupnpd')]
+    minutes: 60,
+    command: 'npm run test:long',
+    uses: [...TESTS, 'scripts', 'examples/gallery'],
+    needs: [ROOT, SANDBOX, HISTORY, PYTHON, MICROMAMBA, ...['nft', 'miniupnpd', 'jq', 'javac'].map(program)]
   },
-  simulator('mutants', 12, 'tsx scripts/mutants.ts'),
   ...['node-state', 'python-db', 'web-server'].map(histories),
-  {
-    name: 'soak',
-    minutes: 7,
-    isOneCore: true,
-    command: 'tsx scripts/soak.ts --minutes 6',
-    uses: ['scripts/soak.ts', 'test/chaos']
-  },
   simulator('whole-nodes', 6, 'tsx scripts/sim.ts --whole --seed 10001 --count 500'),
   {
     name: 'differential',

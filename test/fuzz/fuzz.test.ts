@@ -1,4 +1,3 @@
-// Slow: thousands of mutations for each target.
 import { beforeAll, expect, it } from 'vitest'
 import { Fuzzer } from './engine/fuzzer.js'
 import { TARGETS } from './targets/index.js'

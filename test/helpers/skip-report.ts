@@ -14,7 +14,7 @@ export interface SkippedTest {
   reason: string
 }
 
-/** One line for each reason. `filesLeftOut` belong to another set than the one that ran. */
+/** One line for each reason. `filesLeftOut` belong to another tier than the one that ran. */
 export function summarise(tests: SkippedTest[], filesLeftOut: number): string {
   const lines = [...new Set(tests.map(({ reason }) => reason))].sort().map((reason) => {
     const own = tests.filter((test) => test.reason === reason)
@@ -24,9 +24,7 @@ export function summarise(tests: SkippedTest[], filesLeftOut: number): string {
   })
   lines.unshift(tests.length === 0 ? 'Skipped on this machine: nothing' : 'Skipped on this machine:')
   if (filesLeftOut > 0) {
-    lines.push(
-      `Left to \`npm run test:all\`, because they take long: ${filesLeftOut} files of real networks, simulations and slow unit tests`
-    )
+    lines.push(`Left to \`npm run test:all\` and \`npm run test:long\`: ${filesLeftOut} files that take longer`)
   }
   return lines.join('\n')
 }
@@ -43,14 +41,43 @@ function describeSkip(test: TestCase): SkippedTest {
   }
 }
 
+/** What a kernel or a file system may lack, and no installation can add. */
+const EXPECTED_REASONS = [
+  'a file system without holes',
+  'this file system keeps no birth times',
+  'needs ext4, XFS or Btrfs',
+  'needs a short queue of inotify',
+  'the queue of inotify is too long to overflow',
+  'nothing bounds them on this machine: the doctor says so'
+]
+
+export const findUnexpected = (tests: SkippedTest[]): SkippedTest[] =>
+  tests.filter(({ reason }) => !EXPECTED_REASONS.includes(reason))
+
+interface SkipOptions {
+  filesLeftOut: number
+  /** The machine is meant to have all that the tests need, so a skip would hide a test that runs nowhere. */
+  failsOnSkip: boolean
+  /** The names of the tests that were to run. Vitest reports all others as skipped. */
+  chosen: RegExp | undefined
+}
+
 /** Records which tests were skipped, and why. */
 export class SkipReporter implements Reporter {
-  constructor(private readonly filesLeftOut: number) {}
+  constructor(private readonly options: SkipOptions) {}
 
   onTestRunEnd(modules: readonly TestModule[]): void {
-    const tests = modules.flatMap(({ children }) => [...children.allTests('skipped')]).map(describeSkip)
+    const { filesLeftOut, failsOnSkip, chosen } = this.options
+    const tests = modules
+      .flatMap(({ children }) => [...children.allTests('skipped')])
+      .map(describeSkip)
+      .filter(({ name }) => chosen?.test(name) ?? true)
     mkdirSync(dirname(PATH), { recursive: true })
-    writeFileSync(PATH, JSON.stringify({ summary: summarise(tests, this.filesLeftOut), tests }))
+    writeFileSync(PATH, JSON.stringify({ summary: summarise(tests, filesLeftOut), tests }))
+    const unexpected = failsOnSkip ? findUnexpected(tests) : []
+    if (unexpected.length === 0) return
+    console.error(`FAILED: these tests were meant to run. ${summarise(unexpected, 0)}`)
+    process.exitCode = 1
   }
 }
 

@@ -1,16 +1,16 @@
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
 /** Real nodes come first also because they leave the program's compile cache, with which later commands start sooner. */
-const PROJECTS = ['netns', 'process', 'process-exclusive', 'unit-sources', 'unit-isolated', 'unit']
+const PROJECTS = ['long', 'alone', 'process', 'sources', 'isolated', 'shared']
 
 /** A fresh clone has no durations on record, and vitest's guess by file size would start these files late. */
 const SLOW = [
-  /process\/(web-application|releases|templates|bundlers|recovery)\.test/,
+  /process\/(web-application|releases|templates|recovery)\.test/,
   /test\/(sim|fuzz|smoke|libraries)\//,
-  /unit\/(ledger\/crash|state\/(sizes|crash\/kill|disk-full|cut-sync\.property|network-copy))\.test/,
-  /unit\/(contract\/(resident|ways)|adapters\/world|backup\/backup)\.test/,
+  /integration\/(ledger\/crash|state\/(sizes|crash\/kill|disk-full|cut-sync\.property|network-copy))\.test/,
+  /integration\/(contract\/(resident|ways)|adapters\/world|backup\/backup)\.test/,
   // These files mostly wait for timeouts, which costs nothing while the files above keep the cores busy.
-  /unit\/(samples|network\/(hello|relays|admission|duplicate-keys|backoff|silence))\.test/
+  /integration\/(samples|network\/(hello|relays|admission|duplicate-keys|backoff|silence))\.test/
 ]
 
 const isSlow = ({ moduleId }: TestSpecification): boolean => SLOW.some((pattern) => pattern.test(moduleId))

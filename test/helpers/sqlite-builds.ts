@@ -5,8 +5,8 @@ import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { PACKAGE_DIR } from '../../src/base/package.js'
+import { IS_LONG } from './long.js'
 import { NEEDS_PYTHON, needs } from './needs.js'
-import { NEEDS_REGISTRY } from './registry.js'
 
 const CACHE = join(PACKAGE_DIR, 'node_modules/.cache/hp-p2p/sqlite-builds')
 const run = promisify(execFile)
@@ -77,10 +77,7 @@ export async function installNodeWithSqlite(): Promise<string> {
 }
 
 const HAS_NODE_SQLITE = Number.parseInt(process.versions.node, 10) >= 24
-const NEEDS_CONDA = {
-  ...needs('micromamba on Linux', process.platform === 'linux' && has('micromamba')),
-  ...NEEDS_REGISTRY
-}
+const NEEDS_CONDA = needs('micromamba on Linux', process.platform === 'linux' && has('micromamba'))
 const PYTHON = ['/usr/bin/python3', '-B']
 
 const pythonWith = (spec: string) => async () => {
@@ -89,7 +86,7 @@ const pythonWith = (spec: string) => async () => {
 }
 
 /** `install` returns the words that start the interpreter. */
-export const SQLITE_BUILDS = [
+const ALL_BUILDS = [
   { name: "the system's SQLite", language: 'python', wanted: NEEDS_PYTHON, install: async () => PYTHON },
   {
     name: 'SQLite 3.39.2 of conda-forge',
@@ -112,7 +109,10 @@ export const SQLITE_BUILDS = [
   {
     name: 'better-sqlite3',
     language: 'node',
-    wanted: { ...needs('c++', has('c++')), ...NEEDS_REGISTRY },
+    wanted: needs('c++', has('c++')),
     install: async () => ['/usr/bin/env', `NODE_PATH=${await installBetterSqlite()}`, process.execPath]
   }
 ] as const
+
+/** The other builds must be compiled, or change with each release of SQLite. test/long/sqlite-builds.test.ts runs them. */
+export const SQLITE_BUILDS = ALL_BUILDS.filter(({ name }) => IS_LONG || /system|node:/.test(name))

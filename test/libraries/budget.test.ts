@@ -1,4 +1,3 @@
-// Slow: each library runs into its budget.
 import { execFile } from 'node:child_process'
 import { cp, mkdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,4 +1,3 @@
-// Slow: it compiles a contract in Go, C and Rust.
 import { execFile } from 'node:child_process'
 import { cp, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'

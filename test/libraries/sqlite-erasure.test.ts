@@ -1,11 +1,9 @@
-// Slow: runs hundreds of ledgers, and may have to install builds of SQLite.
 /** Seeded inserts, updates, deletes and refused requests. After each ledger, the file may hold only the rows that exist. */
 import fs from 'node:fs'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { installLibrarySuite } from '../helpers/library-suite.js'
-import { ONLY_LONG } from '../helpers/long.js'
 import { NEEDS_LINUX } from '../helpers/needs.js'
 import { SQLITE_BUILDS } from '../helpers/sqlite-builds.js'
 import { makeDir, makeExecution, makeRunner, textOf } from '../unit/contract/helpers.js'
@@ -66,8 +64,7 @@ function requestOf(step: typeof STEP extends fc.Arbitrary<infer Step> ? Step : n
 }
 
 for (const { name, language, wanted, install } of SQLITE_BUILDS) {
-  const when = ["the system's SQLite", 'node:sqlite'].includes(name) ? {} : ONLY_LONG
-  describe(`deleted rows on ${name}`, { timeout: 600_000, ...wanted, ...when, ...NEEDS_LINUX }, () => {
+  describe(`deleted rows on ${name}`, { timeout: 600_000, ...wanted, ...NEEDS_LINUX }, () => {
     async function start(migration: string, isResident: boolean) {
       const [dir, program] = [makeDir(), join(programs, language === 'node' ? 'erase.mjs' : 'erase.py')]
       fs.mkdirSync(join(dir, 'state'))

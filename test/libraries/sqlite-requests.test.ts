@@ -1,4 +1,3 @@
-// Slow: starts many contracts on three drivers of SQLite, of which it may have to install two.
 import { execFileSync, spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import { join } from 'node:path'

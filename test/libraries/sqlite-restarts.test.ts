@@ -1,4 +1,3 @@
-// Slow: starts many contracts, and may have to install builds of SQLite.
 /**
  * The same ledgers run in a program that stays, with its open database, and in one that restarts before random ledgers.
  * Their answers and files must be equal after each ledger. HP_LONG=1 adds builds and cases, and HP_SQLITE_SEEDS=100 more ledgers.
@@ -8,7 +7,7 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { installLibrarySuite } from '../helpers/library-suite.js'
-import { IS_LONG, ONLY_LONG } from '../helpers/long.js'
+import { IS_LONG } from '../helpers/long.js'
 import { NEEDS_LINUX } from '../helpers/needs.js'
 import { SQLITE_BUILDS } from '../helpers/sqlite-builds.js'
 import { keyOf, makeDir, makeExecution, makeRunner, textOf } from '../unit/contract/helpers.js'
@@ -165,8 +164,7 @@ const requestOf = (rows: number) => {
 }
 
 for (const { name, language, wanted, install } of SQLITE_BUILDS) {
-  const when = ["the system's SQLite", 'node:sqlite'].includes(name) ? {} : ONLY_LONG
-  describe(`an open database on ${name}`, { timeout: 600_000, ...wanted, ...when, ...NEEDS_LINUX }, () => {
+  describe(`an open database on ${name}`, { timeout: 600_000, ...wanted, ...NEEDS_LINUX }, () => {
     const program = join(programs, language === 'node' ? 'steps.mjs' : 'steps.py')
     let interpreter: readonly string[] = []
     beforeAll(async () => {

@@ -7,9 +7,7 @@ import { adaptedCommandOf } from '../../src/debug/check/lab.js'
 import { judgeSurvey, surveyProgram } from '../../src/debug/check/survey.js'
 import { WIRE } from '../../src/model/wire.js'
 import { brief, openAdapted, prepareAdapted } from '../helpers/adapted.js'
-import { runCli } from '../helpers/cli.js'
 import { makeTempDir } from '../helpers/cluster.js'
-import { ONLY_LONG } from '../helpers/long.js'
 import { NEEDS_PYTHON, skipFor } from '../helpers/needs.js'
 import { findSandboxLack } from '../helpers/sandbox-lack.js'
 
@@ -104,11 +102,6 @@ describe('data beside the code', () => {
     const { survey } = await surveyProgram(subject, command, inputs, { workDir: await makeTempDir(), signal })
     const { needs } = judgeSurvey(survey ?? { beside: [] }, command.options)
     expect(needs.map(({ remedy }) => remedy)).toEqual([PROPOSAL, expect.stringMatching(/^add "linger": \d+ to/)])
-  })
-
-  it('is proposed by check', ONLY_LONG, async () => {
-    const { code, stdout } = await runCli(['check', (await prepare()).project], 200_000)
-    expect([code, stdout]).toEqual([1, expect.stringContaining(PROPOSAL)])
   })
 })
 

@@ -1,33 +1,18 @@
-import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, readFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { encodeRequestBatch } from '../../src/codec/request-batch.js'
 import { createKeyPair, Signer, toHex } from '../../src/crypto/index.js'
 import { runCli } from '../helpers/cli.js'
 import { makeTempDir } from '../helpers/cluster.js'
-import { ONLY_LONG } from '../helpers/long.js'
-import { needs } from '../helpers/needs.js'
+import { installed, SERVER, talk, talkToDevnet } from '../helpers/devnet-talk.js'
 import { MAIN } from '../helpers/node-process.js'
 import { readSample } from '../helpers/samples.js'
 import { writeTree } from '../helpers/trees.js'
 import { waitUntil } from '../helpers/wait.js'
-
-const installed = (name: string) => needs(name, spawnSync('sh', ['-c', `command -v ${name}`]).status === 0)
-const onlyLong = (name: string) => (ONLY_LONG.skip ? ONLY_LONG : installed(name))
-const SERVER = resolve('test/fixtures/web-server.cjs')
-
-/** Sends lines to a devnet, and returns the answers. */
-async function talkToDevnet(options: string[], lines: string[], nodes = 1): Promise<string[]> {
-  const command = ['devnet', '-n', String(nodes), '--timeout', '120', ...options]
-  const { code, stdout, stderr } = await runCli(command, 300_000, `${lines.join('\n')}\n`)
-  expect(code, stderr).toBe(0)
-  return (stdout.split('node.log\n').at(-1) as string).split('\n').slice(0, -1)
-}
-
-const talk = (args: string[], lines: string[], nodes = 1) => talkToDevnet(['--contract', ...args], lines, nodes)
 
 describe('the stdio adapter', () => {
   it('runs bc', installed('bc'), async () => {
@@ -52,32 +37,6 @@ describe('the stdio adapter', () => {
         typed
       )
     ).toEqual(printed)
-  })
-
-  it('runs jq with arguments', onlyLong('jq'), async () => {
-    const args = ['jq', '--adapter', 'stdio', '--binargs', `-c '{sum: add, key: (env.HP_USER | length)}'`]
-    expect(await talk(args, ['[1, 2]'])).toEqual(['{"sum":3,"key":64}'])
-  })
-
-  it('runs a jar', onlyLong('javac'), async () => {
-    const main = 'public static void main(String[] args) throws Exception { System.in.transferTo(System.out); }'
-    const cwd = writeTree(await makeTempDir(), { 'Echo.java': `public class Echo { ${main} }` })
-    execFileSync('sh', ['-c', 'javac Echo.java && jar cfe echo.jar Echo Echo.class'], { cwd })
-    expect(await talk([join(cwd, 'echo.jar'), '--adapter', 'stdio'], ['hello'])).toEqual(['hello'])
-  })
-
-  it('runs a WASI module, with files, time and random numbers that two nodes agree on', onlyLong('go'), async () => {
-    const source = `package main
-      import ("fmt"; "math/rand"; "os"; "time")
-      func main() {
-        old, _ := os.ReadFile("log")
-        os.WriteFile("log", append(old, 'x'), 0644)
-        fmt.Println(len(old), time.Now().UnixNano(), rand.Int())
-      }`
-    const cwd = writeTree(await makeTempDir(), { 'main.go': source })
-    execFileSync('sh', ['-c', 'GOOS=wasip1 GOARCH=wasm go build -o app.wasm main.go'], { cwd })
-    const answers = await talk([join(cwd, 'app.wasm'), '--adapter', 'stdio'], ['a', 'b'], 2)
-    expect(answers).toEqual([0, 1].map((count) => expect.stringMatching(`^${count} \\d{19} \\d+$`)))
   })
 
   it('is reached by the curl line of devnet', async () => {
@@ -191,15 +150,5 @@ describe('the http adapter', () => {
     for (const changed of [await order(one, 'table'), await order(other, 'chair', { Authorization: 'Bearer other' })])
       expect([changed.status, await changed.json()]).toMatchObject([422, { error: 'key_reused' }])
     expect((await seenBy(await fetch(`${one}/`))).notes.match(/chair|table/g)).toEqual(['chair'])
-  })
-
-  it('has a remedy for a server that counts in memory', ONLY_LONG, async () => {
-    const args = [SERVER, '--adapter', 'http', '--rounds', '1', '--input', 'POST /served']
-    expect((await runCli(['check', ...args], 600_000)).stdout).toContain('a node restarts the server at any time')
-  })
-
-  it('runs the example with Flask', onlyLong('pip3'), async () => {
-    const answers = await talk(['notes'], ['POST /notes {"text": "milk"}', 'GET /notes'], 2)
-    expect(answers.join('\n')).toMatch(/^HTTP 201.*HTTP 200.*"text":"milk"/s)
   })
 })

@@ -1,4 +1,3 @@
-// Slow: four nodes run a server whose generators live in its memory.
 import { cpSync, existsSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'

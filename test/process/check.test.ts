@@ -1,44 +1,18 @@
 import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import type { CheckReport } from '../../src/debug/check/report.js'
 import { callCli } from '../helpers/call-cli.js'
 import { runCli } from '../helpers/cli.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { installScriptContract } from '../helpers/hotpocket-script.js'
-import { ONLY_LONG } from '../helpers/long.js'
+import { check, LEAKY, lacks, leaksOf, PLANTED } from '../helpers/leaks.js'
 import { skipFor } from '../helpers/needs.js'
 import { writeFiles } from '../unit/debug/helpers.js'
-
-const LEAKY = 'test/fixtures/contracts/leaky.py'
-const PLANTED = 'clock random map-order pid path host-name directory-order descriptors locale node-key'.split(' ')
-
-async function check(...args: string[]): Promise<CheckReport> {
-  const { code, stdout, stderr } = await callCli(['check', '--rounds', '1', ...args, '--json'])
-  if (stdout === '') throw new Error(stderr)
-  const report = JSON.parse(stdout) as CheckReport
-  expect(code).toBe(report.ok ? 0 : 1)
-  return report
-}
-
-const leaksOf = ({ leaks }: CheckReport) => leaks.map(({ cause, differences }) => `${cause} in ${differences[0]?.what}`)
-
-const lacks = (await check('counter')).notes
 
 describe('check names the cause', { ...skipFor(lacks.join('; ') || null), timeout: 600_000 }, () => {
   it('of each of ten planted leaks', async () => {
     const report = await check(LEAKY, '--input', PLANTED.join(' '))
     expect(leaksOf(report).sort()).toEqual(PLANTED.map((cause) => `${cause} in state/${cause}`).sort())
-  })
-
-  it.each(PLANTED)('%s, planted alone', ONLY_LONG, async (cause) => {
-    expect(leaksOf(await check(LEAKY, '--input', cause))).toEqual([`${cause} in state/${cause}`])
-  })
-
-  it('of each of several leaks in a later ledger', ONLY_LONG, async () => {
-    const causes = ['random', 'map-order', 'file-metadata', 'time-zone', 'processors', 'private-files']
-    const report = await check(LEAKY, '--input', 'private-files', '--input', causes.join(' '))
-    expect(leaksOf(report).sort()).toEqual(causes.map((cause) => `${cause} in state/${cause}`).sort())
   })
 
   it('in a contract that uses the party line, with both values and a remedy', async () => {

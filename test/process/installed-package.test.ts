@@ -6,7 +6,6 @@ import { PACKAGE_DIR } from '../../src/base/package.js'
 import { makeTempDir } from '../helpers/cluster.js'
 import { pack, run } from '../helpers/pack.js'
 import { findFreeRow } from '../helpers/ports.js'
-import { NEEDS_REGISTRY } from '../helpers/registry.js'
 import { readSurface } from '../helpers/surface.js'
 
 type Lock = { packages: Record<string, { version: string; inBundle?: boolean }> }
@@ -18,7 +17,6 @@ const manifest = await readJson(PACKAGE_DIR, 'package.json')
 const tested: Lock = await readJson(PACKAGE_DIR, 'package-lock.json')
 
 describe('the package, installed from its tarball', {
-  ...NEEDS_REGISTRY,
   timeout: 300_000
 }, () => {
   const hp = (...args: string[]) => run(app, join(app, 'node_modules/.bin/hp-p2p'), ...args)

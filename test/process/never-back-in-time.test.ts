@@ -1,4 +1,3 @@
-// Slow: it restarts nodes, and waits the ten seconds after which a node gives up a read.
 /** Users see a state at the validator, and then have only an observer that has missed it. */
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'

@@ -1,4 +1,3 @@
-// Slow: it halts a network for the ten seconds that a read waits, and restarts its nodes.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, openSync } from 'node:fs'

@@ -19,7 +19,7 @@ import { callCli, callJson } from '../helpers/call-cli.js'
 import { runCli, runJson } from '../helpers/cli.js'
 import { makeTempDir, onCleanup } from '../helpers/cluster.js'
 import { HotPocketUser } from '../helpers/hotpocket-user.js'
-import { forRelease } from '../helpers/long.js'
+import { IS_LONG } from '../helpers/long.js'
 import { MAIN } from '../helpers/node-process.js'
 import { PREVIOUS_RELEASE } from '../helpers/old-release.js'
 import { findFreeRow } from '../helpers/ports.js'
@@ -39,8 +39,8 @@ import { findMissing } from '../helpers/surface.js'
 import { User } from '../helpers/user.js'
 import { waitUntil } from '../helpers/wait.js'
 
-/** That is not the newest folder while a release is being made. */
-const isPrevious = (name: string): boolean => PREVIOUS_RELEASE.name === `release 0.${name}`
+/** CI repeats the dearer tests for the previous release alone, so that it does not grow with each one. */
+const isInDepth = (name: string): boolean => IS_LONG || PREVIOUS_RELEASE.name === `release 0.${name}`
 
 const startNetwork = (dir: string) => startDevnet(['--dir', dir], onCleanup)
 
@@ -153,7 +153,7 @@ describe.each(listReleases())('what release 0.%s has stored', (name) => {
   it('is a network that goes on with a node from its backup, and answers its operators and users as before', () =>
     expectToGoOn(true))
 
-  it('is a network that goes on as it is', forRelease(isPrevious(name)), () => expectToGoOn(false))
+  if (isInDepth(name)) it('is a network that goes on as it is', () => expectToGoOn(false))
 
   it('is an export, which a directory without ledgers takes', async () => {
     const base = await makeTempDir()
@@ -307,8 +307,8 @@ describe('a project as init made it', () => {
     ['5', 'project', 'node'],
     ['6', 'project', 'node']
   ] as const) {
-    const when = { ...needsLanguage(language), ...forRelease(isPrevious(release)) }
-    it(`runs with the ${language} library of release 0.${release}`, when, async () => {
+    if (!isInDepth(release)) continue
+    it(`runs with the ${language} library of release 0.${release}`, needsLanguage(language), async () => {
       const base = await makeTempDir()
       await unpackRelease(release, base)
       const args = [MAIN, 'dev', '--once', '--nodes', '1', '--base-port', String(await findFreeRow(10))]

@@ -12,7 +12,6 @@ import { makeTempDir, onCleanup } from '../helpers/cluster.js'
 import { IS_LONG } from '../helpers/long.js'
 import { findFreeRow } from '../helpers/ports.js'
 import { executeOnce, needsLanguage } from '../helpers/projects.js'
-import { NEEDS_REGISTRY } from '../helpers/registry.js'
 import { readSample } from '../helpers/samples.js'
 import { PATIENCE_MS, waitUntil } from '../helpers/wait.js'
 
@@ -90,7 +89,7 @@ async function save(path: string, text: string): Promise<void> {
 describe('a project from the packed package', { timeout: 600_000 }, () => {
   // The template `web` has the library and the build of `typescript`, and web-application.test.ts runs it.
   for (const language of Object.keys(TEMPLATES).filter((name) => name !== 'web') as TemplateName[]) {
-    const needed = { ...needsLanguage(language), ...(language === 'typescript' ? NEEDS_REGISTRY : {}) }
+    const needed = needsLanguage(language)
     it(`in ${language} passes its own commands, and frames alike`, needed, async () => {
       const project = join(root, `My ${language}`)
       await shell(`hp-p2p init 'My ${language}' --template ${language}`)

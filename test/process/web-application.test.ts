@@ -18,7 +18,6 @@ import { makeTempDir, onCleanup } from '../helpers/cluster.js'
 import { needs } from '../helpers/needs.js'
 import { MAIN } from '../helpers/node-process.js'
 import { findFreePort, findFreeRow } from '../helpers/ports.js'
-import { NEEDS_REGISTRY } from '../helpers/registry.js'
 import { showsIn } from '../helpers/shown-output.js'
 import { installBetterSqlite } from '../helpers/sqlite-builds.js'
 import { PATIENCE_MS, waitUntil } from '../helpers/wait.js'
@@ -314,7 +313,7 @@ async function addValidators({ type, base }: Reader): Promise<number[]> {
 
 const OPTIONS = { timeout: 900_000, ...needs('Chromium and c++', HAS_BROWSER && HAS_SQLITE) }
 
-describe('the page "Build a web application"', NEEDS_REGISTRY, () => {
+describe('the page "Build a web application"', () => {
   it('works as printed', OPTIONS, async () => {
     const reader = await startReader()
     const { known, base, followTo, path, edit } = reader

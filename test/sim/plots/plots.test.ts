@@ -1,4 +1,3 @@
-// Slow: it bundles the node four times, and plays some long games.
 import { describe, expect, test } from 'vitest'
 import { loadPlotter } from './load.js'
 import { PLOT_MUTANTS } from './mutants.js'

@@ -1,10 +1,9 @@
-// Slow: it runs whole nodes, and compiles them again for each mutant.
 import { describe, expect, test } from 'vitest'
 import { importBundled } from '../bundle.js'
 import type { WholeMark } from './marks.js'
 import type { WholeProfile } from './profile.js'
 
-const { huntWhole, loadProgram, simulateWhole, WHOLE_MUTANTS } =
+const { loadProgram, simulateWhole, WHOLE_MUTANTS } =
   await importBundled<typeof import('./index.js')>('test/sim/whole/index.ts')
 
 const mutantOf = (start: string) => WHOLE_MUTANTS.find(({ name }) => name.startsWith(`load: ${start}`))!
@@ -31,10 +30,5 @@ describe('whole nodes under honest load', { timeout: 600_000 }, () => {
     const outcome = await simulateWhole(await loadProgram(), 1, { override })
     expect(outcome.violation, `seed 1 with ${JSON.stringify(override)}`).toBeNull()
     expect([...outcome.marks]).toEqual(expect.arrayContaining(marks))
-  })
-
-  // The others run with npm run mutants.
-  test.each([COLLAPSE, IMPATIENCE])('find the fault $name', async (mutant) => {
-    expect(await huntWhole(mutant, 3)).not.toBeNull()
   })
 })

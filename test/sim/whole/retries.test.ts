@@ -1,11 +1,10 @@
-// Slow: it runs whole nodes, and compiles them again for each mutant.
 import { describe, expect, test } from 'vitest'
 import { importBundled } from '../bundle.js'
 import type { WholeMark } from './marks.js'
 import type { WholeProfile } from './profile.js'
 import { BAD_BATCHES, LONG_BATCHES, RESTARTING, SLANDERING } from './retry-mutants.js'
 
-const { huntWhole, loadProgram, simulateWhole, WHOLE_MUTANTS, WHOLE_SEEDS_MAX } =
+const { loadProgram, simulateWhole, WHOLE_SEEDS_MAX } =
   await importBundled<typeof import('./index.js')>('test/sim/whole/index.ts')
 
 const RUNS: [string, Partial<WholeProfile>, WholeMark[]][] = [
@@ -31,16 +30,4 @@ describe('whole nodes with bad requests', { timeout: 600_000 }, () => {
       for (const mark of outcome.marks) missing.delete(mark)
     }
   })
-
-  // The others run with npm run mutants.
-  test.each(['users hear of an execution that is repeated', 'a restart forgets the report'])(
-    'find the fault that %s',
-    async (name) => {
-      const mutant = WHOLE_MUTANTS.find((each) => each.name === `bad requests: ${name}`)!
-      const found = await huntWhole(mutant, WHOLE_SEEDS_MAX)
-      expect(found).not.toBeNull()
-      const clean = await simulateWhole(await loadProgram(), found!.seed, { override: mutant.override ?? {} })
-      expect(clean.violation).toBeNull()
-    }
-  )
 })

@@ -1,0 +1,46 @@
+import { expect } from 'vitest'
+import type { SettingsReport } from '../../src/debug/check/find-settings.js'
+import { prepareAdapted } from './adapted.js'
+import { callCli } from './call-cli.js'
+import { Cluster } from './cluster.js'
+import type { Tree } from './trees.js'
+
+/** A server whose `handle` gets the method with the target, the body and the cookie, and returns the response's body. */
+export const serverOf = (start: string, handle: string, listen = 'server.listen(3000)') => `
+const fs = require('fs')
+const load = (path) => (fs.existsSync(path) ? fs.readFileSync(path, 'utf8') : '')
+${start}
+const server = require('http').createServer(async (request, response) => {
+  let body = ''
+  for await (const chunk of request) body += chunk
+  const line = request.method + ' ' + request.url
+  const { cookie } = request.headers
+  try {
+    response.end(String(await (async () => { ${handle} })()))
+  } catch (error) {
+    response.statusCode = 500
+    response.end(error.message)
+  }
+})
+${listen}`
+
+export async function makeProject(sample: string[], app: string, json: object = {}, files: Tree = {}): Promise<string> {
+  const keys = { adapter: 'http', binary: 'node', binargs: ['bin/app.js'], sample, ...json }
+  return (await prepareAdapted(keys, { 'bin/app.js': app, ...files })).project
+}
+
+export async function check(project: string): Promise<SettingsReport> {
+  const { code, stdout } = await callCli(['check', project, '--rounds', '1', '--json'])
+  const report = JSON.parse(stdout) as SettingsReport
+  expect(code).toBe(report.ok ? 0 : 1)
+  return report
+}
+
+export async function startNetwork(project: string) {
+  const config = { binsettings: ['adapter=http', 'resident=true'], exectimeout: 300_000 }
+  const cluster = await Cluster.start({ contract: project, nodes: 1, config })
+  const call = (path: string, init: RequestInit = {}) =>
+    fetch(cluster.node(0).userUrl.replace('ws', 'http') + path, init)
+  return { cluster, call }
+}
+export const NO_WAIT = { adapteroptions: { linger: 0 } }

@@ -1,0 +1,7 @@
+import { adminRequest } from '../../src/admin/index.js'
+import { wireOf } from '../../src/model/wire.js'
+import type { NodeProcess } from './node-process.js'
+
+export const PAUSE_MS = 100
+export const wireAt = async ({ dir }: NodeProcess) => wireOf((await adminRequest(dir, '/v1/config')).agreed)
+export const lacking = (commit: string) => `this clone lacks commit ${commit}: \`git fetch --unshallow\` brings it`

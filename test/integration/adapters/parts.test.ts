@@ -1,0 +1,116 @@
+/** Large responses, from a server through the adapter's parts and the node's route to a caller. */
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { exchange } from '../../../src/adapters/http/exchange.js'
+import { headerOf } from '../../../src/adapters/http/headers.js'
+import { PART, parseRequest, RESPONSE_BYTES_MAX } from '../../../src/adapters/http/message.js'
+import { fetchPart, type Send } from '../../../src/adapters/http/parts.js'
+import { ownResponse, toMessage } from '../../../src/adapters/http/responses.js'
+import { Promotions } from '../../../src/services/http/promotions.js'
+import { createAdapterFallback } from '../../../src/services/http/web-adapter.js'
+import type { HttpCalls } from '../../../src/users/http/api/calls.js'
+import type { ApiNode } from '../../../src/users/http/api/types.js'
+import type { HttpFallback } from '../../../src/users/http/types.js'
+import { startHttp } from '../../unit/users/http/helpers.js'
+
+const FILE = randomBytes(2 * RESPONSE_BYTES_MAX + 1000)
+const OTHER = Buffer.concat([Buffer.of(~(FILE[0] as number)), FILE.subarray(1)])
+type Kind = 'ranges' | 'length' | 'chunks'
+
+/** @param fileAt the content and its tag or date at the server's request with this number */
+async function open(kind: Kind, fileAt = (_: number): [Buffer, string | Date] => [FILE, 'a'], wireVersion = 8) {
+  const asked: (string | undefined)[] = []
+  const server = createServer(({ headers }, response) => {
+    const [file, tag] = fileAt(asked.push(headers.range))
+    const validator = tag instanceof Date ? { 'last-modified': tag.toUTCString() } : { etag: tag }
+    const [range, first = 0, last] = (kind === 'ranges' && /^bytes=(\d+)-(\d*)$/.exec(headers.range ?? '')) || []
+    const body = file.subarray(Number(first), last ? Number(last) + 1 : undefined)
+    response.writeHead(range ? 206 : 200, {
+      ...(kind !== 'chunks' && { 'content-length': body.length }),
+      ...(kind === 'ranges' && { 'accept-ranges': 'bytes', ...validator }),
+      ...(range && { 'content-range': `bytes ${first}-${Number(first) + body.length - 1}/${file.length}` })
+    })
+    response.end(body)
+  }).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  onTestFinished(() => void server.close())
+  const address = { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
+  const send: Send = (request, filter) => exchange(address, request, 600_000, { filter })
+  const read = async (_: unknown, message: Buffer) => {
+    const request = parseRequest(message.subarray(0, -1))
+    const part = await fetchPart(send, request, headerOf(request.headers, PART))
+    const result = typeof part === 'string' ? part : toMessage(part.response, request, part.header ? [part.header] : [])
+    return [typeof result === 'string' ? ownResponse(502, result) : result]
+  }
+  const node = { facts: () => ({ wireVersion }), answerOfRead: (payload) => ({ kind: 'text', payload }) } as ApiNode
+  const fallbacks: HttpFallback[] = [
+    createAdapterFallback(
+      node,
+      { read } as unknown as HttpCalls,
+      async () => true,
+      () => [],
+      new Promotions({ tip: () => 0, program: () => '', log: { warn: () => {} } })
+    )
+  ]
+  const port = (await startHttp({}, fallbacks)).server.address()?.port
+  const download = async (options: RequestInit = {}) => {
+    const response = await fetch(`http://127.0.0.1:${port}/file`, options)
+    return { status: response.status, headers: response.headers, body: Buffer.from(await response.arrayBuffer()) }
+  }
+  return { asked, download }
+}
+
+describe('a response that is larger than a message', () => {
+  it.each<Kind>(['ranges', 'length', 'chunks'])('arrives whole from a server with %s', async (kind) => {
+    const { download, asked } = await open(kind)
+    const { status, body, headers } = await download()
+    expect([status, body.equals(FILE), headers.has('hp-adapter')]).toEqual([200, true, false])
+    expect(asked.filter(Boolean).length).toBe(kind === 'ranges' ? 2 : 0)
+  })
+
+  it('takes one read for HEAD, and can be a range', async () => {
+    const { download, asked } = await open('ranges')
+    expect((await download({ method: 'HEAD' })).headers.get('content-length')).toBe(String(FILE.length))
+    expect(asked.length).toBe(1)
+    const { status, body } = await download({ headers: { range: 'bytes=1000-' } })
+    expect([status, body.equals(FILE.subarray(1000))]).toEqual([206, true])
+  })
+
+  it.each<Kind>(['ranges', 'chunks'])('breaks off if the file changes at a server with %s', async (kind) => {
+    const { download } = await open(kind, (count) => (count === 1 ? [FILE, 'a'] : [OTHER, 'b']))
+    await expect(download().then(({ status }) => status)).rejects.toThrow()
+  })
+
+  it('goes on at a server that has another tag for the same file', async () => {
+    const { download } = await open('ranges', (count) => [FILE, count === 1 ? 'a' : 'b'])
+    expect((await download()).body.equals(FILE)).toBe(true)
+  })
+
+  it('is not sent again from its start when it returns to an earlier server', async () => {
+    const { download, asked } = await open('ranges', (count) => [FILE, count === 2 || count === 3 ? 'b' : 'a'])
+    expect((await download()).body.equals(FILE)).toBe(true)
+    expect(asked.map(Boolean)).toEqual([false, true, false, true, true])
+    expect(asked.at(-1)).toBe(`bytes=${RESPONSE_BYTES_MAX}-${FILE.length - 1}`)
+  })
+
+  it('breaks off if the file changes after its first part, and then changes back', async () => {
+    const edited = Buffer.concat([FILE.subarray(0, RESPONSE_BYTES_MAX)], FILE.length)
+    const { download } = await open('ranges', (count) => (count === 2 || count === 3 ? [edited, 'b'] : [FILE, 'a']))
+    await expect(download().then(({ status }) => status)).rejects.toThrow()
+  })
+
+  it('breaks off if the file changes within the second that its date names', async () => {
+    vi.useFakeTimers({ toFake: ['Date'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const { download } = await open('ranges', (count) => [count === 1 ? FILE : OTHER, new Date()])
+    await expect(download().then(({ status }) => status)).rejects.toThrow()
+  })
+
+  it('is refused before wire version 8', async () => {
+    const { download } = await open('length', undefined, 7)
+    expect((await download()).status).toBe(502)
+  })
+})

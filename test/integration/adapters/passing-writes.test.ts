@@ -1,0 +1,183 @@
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { type HttpResponse, parseRequest, parseResponse } from '../../../src/adapters/http/message.js'
+import { keepsAccessTimes } from '../../../src/adapters/http/passing-writes.js'
+import { findPromotion } from '../../../src/adapters/http/promotion.js'
+import { ReadServer } from '../../../src/adapters/http/reader.js'
+import { listHolds } from '../../../src/adapters/machine.js'
+import { DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+import { needs } from '../../helpers/needs.js'
+import { type Tree, writeTree } from '../../helpers/trees.js'
+
+const probed = mkdtempSync(join(tmpdir(), 'access-'))
+const CAN_TAKE_BACK = needs(
+  '/proc and access times',
+  listHolds([], probed) !== null && (await keepsAccessTimes(probed))
+)
+rmSync(probed, { recursive: true })
+
+/** The server runs `start`, and then each path as a script. It answers with its count of requests and the value. */
+async function open(start: string, files: Tree, writes: string[] = []) {
+  const script = `const fs = require('fs'); const text = (path) => fs.readFileSync(path, 'utf8'); let count = 0; ${start}
+require('http').createServer(({ url, headers }, response) => response.end(++count + ' ' + eval(decodeURIComponent(url.slice(1))))).listen(1)`
+  const dir = await makeTempDir()
+  const state = writeTree(join(dir, 'state'), files)
+  mkdirSync(join(dir, 'own'))
+  const options = { ...DEFAULT_OPTIONS, timeout: 600, writes }
+  const reader = new ReadServer(['node', '-e', script], options, state, join(dir, 'own'), join(dir, 'copy'))
+  onTestFinished(() => reader.stop())
+  let version = 0
+  const ask = async (code: string, cookie = ''): Promise<HttpResponse> => {
+    const request = parseRequest(Buffer.from(`GET /${encodeURIComponent(code)}\nhost: a\ncookie: ${cookie}`))
+    const response = parseResponse(await reader.serve(request, `${version}`))
+    return response.status === 503 ? await ask(code, cookie) : response
+  }
+  const read = async (code: string) => String((await ask(code)).body)
+  const judge = async (code: string, cookie = '') => findPromotion(await ask(code, cookie))
+  const commit = (tree: Tree): void => {
+    writeTree(state, tree)
+    version++
+  }
+  return { read, judge, commit, state }
+}
+
+beforeEach(() => void vi.spyOn(console, 'error').mockImplementation(() => {}))
+afterEach(() => void vi.restoreAllMocks())
+
+describe("a read's write", CAN_TAKE_BACK, () => {
+  it('to a log, a session or a file that is never read is taken back without a restart', async () => {
+    const start = `const log = fs.openSync('app.log', 'a'); fs.writeSync(log, 'start,')`
+    const { read, state } = await open(start, { 'app.log': 'old,', 'sessions/a': 'agreed', visit: 'agreed' })
+    const write = `fs.writeSync(log, 'line,'); fs.writeFileSync('visit', 'now')
+      fs.writeFileSync('sessions/new', text('sessions/a') + ' longer'); fs.renameSync('sessions/new', 'sessions/a')
+      fs.mkdirSync('cache', { recursive: true }); fs.writeFileSync('cache/page', ''); fs.appendFileSync('error.log', 'line,')
+      fs.writeFileSync('sessions/' + crypto.randomUUID(), 'guest')`
+    for (let count = 0; count < 3; count++) await read(write)
+    const show = `[text('app.log'), text('visit'), text('sessions/a'), fs.readdirSync('sessions'), fs.readdirSync('cache')].join('|')`
+    // The first read is repeated once.
+    expect(await read(show)).toBe('5 old,start,|agreed|agreed|a|')
+    expect(readFileSync(join(state, 'app.log'), 'utf8')).toBe('old,')
+  })
+
+  it.each([
+    ['a file that the start has loaded', `text('sessions.json')`, `fs.writeFileSync('sessions.json', 'new')`],
+    ['data that the request has loaded', '', `fs.writeFileSync('catalog', text('catalog') + 'new')`],
+    ['a log that is open as a store', `const fd = fs.openSync('3.log', 'w')`, `fs.writeSync(fd, 'new')`],
+    ['a file that the start has made', `fs.writeFileSync('cache', '')`, `fs.writeFileSync('cache', 'new')`]
+  ])('to %s restarts the server', async (_, start, write) => {
+    const { read } = await open(start, { 'sessions.json': 'agreed', catalog: 'agreed' })
+    await read(write)
+    expect(await read(`text('sessions.json') + text('catalog')`)).toBe('1 agreedagreed')
+  })
+
+  const load = (path: string) => `globalThis.kept ??= fs.existsSync('${path}') ? text('${path}') : 'agreed'`
+  it.each([
+    ['rewritten', 'sessions.json', `fs.writeFileSync('sessions.json', kept += ' new')`],
+    ['replaced', 'sessions.json', `fs.writeFileSync('t', kept += ' new'); fs.renameSync('t', 'sessions.json')`],
+    ['extended', 'events.log', `kept += ' new'; fs.appendFileSync('events.log', ' new')`],
+    ['removed', 'sessions.json', `kept = ''; fs.rmSync('sessions.json', { force: true })`],
+    ['made', 'tmp/db.json', `fs.writeFileSync('tmp/db.json', kept = 'new')`],
+    ['made once', 'tmp/db.json', `kept === 'new' || fs.writeFileSync('tmp/db.json', kept = 'new')`]
+  ])('shows in no later answer of a server that has loaded the file late, and has %s it', async (_, path, write) => {
+    const { read } = await open('', { 'sessions.json': 'agreed', 'events.log': 'agreed', 'tmp/other': '' })
+    await read(`${load(path)}; ${write}`)
+    expect(await read(load(path))).toBe('1 agreed')
+  })
+
+  it.each([
+    ['reads one of them', `text(id + '.html')`, '3'],
+    ['reads none', '', '1'],
+    ['rewrites the other', `text(id + '.html'); fs.writeFileSync(id + '.tree', 'again')`, '1']
+  ])('to the two files of a cached page is taken back if the server %s', async (_, hit, count) => {
+    const { read } = await open(`const id = 'cache/${'0123456789'.repeat(3)}'`, { 'cache/other': 'agreed' })
+    const miss = `for (const kind of ['tree', 'html']) fs.writeFileSync(id + '.' + kind, 'page')`
+    await read(`if (fs.existsSync(id + '.html')) { ${hit} } else ${miss}`)
+    expect(await read(`fs.readdirSync('cache')`)).toBe(`${count} other`)
+  })
+
+  it('to a remembered file is not excused by another of the same long name, which is no id', async () => {
+    const { read } = await open(`const name = 'cache/visitors_of_all_the_pages'`, { 'cache/other': 'agreed' })
+    const make = `for (const kind of ['json', 'ttl']) fs.writeFileSync(name + '.' + kind, globalThis.kept = 'new')`
+    await read(`if (globalThis.kept) text(name + '.ttl'); else ${make}`)
+    expect(await read(`globalThis.kept ?? 'agreed'`)).toBe('1 agreed')
+  })
+
+  it('is not cut off a file that has grown by being rewritten', async () => {
+    const { read } = await open(`fs.writeFileSync('log.json', '[]')`, { other: '' })
+    await read(`fs.writeFileSync('log.json', JSON.stringify([...JSON.parse(text('log.json')), 'new']))`)
+    expect(await read(`text('log.json')`)).toBe('1 []')
+  })
+
+  it('is cut off a log that the server opens for each line', async () => {
+    const { read } = await open(`fs.appendFileSync('app.log', 'start,')`, { other: '' })
+    for (let count = 0; count < 2; count++) await read(`fs.appendFileSync('app.log', 'line,')`)
+    expect(await read(`text('app.log')`)).toBe('3 start,')
+  })
+})
+
+describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
+  const STATE = { cause: 'state', replaced: [] }
+
+  it('for its own write, also just after the response, unless it fails or is excepted', async () => {
+    const { judge } = await open('', { other: '' }, ['!/*excepted*'])
+    expect(await judge(`fs.appendFileSync('app.log', 'line')`)).toBeNull()
+    expect(await judge(`setImmediate(() => fs.writeFile('token', 'a', () => {}))`)).toEqual(STATE)
+    expect(await judge('1')).toBeNull()
+    expect(await judge(`response.statusCode = 500; fs.writeFileSync('token', 'a')`)).toBeNull()
+    expect(await judge(`fs.writeFileSync('excepted', 'a')`)).toBeNull()
+    expect(await judge('1')).toBeNull()
+  })
+
+  it('with a stamp of what it has overwritten, unless it has added something too', async () => {
+    const { judge, commit } = await open('', { lease: 'a' })
+    const write = `fs.writeFileSync('lease', crypto.randomUUID())`
+    const [first, second] = [await judge(write), await judge(write)]
+    expect([first?.stamp?.length, second]).toEqual([32, first])
+    commit({ lease: 'b' })
+    expect(await judge(write)).not.toEqual(first)
+    expect(await judge(`${write}; fs.writeFileSync('token', 'a')`)).toEqual(STATE)
+  })
+
+  it('for a new cookie, unless the server sets that in every response', async () => {
+    const { judge } = await open('const known = new Set()', { other: '' })
+    const set = (name: string) =>
+      `id = '${name}=' + crypto.randomUUID(); known.add(id); response.setHeader('set-cookie', id)`
+    const session = `if (!known.has(headers.cookie)) { ${set('id')} }`
+    expect(await judge(session)).toEqual({ cause: 'cookie', replaced: [] })
+    expect(await judge(session, `id=${'0'.repeat(36)}`)).toEqual({ cause: 'cookie', replaced: ['id'] })
+    expect(await judge(session, 'id=shorter-than-the-next')).toEqual({ cause: 'cookie', replaced: [] })
+    expect(await judge(set('whole'))).toBeNull()
+    expect(await judge(`response.setHeader('set-cookie', ['lang=en', 'id=deleted-now; Max-Age=0'])`)).toBeNull()
+  })
+
+  it('for a session in memory, although a page such as a logout always makes a new one', async () => {
+    const { judge } = await open('const known = new Set()', { other: '' })
+    const renew = `id = 'id=' + crypto.randomUUID(); known.add(id); response.setHeader('set-cookie', id)`
+    const ofLedger = `id=${'0'.repeat(36)}`
+    for (const logouts of [1, 9]) {
+      for (let count = 0; count < logouts; count++) await judge(renew, ofLedger)
+      const page = await judge(`if (!known.has(headers.cookie)) { ${renew} }`, ofLedger)
+      expect(page).toEqual({ cause: 'cookie', replaced: ['id'] })
+    }
+  })
+
+  it("and that ledger's session and log line restart no server, unlike a file that it may have cached", async () => {
+    const start = `const log = fs.openSync('app.log', 'a')`
+    const { read, judge, commit } = await open(start, { 'app.log': 'old,', 'sessions/list': '' })
+    expect(await judge(`fs.writeSync(log, 'read,'); fs.writeFileSync('sessions/' + crypto.randomUUID(), 'a')`)).toEqual(
+      STATE
+    )
+    const path = `sessions/${crypto.randomUUID()}`
+    commit({ [path]: 'agreed', 'app.log': 'old,ledger,' })
+    expect(await read(`text('${path}') + text('app.log') + fs.readdirSync('sessions').length`)).toBe(
+      '3 agreedold,ledger,2'
+    )
+    commit({ 'app.log': 'old,ledger,more' })
+    expect(await read(`text('app.log')`)).toBe('1 old,ledger,more')
+    commit({ [`sessions/${crypto.randomUUID()}`]: 'made by a form' })
+    expect(await read('1')).toBe('1 1')
+  })
+})

@@ -1,0 +1,109 @@
+import { existsSync } from 'node:fs'
+import { realpath } from 'node:fs/promises'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { relocate } from '../../../src/adapters/program.js'
+import { splitWords } from '../../../src/cli/project/adapters/choice.js'
+import { parseContractJson } from '../../../src/cli/project/contract-json.js'
+import { type PrepareOptions, prepareProgram } from '../../../src/cli/project/prepare.js'
+import { loadConfig } from '../../../src/config/index.js'
+import { describeTooNew } from '../../../src/programs/manifest.js'
+import { callCli } from '../../helpers/call-cli.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+import { type Tree, writeTree } from '../../helpers/trees.js'
+
+const ADAPTER = 'bin/hp-adapter.mjs'
+
+const folderOf = async (tree: Tree) => writeTree(join(await realpath(await makeTempDir()), 'own'), tree)
+const prepare = async (named: string, options: Partial<PrepareOptions>) =>
+  (await prepareProgram(named, { workDir: await makeTempDir(), ...options })).manifest
+
+describe('a program with an adapter', () => {
+  it('holds the adapter, and needs the wire version that has settings', async () => {
+    const manifest = await prepare('cat', { adapter: 'stdio', binargs: `-u 'two words'` })
+    expect(manifest).toMatchObject({
+      binary: 'node',
+      args: [ADAPTER, 'stdio', '--', 'cat', '-u', 'two words'],
+      settings: ['adapter=stdio', 'resident=true'],
+      files: [{ path: ADAPTER }]
+    })
+    expect(describeTooNew(manifest, 5)).toContain('update all validators')
+  })
+
+  it.each([
+    ['app.wasm', ['bin/app.wasm']],
+    ['app.js', ['node', 'bin/app.js']]
+  ])('may be the file %s, and brings the files of its arguments', async (name, words) => {
+    const folder = await folderOf({ [name]: '', 'rules.txt': '' })
+    const { args, files } = await prepare(join(folder, name), { adapter: 'stdio', binargs: join(folder, 'rules.txt') })
+    expect(args.slice(3)).toEqual([...words, 'bin/rules.txt'])
+    expect(files.map(({ path }) => path)).toEqual([`bin/${name}`, ADAPTER, 'bin/rules.txt'])
+  })
+
+  it('asks the operator for a runtime outside the system', async () => {
+    const prefix = await folderOf({ 'bin/tool': '#!/bin/sh\n', 'lib/part': '' })
+    const { settings } = await prepare(join(prefix, 'bin/tool'), { adapter: 'stdio' })
+    expect(settings?.slice(2)).toEqual([`sandboxpaths=${prefix}/bin/tool`, `sandboxpaths=${prefix}/lib`])
+  })
+
+  it('keeps its adapter and options in a deploy of a file, until that says none', async () => {
+    const json = { adapter: 'http', adapteroptions: { timeout: 2 }, binary: 'node', binargs: ['bin/app.js'] }
+    const project = await folderOf({ 'contract.json': JSON.stringify(json), 'bin/app.js': '', 'next.js': '' })
+    const replaces = await prepare(project, {})
+    const next = join(project, 'next.js')
+    expect((await prepare(next, { replaces })).args).toEqual([
+      ADAPTER,
+      'http',
+      'timeout=2',
+      '--',
+      'node',
+      'bin/next.js'
+    ])
+    const bare = await prepare(next, { replaces, adapter: 'none' })
+    expect([bare.args, bare.settings]).toEqual([['bin/next.js'], undefined])
+    expect((await prepare(project, { adapter: 'none' })).settings).toBeUndefined()
+  })
+
+  it.each([
+    [{ adapter: 'stdio', adapteroptions: { writes: ['/a'] } }, '"writes" in "adapteroptions" has no effect'],
+    [{ adapter: 'http', adapteroptions: { stderr: true } }, 'has no effect with the http adapter'],
+    [{ adapteroptions: { timeout: 2 } }, 'has no effect without an adapter']
+  ])('gets a warning with %j', async (json, words) => {
+    const text = JSON.stringify({ binary: 'node', binargs: ['bin/app.js'], ...json })
+    const project = await folderOf({ 'contract.json': text, 'bin/app.js': '' })
+    const { notes } = await prepareProgram(project, { workDir: await makeTempDir() })
+    expect(notes).toContainEqual(expect.stringContaining(words))
+  })
+
+  it('is made by `new`, which names a missing program', async () => {
+    const dir = join(await makeTempDir(), 'node')
+    const missing = await callCli(['new', dir, '--binary', 'cat -u', '--adapter', 'stdio'])
+    expect([missing.code, missing.stderr]).toEqual([1, expect.stringContaining('--binargs')])
+    expect((await callCli(['new', dir, '--binary', 'cat', '--adapter', 'stdio'])).code).toBe(0)
+    expect((await loadConfig(dir)).contract.settings).toContain('adapter=stdio')
+    expect(existsSync(join(dir, ADAPTER))).toBe(true)
+  })
+
+  it.each([
+    [{ adapter: 'ftp' }, 'one of none, stdio, http'],
+    [{ adapteroptions: { timeout: 0 } }, 'a whole number from 1'],
+    [{ linger: 1500 }, 'move it into "adapteroptions"'],
+    [{ adapteroptions: { host: 1 } }, 'takes only timeout']
+  ])('is refused with %j', (json, words) => {
+    expect(() => parseContractJson(JSON.stringify({ binary: 'cat', ...json }), 'contract.json')).toThrow(words)
+  })
+
+  it('gets its arguments as they were quoted, with paths as the state sees them', () => {
+    expect(splitWords(` -c '{a: "b c"}' "" x'y z'`)).toEqual(['-c', '{a: "b c"}', '', 'xy z'])
+    expect(() => splitWords("it's")).toThrow('does not close')
+    const words = ['bin/a', './state/db', '--file=bin/a', 'cabin/a', 'state', 'session.save_path=bin/a']
+    expect(words.map((word) => relocate(word, '../bin'))).toEqual([
+      '../bin/a',
+      './db',
+      '--file=../bin/a',
+      'cabin/a',
+      'state',
+      'session.save_path=../bin/a'
+    ])
+  })
+})

@@ -1,0 +1,82 @@
+// Each release's own tests say how its contract libraries behaved. Today's must pass them in that release's edition.
+import { cp, readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { PACKAGE_DIR } from '../../src/base/package.js'
+import { type Edition, withEdition } from '../../src/cli/project/editions.js'
+import { makeTempDir } from '../helpers/cluster.js'
+import { checkOut, hasCommit, OLD_RELEASES } from '../helpers/old-release.js'
+import { runOldTests } from '../helpers/old-tests.js'
+
+interface Release {
+  edition: Edition
+  commit: string
+  /** The lines that demand a wrong result, by file. The rest of their tests still runs. */
+  wrong: Record<string, string>
+  /** Patterns for the names of tests that do not run. */
+  leftOut?: string[]
+}
+
+const RELEASES: Release[] = [
+  {
+    edition: '0.3',
+    commit: '070e5fb3f142ead030faaa788ea5856df35f27d9',
+    // Both demand that one request's COMMIT or rolled back change fails the whole ledger, with the requests of all other users.
+    wrong: {
+      behaviour: `.rejects.toThrow("the ledger's transaction has ended early")`,
+      database: ".rejects.toThrow('has ended early')"
+    }
+  },
+  {
+    edition: '0.4',
+    commit: '691931059767151e1c90fb3cee9e18d9f9d0d14c',
+    // This demands that nothing records the migrations' text, so that an edited one is skipped without a word.
+    wrong: { 'sqlite-requests': "toEqual(['db.sqlite', 'migrations.count'])" }
+  },
+  {
+    edition: '0.5',
+    commit: '8efa9abd16dc16ff7747897c60145d459086da92',
+    wrong: {},
+    // These describe the marks and stops between that library and the node, which no program sees. protocols/jobs.md has today's.
+    leftOut: ['are marked together as a message', 'that were stopped give way', 'that fail ledgers without requests']
+  }
+]
+
+/** Checks a release out, and puts today's libraries wherever its tests look for its own. */
+async function prepare({ edition, commit, wrong }: Release): Promise<string> {
+  const dir = await makeTempDir()
+  checkOut(commit, ['src', 'test', 'docs', 'templates', 'package.json', 'tsconfig.json'], dir)
+  await cp(join(PACKAGE_DIR, 'dist/sdk'), join(dir, 'dist/sdk'), { recursive: true })
+  for (const name of ['contract.js', 'hp_contract.py', 'hp_testing.py', 'hp_client.py', 'hp.go']) {
+    const library = withEdition(await readFile(join(dir, 'dist/sdk', name), 'utf8'), edition)
+    for (const folder of name.endsWith('.js') ? ['dist'] : ['dist', 'src'])
+      await writeFile(join(dir, folder, 'sdk', name), library)
+  }
+  for (const [name, part] of Object.entries(wrong)) {
+    const path = join(dir, `test/libraries/${name}.test.ts`)
+    const lines = (await readFile(path, 'utf8')).split('\n')
+    expect(lines.filter((line) => line.includes(part))).toHaveLength(1)
+    await writeFile(path, lines.filter((line) => !line.includes(part)).join('\n'))
+  }
+  return dir
+}
+
+for (const release of RELEASES) {
+  const { commit, leftOut = [] } = release
+  const name = OLD_RELEASES.find((each) => each.commit === commit)?.name
+  it(`today's contract libraries pass the tests of ${name}`, { timeout: 1_800_000 }, async ({ skip }) => {
+    skip(!hasCommit(commit), 'this copy has no git history')
+    const settings = {
+      include: ['test/libraries/*.test.ts'],
+      testTimeout: 240_000,
+      hookTimeout: 240_000,
+      server: { deps: { external: ['/dist/sdk/'] } }
+    }
+    const files = (await runOldTests(await prepare(release), settings, leftOut)).testResults
+    expect(files.length).toBeGreaterThanOrEqual(3)
+    expect(files.filter(({ message }) => message !== '')).toEqual([])
+    const tests = files.flatMap(({ assertionResults }) => assertionResults)
+    expect(tests.filter(({ status }) => status === 'failed')).toEqual([])
+    expect(tests.filter(({ status }) => status === 'passed').length).toBeGreaterThan(5)
+  })
+}

@@ -1,0 +1,16 @@
+import { describe, expect, test } from 'vitest'
+import { importBundled } from '../../sim/bundle.js'
+
+const { huntWhole, WHOLE_MUTANTS } =
+  await importBundled<typeof import('../../sim/whole/index.js')>('test/sim/whole/index.ts')
+
+const mutantOf = (start: string) => WHOLE_MUTANTS.find(({ name }) => name.startsWith(`load: ${start}`))!
+const COLLAPSE = mutantOf('ledgers take all that waits')
+const IMPATIENCE = mutantOf('a halt uses up the deadline')
+
+describe('whole nodes under honest load', { timeout: 600_000 }, () => {
+  // The others run with npm run mutants.
+  test.each([COLLAPSE, IMPATIENCE])('find the fault $name', async (mutant) => {
+    expect(await huntWhole(mutant, 3)).not.toBeNull()
+  })
+})

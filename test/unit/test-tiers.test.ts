@@ -1,0 +1,54 @@
+import { existsSync, readdirSync } from 'node:fs'
+import { expect, it } from 'vitest'
+import { AREAS, chooseTests, isNamedBy } from '../helpers/areas.js'
+import { findUnexpected, patternOf, summarise } from '../helpers/skip-report.js'
+import { tierOf } from '../helpers/tiers.js'
+
+it.each([
+  ['test/unit/new/a.test.ts', 'quick'],
+  ['test/smoke/a.test.ts', 'quick'],
+  ['test/process/a.test.ts', 'ci'],
+  ['test/unheard-of/a.test.ts', 'ci'],
+  ['test/long/netns/a.test.ts', 'long']
+])('%s is in the tier %s', (file, tier) => {
+  expect(tierOf(file)).toBe(tier)
+})
+
+const skipped = (file: string, reason: string, name = 'a test') => ({ file: `test/unit/${file}.test.ts`, name, reason })
+
+it('the summary has a line for each reason, however many tests it skips', () => {
+  const tests = [...['a', 'a', 'b', 'c', 'd'].map((file) => skipped(file, 'needs root')), skipped('e', 'needs cc')]
+  expect(summarise(tests, 0).split('\n')).toEqual([
+    'Skipped on this machine:',
+    '    1  needs cc (unit/e)',
+    '    5  needs root (unit/a, unit/b, unit/c and 1 more)'
+  ])
+  expect(summarise([], 7)).toMatch(/: nothing\n.*test:all.* 7 files/)
+})
+
+it('a skip is expected only for what no installation can give a machine', () => {
+  const avoidable = ['needs cc', 'the test gives no reason'].map((reason) => skipped('a', reason))
+  expect(findUnexpected([skipped('a', 'a file system without holes'), ...avoidable])).toEqual(avoidable)
+})
+
+it('skipped tests are found again by their whole names', () => {
+  const pattern = patternOf(['a (b)', 'c.*'].map((name) => skipped('a', 'needs root', name)))
+  expect(['a (b)', 'c.*', 'a b', 'cc', 'a (b) c'].filter((name) => pattern.test(name))).toEqual(['a (b)', 'c.*'])
+})
+
+const TEST_FILES = readdirSync('test', { recursive: true, encoding: 'utf8' })
+  .filter((file) => file.endsWith('.test.ts'))
+  .map((file) => `test/${file}`)
+
+it('every entry of the table of areas matches a file', () => {
+  expect(AREAS.flatMap(({ files }) => files).filter((path) => !existsSync(path))).toEqual([])
+  const isUsed = (start: string) => TEST_FILES.some((file) => isNamedBy(start, file))
+  expect(AREAS.flatMap(({ tests }) => tests).filter((start) => !isUsed(start))).toEqual([])
+})
+
+it('a change chooses the tests of its area, a test itself, and a file of no area all', () => {
+  const files = ['test/process/query.test.ts', 'test/process/join.test.ts', 'test/sim/sim.test.ts']
+  expect(chooseTests([], files)).toEqual([])
+  expect(chooseTests(['src/query/main.ts', 'test/sim/sim.test.ts'], files)).toEqual([files[0], files[2]])
+  expect(chooseTests(['protocols/ledger.md', 'src/base/json.ts'], files)).toEqual(files)
+})
