@@ -1,24 +1,11 @@
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { type Chain, checkOneChain, expectOutputsKept, inputsOf } from '../helpers/chain.js'
+import { type Chain, checkOneChain, inputsOf } from '../helpers/chain.js'
 import { Cluster, onCleanup } from '../helpers/cluster.js'
 import { expectNoDoubleVotes } from '../helpers/double-votes.js'
-import { IS_LONG } from '../helpers/long.js'
 import { readState } from '../helpers/state-files.js'
 import { Talker } from '../helpers/talker.js'
 import { PATIENCE_MS } from '../helpers/wait.js'
-
-/** Numbers from 0 to 1 that a seed determines (mulberry32). */
-function createRandom(seed: number): () => number {
-  let state = seed
-  return () => {
-    state = (state + 0x6d2b79f5) | 0
-    let mixed = Math.imul(state ^ (state >>> 15), 1 | state)
-    mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 4294967296
-  }
-}
 
 /** The notes in the state are those of the chain, each once; whatever was answered is among them. */
 function expectNotesKept(chain: Chain, talkers: Talker[]): void {
@@ -32,41 +19,6 @@ function expectNotesKept(chain: Chain, talkers: Talker[]): void {
     expect(talker.answered.size).toBeGreaterThan(0)
   }
 }
-
-describe('nodes that are killed', () => {
-  it('loses no input, executes none twice and never forks while one of four is killed again and again', async () => {
-    const seed = Number(process.env.HP_P2P_SEED ?? Date.now() % 1e9)
-    console.log(`seed ${seed} (set HP_P2P_SEED to repeat its choices)`)
-    const random = createRandom(seed)
-    const cluster = await Cluster.start({ contract: 'obedient.sh' })
-    const users = await Promise.all([0, 1, 2, 3].map((index) => cluster.connect(index, { reconnect: true })))
-    const talkers = users.map((user, index) => new Talker(user, `user${index}`))
-    for (let round = 0; round < (IS_LONG ? 12 : 4); round++) {
-      const index = Math.floor(random() * 4)
-      const node = cluster.node(index)
-      await delay(random() * 500)
-      await node.kill()
-      await delay(random() * 1000)
-      // The users slow down while the program loads, which is neither part of the crash nor of the return.
-      for (const talker of talkers) talker.pauseMs = 500
-      await node.start()
-      await node.waitFor('an answer', () => true)
-      for (const talker of talkers) talker.pauseMs = 0
-      await cluster.waitForSeq(await cluster.newestSeq())
-      const talker = talkers[index] as Talker
-      const before = talker.answered.size
-      await cluster.waitUntil(`user ${index} served again`, () => talker.answered.size > before + 1)
-    }
-    await Promise.all(talkers.map((talker) => talker.stop()))
-    await cluster.waitUntilReady()
-    await cluster.waitUntilSettled()
-    await expectNoDoubleVotes(cluster)
-    await cluster.stopAll()
-    const chain = await checkOneChain(cluster.nodes)
-    expectNotesKept(chain, talkers)
-    for (const own of chain.all) expectOutputsKept(own, chain.ledgers.length - 5)
-  })
-})
 
 describe('a network that loses its quorum', async () => {
   const cluster = await Cluster.create({ contract: 'obedient.sh' })

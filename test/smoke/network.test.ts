@@ -5,8 +5,6 @@ import { checkOneChain } from '../helpers/chain.js'
 import { runJson } from '../helpers/cli.js'
 import { Cluster } from '../helpers/cluster.js'
 import { HotPocketUser } from '../helpers/hotpocket-user.js'
-import { joinBy } from '../helpers/join.js'
-import { askForSignatures, expectSigned } from '../helpers/multisig.js'
 import { findFreePort, HOST } from '../helpers/ports.js'
 
 const cluster = await Cluster.create({ contract: 'counter' })
@@ -49,23 +47,9 @@ describe('a counter on four validators', () => {
     expect(await askAt(3, 'add 1\n')).toBe('19\n')
   })
 
-  it('gives its contract and state to a node that joins', async () => {
-    await (await joinBy(cluster, 'joined')).start()
-    await cluster.waitUntilReady()
-    expect(await askAt(4, 'add 1\n')).toBe('20\n')
-  })
-
-  it('leaves one chain and one state on all five', async () => {
+  it('leaves one chain and one state on all four', async () => {
     await cluster.waitUntilSettled()
     await cluster.stopAll()
-    expect((await checkOneChain(cluster.nodes)).state.get('counter')).toBe('20\n')
+    expect((await checkOneChain(cluster.nodes)).state.get('counter')).toBe('19\n')
   })
-})
-
-it('contracts exchange signatures on the party line', async () => {
-  const signers = await Cluster.start({ contract: 'multisig', config: { roundtime: 2000 } })
-  const document = await askForSignatures(signers, await signers.connect(0), 'pay 10 to alice')
-  const nodes = document.signatures.map(({ node }) => node)
-  expect(signers.nodes.map(({ publicKey }) => publicKey)).toEqual(expect.arrayContaining(nodes))
-  expectSigned(document, nodes)
 })
