@@ -6,7 +6,7 @@
  * and a seed, both derived from the ledger and therefore equal on all nodes. protocols/agreed-world.md is the
  * specification.
  *
- * The world has three editions, and the adapter takes the newest that the network's wire version offers. From the second
+ * The world has three revisions, and the adapter takes the newest that the network's wire version offers. From the second
  * on, the program's timers follow a logical clock. They run by themselves during a request, a start and a shutdown. At all
  * other times they run only when this file lets an exact time pass, so a slow node runs no more of them than a fast one.
  *
@@ -33,17 +33,20 @@ const ORDERS = {
   holdWallClock: 8,
   tellLatest: 9
 }
+/** The revision that brought each rule, as in src/native/tracer/world.h. */
+const REVISION = { first: 1, logicalClock: 2, steadyClocks: 3 } as const
+type Revision = (typeof REVISION)[keyof typeof REVISION]
 /** Only the agreed world has process ids above this. */
 export const PID_BASE = 5_000_000
 const TRACER_LINK = '/memfd:hp-tracer (deleted)'
-/** In the first edition, a request that waits for the wall clock sees it step after this much real time. */
+/** In the first revision, a request that waits for the wall clock sees it step after this much real time. */
 const PATIENCE_MS = 1000
 /** The same for a server's start, which takes seconds, and whose threads may poll the clock meanwhile. */
 const START_PATIENCE_MS = 10_000
 /** In the third, a thread that spins keeps the timers of other threads waiting for this share of `patienceMs`. */
 const SPIN_SHARE = 1 / 10
 /**
- * By edition. A server's start is dated this long before its first request. That request thus has the same time whether or not a
+ * By revision. A server's start is dated this long before its first request. That request thus has the same time whether or not a
  * start was needed.
  */
 const START_LEAD_NS = { 1: 1000n, 2: 2_000_000_000n, 3: 1_000_000n }
@@ -87,13 +90,13 @@ class TracedWorld {
   #beganMs: number | null = null
   #hasGuessed = false
   /** What the tracer has granted. Undefined until the first moment. */
-  #edition: 1 | 2 | 3 | undefined
+  #revision: Revision | undefined
   /** The real time for which the tracer may wait until the timers of one order have done their work. */
   patienceMs = 0
 
   /** True if the program's timers run only when this file lets them. */
   get isLogical(): boolean {
-    return (this.#edition ?? 1) > 1
+    return (this.#revision ?? REVISION.first) >= REVISION.logicalClock
   }
 
   /** Turns the agreed world off, for the option `world: false`. */
@@ -119,7 +122,7 @@ class TracedWorld {
     await Promise.resolve()
     this.#runTimers(ORDERS.passTime, toNs(START_MS))
     this.#holdWallClock(NO_CEILING_NS)
-    if (this.#edition === 3) this.endRequest()
+    if (this.#revision === REVISION.steadyClocks) this.endRequest()
   }
 
   /** Call this just before a running server gets a request. */
@@ -144,7 +147,7 @@ class TracedWorld {
     const nowMs = ledger.timems + this.#requests - 1
     if (running.farewellMs !== undefined) {
       const nextMs = freeMs === 0 ? running.farewellMs : Math.max(running.farewellMs, nowMs + freeMs + 2)
-      this.#holdWallClock(toNs(nextMs) - START_LEAD_NS[3] - 1n)
+      this.#holdWallClock(toNs(nextMs) - START_LEAD_NS[REVISION.steadyClocks] - 1n)
     }
     this.#runTimers(ORDERS.catchUp, toNs(nowMs + beyondMs))
   }
@@ -176,14 +179,14 @@ class TracedWorld {
    */
   async endLedger(): Promise<void> {
     const ledger = this.#ledger()
-    if (this.#edition !== 3 || ledger === null || this.#beganMs === null) return
+    if (this.#revision !== REVISION.steadyClocks || ledger === null || this.#beganMs === null) return
     const latest = toBytes(0n)
     this.#order(ORDERS.tellLatest, latest)
-    const dueMs = Number((latest.readBigInt64LE() + START_LEAD_NS[3]) / toNs(1)) + 1
+    const dueMs = Number((latest.readBigInt64LE() + START_LEAD_NS[REVISION.steadyClocks]) / toNs(1)) + 1
     // A machine whose own clock is slow goes by the ledger's.
     const leftMs = () => dueMs - Math.max(Date.now(), ledger.timems + performance.now() - (this.#beganMs ?? 0))
     while (leftMs() > 0) await delay(Math.ceil(leftMs()))
-    if (this.#hasGuessed) this.#chooseEdition()
+    if (this.#hasGuessed) this.#chooseRevision()
     this.#hasGuessed = false
   }
 
@@ -204,12 +207,15 @@ class TracedWorld {
     if (ledger === null) return false
     const number = isRequest ? this.#requests++ : this.#requests
     // A node that has just started cannot know how far earlier programs have moved the clocks.
-    const forgets = this.#edition === 3 ? this.#beganMs === null : this.#edition === 2 && (!isRequest || number === 0)
-    if (this.#edition === undefined || (isStart && forgets)) this.#edition = this.#chooseEdition()
+    const forgets =
+      this.#revision === REVISION.steadyClocks
+        ? this.#beganMs === null
+        : this.#revision === REVISION.logicalClock && (!isRequest || number === 0)
+    if (this.#revision === undefined || (isStart && forgets)) this.#revision = this.#chooseRevision()
     this.#beganMs ??= performance.now()
     // A ledger's time has no microseconds, but programs use them to seed generators and to make unique names.
     const microseconds = deriveSeed(ledger.secret, `time ${number}`).readUInt32BE() % 1000
-    const leadNs = START_LEAD_NS[this.#edition]
+    const leadNs = START_LEAD_NS[this.#revision]
     const timeNs = toNs(ledger.timems + number) + (isRequest ? BigInt(1000 * microseconds) : -leadNs)
     const patienceMs = this.isLogical ? SPIN_SHARE * this.patienceMs : isRequest ? PATIENCE_MS : START_PATIENCE_MS
     const seed = deriveSeed(ledger.secret, `${isRequest ? 'request' : 'start'} ${number}`)
@@ -218,12 +224,14 @@ class TracedWorld {
   }
 
   /** This also makes the tracer forget by how much the clocks are ahead of the ledger. */
-  #chooseEdition(): 1 | 2 | 3 {
-    if (!this.#isGranted(ORDERS.chooseSecond, Buffer.of(Number(hasOwnNetwork())))) return 1
-    return this.#edition === 3 || this.#isGranted(ORDERS.chooseThird) ? 3 : 2
+  #chooseRevision(): Revision {
+    if (!this.#isGranted(ORDERS.chooseSecond, Buffer.of(Number(hasOwnNetwork())))) return REVISION.first
+    return this.#revision === REVISION.steadyClocks || this.#isGranted(ORDERS.chooseThird)
+      ? REVISION.steadyClocks
+      : REVISION.logicalClock
   }
 
-  /** A tracer that does not offer an edition answers as that of an older release does, which does not know the order. */
+  /** A tracer that does not offer a revision answers as that of an older release does, which does not know the order. */
   #isGranted(order: number, bytes?: Buffer): boolean {
     try {
       this.#order(order, bytes)
@@ -236,7 +244,7 @@ class TracedWorld {
 
   /** Keeps waits and reads from taking the wall clock beyond this time, or beyond its present millisecond. */
   #holdWallClock(ceilingNs: bigint): void {
-    if (this.#edition === 3) this.#order(ORDERS.holdWallClock, toBytes(ceilingNs))
+    if (this.#revision === REVISION.steadyClocks) this.#order(ORDERS.holdWallClock, toBytes(ceilingNs))
   }
 
   /** Blocks until the program is idle again. */

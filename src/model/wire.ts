@@ -62,13 +62,13 @@ const RULES_OF_HISTORY = {
   patientGroups: 8,
   /** A contract is told that an idle ledger before this one has failed. */
   idleFailures: 8,
-  /** Adapted programs get the second edition of the agreed world. */
+  /** Adapted programs get the second revision of the agreed world. */
   logicalClock: 8,
   /** A program without a `budget` has none. */
   noDefaultBudget: 8,
   /** A program without a `budget` has the default of its library's edition. */
   editionBudget: 9,
-  /** Adapted programs get the third edition of the agreed world, if their adapter asks for it. */
+  /** Adapted programs get the third revision of the agreed world, if their adapter asks for it. */
   steadyClocks: 9
 } as const
 

@@ -24,7 +24,7 @@ const PROJECT = {
     binargs: ['bin/app.js'],
     adapteroptions: { timeout: 19 }
   }),
-  // Each line begins with the size of the adapter in force. The paths /world and /timers store what the editions of the
+  // Each line begins with the size of the adapter in force. The paths /world and /timers store what the revisions of the
   // agreed world answer differently, and the machine would too. The line of /later is saved only at the server's end.
   'bin/app.js': `
 const fs = require('fs')

@@ -52,10 +52,10 @@ export function withAgreedPath(spec: StartSpec, { execution, options, tools }: R
 }
 
 /**
- * The edition is part of the program's start. So the ledger in which the wire version rises restarts the adapter on all
+ * The revision is part of the program's start. So the ledger in which the wire version rises restarts the adapter on all
  * nodes, and they pass to the new rules together.
  */
-function editionOf({ config }: Execution): 1 | 2 | 3 {
+function revisionOf({ config }: Execution): 1 | 2 | 3 {
   const wire = config === undefined ? WIRE.oldest : wireOf(config)
   return wire >= WIRE.steadyClocks ? 3 : wire >= WIRE.logicalClock ? 2 : 1
 }
@@ -82,7 +82,7 @@ export class AgreedWorld {
     const program = execution.program ?? this.#options
     const isWanted = adapterOf(program) !== null && this.#options.readOnly === undefined
     const cause = isWanted ? await this.#findCause(execution, makeRoom) : null
-    const traced = isWanted && cause === null ? { tracing: { worldEdition: editionOf(execution) } } : {}
+    const traced = isWanted && cause === null ? { tracing: { worldRevision: revisionOf(execution) } } : {}
     this.needsCoordinatedRestart = needsCoordinatedRestart(execution, this.#options)
     const lack = cause && {
       found: `the adapted program gets no agreed clock and random bytes, because ${LACKS[cause][0]}`,

@@ -96,7 +96,7 @@ export class Starter {
   /** Finds out once whether the tracer works here, by running it. No contract may be running. */
   canTrace(): Promise<boolean> {
     this.#tracerProbe ??= this.probe().then(
-      async () => this.#options.portable === undefined && (await this.#tryOut({ worldEdition: 0 })) === null
+      async () => this.#options.portable === undefined && (await this.#tryOut({ worldRevision: 0 })) === null
     )
     return this.#tracerProbe
   }

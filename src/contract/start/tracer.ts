@@ -24,10 +24,10 @@ export interface SimulatedMachine {
 
 export interface Tracing {
   /**
-   * The newest edition of the agreed world that the contract may ask for, or 0 if it is no adapter. An adapter keeps a
+   * The newest revision of the agreed world that the contract may ask for, or 0 if it is no adapter. An adapter keeps a
    * descriptor of the tracer, through which it starts its program in that world.
    */
-  worldEdition: 0 | 1 | 2 | 3
+  worldRevision: 0 | 1 | 2 | 3
   machine?: SimulatedMachine
 }
 
@@ -46,8 +46,8 @@ export function openTracer(libc: BoundLibc): number | null {
  *
  * @param fd the number under which the contract gets the result of `openTracer`
  */
-export function tracerCommand({ worldEdition, machine }: Tracing, fd: number): string[] {
-  const own = [fd, worldEdition, Number(machine !== undefined)]
+export function tracerCommand({ worldRevision, machine }: Tracing, fd: number): string[] {
+  const own = [fd, worldRevision, Number(machine !== undefined)]
   return [`/proc/self/fd/${fd}`, ...[...own, ...numbersOf(machine)].map(String)]
 }
 

@@ -32,7 +32,7 @@ export function startInWorld(world: World, now: () => Moment | null): Intercept 
   return async (usual, fds, start) => {
     const spec = withEnvironment(usual, world)
     const moment = now()
-    if (moment !== null) spec.tracing = { worldEdition: 0, ...usual.tracing, machine: machineOf(world, moment) }
+    if (moment !== null) spec.tracing = { worldRevision: 0, ...usual.tracing, machine: machineOf(world, moment) }
     const shifted = world.shiftsDescriptors ? shiftUsers(Buffer.from(readWhole(fds[0] as number)).toString()) : null
     if (shifted === null) return await start(spec, fds)
     const path = join(spec.dir, 'hist', 'stdin')

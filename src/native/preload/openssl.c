@@ -1,5 +1,5 @@
 /*
- * A library that every dynamically linked program of the agreed world loads first (second edition). It gives the callers of
+ * A library that every dynamically linked program of the agreed world loads first (second revision). It gives the callers of
  * OpenSSL's random functions the bytes of getrandom(2), which the tracer answers.
  *
  * Agreed seeds are not enough for OpenSSL. It keeps a generator for each thread, and mixes the addresses of that generator and

@@ -15,7 +15,7 @@
 static long begin_moment(struct task *task) {
   if (task->args[2] != sizeof moment) return -EINVAL;
   if (!peek(task, task->args[1], &moment, sizeof moment)) return -EFAULT;
-  if (edition > 1) begin_logical_clock(), let_timers_run(1);
+  if (revision >= LOGICAL_CLOCK) begin_logical_clock(), let_timers_run(1);
   else begin_standing_clock(moment.time_ns);
   begin_random();
   if (!moment.is_start) begin_files();
@@ -26,15 +26,15 @@ static long enter_world(struct task *task) {
   if (moment.time_ns <= 0) return -EINVAL;
   enter_pids(task);
   enter_files(task);
-  if (edition > 1) enter_logical_clock();
-  return edition;
+  if (revision >= LOGICAL_CLOCK) enter_logical_clock();
+  return revision;
 }
 
-static void choose_edition(struct task *task) {
+static void choose_revision(struct task *task) {
   char is_alone = 0;
   peek(task, task->args[1], &is_alone, 1);
   has_own_network = is_alone;
-  if (edition < 2) edition = 2;
+  if (revision < LOGICAL_CLOCK) revision = LOGICAL_CLOCK;
   forget_lead();
 }
 
@@ -61,16 +61,16 @@ static long exchange_time(struct task *task, long order) {
 /* Only the adapter gives orders. Its program must not choose its own time or bytes. */
 static enum verdict obey(struct task *task) {
   long order = task->args[3] - ORDER_OFFSET(0), result = 0;
-  if (!settings.newest_edition || task->number) result = -EPERM;
+  if (!settings.newest_revision || task->number) result = -EPERM;
   else if (order == BEGIN_MOMENT) result = begin_moment(task);
   else if (order == ENTER_WORLD) result = enter_world(task);
-  else if (order == CHOOSE_EDITION && settings.newest_edition > 1) choose_edition(task);
-  else if (edition == 1 || task->id != first_id) result = -EINVAL;
+  else if (order == CHOOSE_REVISION && settings.newest_revision >= LOGICAL_CLOCK) choose_revision(task);
+  else if (revision == FIRST_REVISION || task->id != first_id) result = -EINVAL;
   else if (order == END_REQUEST) end_request(), let_timers_run(0);
   else if (order == RELEASE_TIMERS) leave_request(), let_timers_run(1);
   else if (order == CATCH_UP || order == PASS_TIME) return move_time(task, order);
-  else if (order == CHOOSE_THIRD && settings.newest_edition > 2) edition = 3;
-  else if (edition > 2 && (order == HOLD_WALL || order == TELL_LATEST)) result = exchange_time(task, order);
+  else if (order == CHOOSE_THIRD && settings.newest_revision >= STEADY_CLOCKS) revision = STEADY_CLOCKS;
+  else if (revision >= STEADY_CLOCKS && (order == HOLD_WALL || order == TELL_LATEST)) result = exchange_time(task, order);
   else result = -EINVAL;
   return skip_call(task, result), PASS;
 }
@@ -127,7 +127,7 @@ static enum verdict before_other_call(struct task *task) {
   }
 }
 
-/* The calls that the second edition adds, or treats in another way. */
+/* The calls that the second revision adds, or treats in another way. */
 static enum verdict before_logical_call(struct task *task) {
   long *args = task->args;
   enum verdict verdict;

@@ -1,12 +1,12 @@
 /*
- * Answers the calls that read a clock. A thread has one of three: that of the simulated machine, which is here, or that of an
- * edition of the agreed world (standing-clock.c, logical-clock.c).
+ * Answers the calls that read a clock. A thread has one of three: that of the simulated machine, which is here, or that of a
+ * revision of the agreed world (standing-clock.c, logical-clock.c).
  */
 #include "system/system.h"
 #include "tracer/time.h"
 
 long time_of(struct task *task) {
-  if (task->number) return edition > 1 ? wall_time() : standing_time();
+  if (task->number) return revision >= LOGICAL_CLOCK ? wall_time() : standing_time();
   long elapsed_ns = read_clock(CLOCK_REALTIME) - started_ns;
   return settings.clock_ns + (elapsed_ns < settings.frozen_ns ? 0 : elapsed_ns);
 }
@@ -14,10 +14,10 @@ long time_of(struct task *task) {
 long read_logical_clock(struct task *task, int clock) {
   follow_alarms();
   /* How often a thread naps while another one works is chance, and computing takes no time. */
-  if (edition > 2 && has_napped_for_lump(task) && has_other_work(task)) task->credit.monotonic_naps_ns = 0;
+  if (revision >= TIMERS_AWAIT_WORK && has_napped_for_lump(task) && has_other_work(task)) task->credit.monotonic_naps_ns = 0;
   long before_ns = monotonic_time(), time_ns = count_read(task, clock);
-  /* Work that reads the clock looks just like a loop that waits for a timer, so the third edition gives it much longer. */
-  if (monotonic_time() > before_ns && (edition < 3 || spins_in_vain(task))) wake_overdue();
+  /* Work that reads the clock looks just like a loop that waits for a timer, so the third revision gives it much longer. */
+  if (monotonic_time() > before_ns && (revision < TIMERS_AWAIT_WORK || spins_in_vain(task))) wake_overdue();
   return time_ns;
 }
 

@@ -1,5 +1,5 @@
 /*
- * Watches the calls that create, delete or rename a file, or set its mode or its times (second edition). From stat(2) alone,
+ * Watches the calls that create, delete or rename a file, or set its mode or its times (second revision). From stat(2) alone,
  * the tracer could not tell a new file from a deleted one whose inode it has got, nor a mode or time that the program has
  * chosen from one that differs between nodes.
  *

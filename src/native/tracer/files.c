@@ -5,11 +5,11 @@
  * The state holds no times, no inode numbers, and of a mode only the owner's bits. The real ones differ between nodes, so:
  *
  * - Files are numbered in the order of their first use. A table maps real inode numbers to those. Some file systems give a
- *   deleted file's number to a new one, so the second edition watches creations and deletions (file-changes.c).
+ *   deleted file's number to a new one, so the second revision watches creations and deletions (file-changes.c).
  * - A file has the time of the program's start. Once it has changed, it has the time at which the program first saw that.
- * - In the second edition, a file has no rights for group and others, unless this run of the program has set its mode.
+ * - In the second revision, a file has no rights for group and others, unless this run of the program has set its mode.
  *
- * Real file times advance in ticks of some milliseconds, so whether two writes get the same one is chance. The second edition
+ * Real file times advance in ticks of some milliseconds, so whether two writes get the same one is chance. The second revision
  * never asks that. A file changes at most once in a moment, and the tracer lets a tick pass between two moments.
  */
 #include "files.h"
@@ -41,11 +41,11 @@ static int agreed_world = 1;
 static long ranks[2];
 /* The agreed time of the program's start, and the real time up to which files count as older. That is 0 during the start. */
 static long entered_ns, settled_ns;
-/* The second edition: the files that have changed in this moment. */
+/* The second revision: the files that have changed in this moment. */
 static struct file *changed;
-/* The first edition: the latest real time that a file has shown. */
+/* The first revision: the latest real time that a file has shown. */
 static long newest_ns;
-/* The first edition: times that the program has given to files. They are agreed already. */
+/* The first revision: times that the program has given to files. They are agreed already. */
 static long set_times[SET_TIMES];
 static unsigned set_count;
 static char home[PATH_BYTES];
@@ -89,7 +89,7 @@ static void close_changes(void) {
 
 /* A change in the new moment must not get a real time that the program has already seen. */
 void begin_files(void) {
-  if (edition > 1) return close_changes();
+  if (revision >= WATCHED_FILES) return close_changes();
   if (settled_ns == 0) newest_ns = settled_ns = read_clock(CLOCK_REALTIME);
   for (int naps = 0; naps < TICK_POLLS_MAX && read_clock(CLOCK_REALTIME_COARSE) <= newest_ns; naps++)
     SYS(nanosleep, &(struct timespec){.tv_nsec = TICK_POLL_NS});
@@ -208,7 +208,7 @@ void note_set_times(struct task *task, long address) {
 }
 
 static long agreed_time(struct task *task, struct file *file, long real_ns, long touched_ns) {
-  if (edition > 1) return date_file(file, real_ns, touched_ns);
+  if (revision >= WATCHED_FILES) return date_file(file, real_ns, touched_ns);
   for (unsigned index = 0; index < set_count && index < SET_TIMES; index++)
     if (set_times[index] == real_ns && real_ns >= 0) return real_ns;
   if (settled_ns == 0 || real_ns <= settled_ns || !file) return entered_ns;
@@ -237,7 +237,7 @@ void rewrite_stat(struct task *task, long address) {
     SET(facts.st_mtim, time_ns);
     facts.st_atim = facts.st_ctim = facts.st_mtim;
     if (file) facts.st_dev = AGREED_DEVICE;
-    if (edition > 1) {
+    if (revision >= WATCHED_FILES) {
       facts.st_mode = agreed_mode(file, facts.st_mode);
       facts.st_nlink = agreed_links(file, facts.st_nlink);
       facts.st_uid = owner, facts.st_gid = group;
@@ -269,7 +269,7 @@ void rewrite_statx(struct task *task, long address) {
     facts.stx_atime = facts.stx_btime = facts.stx_ctime = facts.stx_mtime;
     facts.stx_mask |= STATX_BTIME;
     if (file) facts.stx_dev_major = 0, facts.stx_dev_minor = AGREED_DEVICE;
-    if (edition > 1) {
+    if (revision >= WATCHED_FILES) {
       facts.stx_mode = agreed_mode(file, facts.stx_mode);
       facts.stx_nlink = agreed_links(file, facts.stx_nlink);
       facts.stx_uid = owner, facts.stx_gid = group;

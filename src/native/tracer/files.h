@@ -12,12 +12,12 @@ struct file {
   unsigned long device, inode;
   /* The run of a program that the entry belongs to. Entries of earlier runs are free. */
   int world;
-  /* The rest of the flags serve the second edition. This one says that the file has changed in this moment. */
+  /* The rest of the flags serve the second revision. This one says that the file has changed in this moment. */
   char is_changed;
   /* What this run of the program has done to the file. */
   char is_created, is_deleted, has_set_mode, has_set_time;
   long rank;
-  /* `agreed_ns` stands for the real time `real_ns`. In the second edition, it stands for all real times up to that one. */
+  /* `agreed_ns` stands for the real time `real_ns`. In the second revision, it stands for all real times up to that one. */
   long real_ns, agreed_ns;
   struct file *next_changed;
 };

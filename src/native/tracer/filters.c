@@ -65,7 +65,7 @@ static struct sock_filter simulation[] = {LOAD_NUMBER, SHARED_CALLS, TRACE(uname
   TRACE_ID(sched_setparam, 0), TRACE_ID(sched_getscheduler, 0), TRACE_ID(sched_setscheduler, 0),                               \
   TRACE_ID(getpriority, 1), TRACE_ID(setpriority, 1), TRACE_IF(fcntl, 1, BPF_JEQ, F_SETOWN), TRACE(readlinkat)
 
-static struct sock_filter first_edition[] = {
+static struct sock_filter first_revision[] = {
     LOAD_NUMBER, SHARED_CALLS, TRACE(utimensat), OLD_AGREED_CALLS ID_CALLS,
     TRACE_UNLESS(openat, 2, BPF_JSET, O_ACCMODE | O_CREAT), ALLOW};
 
@@ -83,7 +83,7 @@ static struct sock_filter first_edition[] = {
 #define IOCTL_KIND(kind) ((kind) << 8)
 
 /* protocols/agreed-world.md has the same list as a table. The most frequent calls come first. */
-static struct sock_filter second_edition[] = {
+static struct sock_filter second_revision[] = {
     LOAD_NUMBER, JUMP(BPF_JGT, NEWEST_CALL, 0, 1), RETURN(SECCOMP_RET_ERRNO | ENOSYS),
     /* Only these operations have a timeout. The others leave anything in its register. */
     ON(futex, 13), LOAD_LOW(1), MASK(FUTEX_CMD_MASK), JUMP(BPF_JEQ, FUTEX_WAIT, 4, 0), JUMP(BPF_JEQ, FUTEX_WAIT_BITSET, 3, 0),
@@ -135,9 +135,9 @@ int filter_for_simulation(void) {
 }
 
 int filter_for_agreed_world(void) {
-  return edition > 1 ? install(second_edition, sizeof second_edition) : install(first_edition, sizeof first_edition);
+  return revision >= FULL_FILTER ? install(second_revision, sizeof second_revision) : install(first_revision, sizeof first_revision);
 }
 
 int print_filter(void) {
-  return SYS(write, 1, second_edition, sizeof second_edition) == sizeof second_edition;
+  return SYS(write, 1, second_revision, sizeof second_revision) == sizeof second_revision;
 }

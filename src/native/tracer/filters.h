@@ -8,5 +8,5 @@ int filter_for_simulation(void);
 
 int filter_for_agreed_world(void);
 
-/* Writes the steps of the newest edition's filter to standard output. */
+/* Writes the steps of the newest revision's filter to standard output. */
 int print_filter(void);

@@ -9,7 +9,7 @@
  * begins after it, so that time does not go back. Only a request that the adapter has ended in order leaves a lead: how far
  * a program had come when it was killed differs between nodes.
  *
- * In the third edition no clock goes back, also across a restart, although a new tracer knows only the ledger's time. Within a
+ * In the third revision no clock goes back, also across a restart, although a new tracer knows only the ledger's time. Within a
  * ledger, both clocks have a lead. Between ledgers, the adapter waits until real time has passed `latest_time`. A start has only
  * the millisecond before its request, and how far its timers get is chance. So the wall clock is "held" there, below a ceiling.
  */
@@ -24,11 +24,11 @@
 /* A thread's reads and naps move the monotonic clock only in such lumps, which an ordinary request does not reach. */
 #define LUMP_READS 1000
 #define LUMP_NAPS_NS (100 * MILLISECOND_NS)
-/* The third edition: work reads the clock too, so a thread's first lump comes only after this many reads. */
+/* The third revision: work reads the clock too, so a thread's first lump comes only after this many reads. */
 #define WORK_READS 50000
 /* Programs take a monotonic time near 0 for "never". */
 #define FIRST_UPTIME_NS (1000 * SECOND_NS)
-/* The third edition's machine boots this often. A longer uptime overflows 31 bits of milliseconds, and later blurs a double's nanoseconds. */
+/* The third revision's machine boots this often. A longer uptime overflows 31 bits of milliseconds, and later blurs a double's nanoseconds. */
 #define BOOT_PERIOD_NS (20 * 86400 * SECOND_NS)
 /* A held wall clock jumps by this much once it has been awaited for as long. One wait counts only in part, as it may be chance. */
 #define HELD_STEP_NS (3 * SECOND_NS)
@@ -45,9 +45,9 @@ static long horizon_ns;
 /* The wall clock may not go back behind `lead_ns`. While `is_leading`, the present time will become that. */
 static long lead_ns;
 static int is_leading;
-/* The third edition: the monotonic clock's lead, as a time of the wall clock, and its time at the last response. */
+/* The third revision: the monotonic clock's lead, as a time of the wall clock, and its time at the last response. */
 static long monotonic_lead_ns, answered_ns;
-/* The third edition: waits and reads take the wall clock no further than this, and have tried to for `held_ns`. */
+/* The third revision: waits and reads take the wall clock no further than this, and have tried to for `held_ns`. */
 static long ceiling_ns = NEVER, held_ns;
 /* Counts the moments, and the timers that have moved the clocks. The threads' credits begin anew with each. */
 static long epochs, moments;
@@ -152,7 +152,7 @@ static long read_wall_clock(struct credit *credit) {
 static long read_monotonic_clock(struct task *task) {
   struct credit *credit = credit_of(task);
   if (++credit->monotonic_reads >= WORK_READS) task->spins_in = moments;
-  int is_lump = credit->monotonic_reads % LUMP_READS == 0 && (edition < 3 || task->spins_in == moments);
+  int is_lump = credit->monotonic_reads % LUMP_READS == 0 && (revision < TIMERS_AWAIT_WORK || task->spins_in == moments);
   long step_ns = is_lump ? LUMP_READS * SPIN_READ_NS : 0;
   if (credit->monotonic_naps_ns >= LUMP_NAPS_NS) credit->monotonic_naps_ns -= LUMP_NAPS_NS, step_ns += LUMP_NAPS_NS;
   monotonic_ns += step_ns;
@@ -182,9 +182,9 @@ static void keep_lead(void) {
   is_leading = 0;
 }
 
-/* In the second edition, the time after a response leaves no lead. */
+/* In the second revision, the time after a response leaves no lead. */
 void leave_request(void) {
-  if (edition < 3) keep_lead();
+  if (revision < STEADY_CLOCKS) keep_lead();
 }
 
 void forget_lead(void) {
@@ -202,7 +202,7 @@ void begin_logical_clock(void) {
 void enter_logical_clock(void) {
   first_wall_ns = wall_ns;
   long uptime_ns = moment.time_ns / MICROSECOND_NS % (1000 * SECOND_NS);
-  if (edition > 2) {
+  if (revision >= STEADY_CLOCKS) {
     first_wall_ns -= first_wall_ns % MILLISECOND_NS;
     if (first_wall_ns <= monotonic_lead_ns) first_wall_ns = monotonic_lead_ns + MILLISECOND_NS;
     uptime_ns = first_wall_ns % BOOT_PERIOD_NS;
@@ -222,7 +222,7 @@ long catch_up(long time_ns) {
   if (time_ns > wall_time()) set_wall_clock(time_ns);
   if (step_ns > 0) monotonic_ns += step_ns;
   /* Time passes between two requests to one server, also if its monotonic clock is ahead of the ledger's. */
-  if (edition > 2 && monotonic_ns == answered_ns && next_in_world(0)) monotonic_ns += MILLISECOND_NS;
+  if (revision >= STEADY_CLOCKS && monotonic_ns == answered_ns && next_in_world(0)) monotonic_ns += MILLISECOND_NS;
   return horizon_ns = monotonic_ns;
 }
 

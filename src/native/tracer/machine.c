@@ -1,5 +1,5 @@
 /*
- * The machine of the second edition: it has one processor, no load, Linux 5.3, and a disk that is half full. Programs choose
+ * The machine of the second revision: it has one processor, no load, Linux 5.3, and a disk that is half full. Programs choose
  * their number of workers by such facts, and write them into logs and pages. The size of the memory stays real, because a
  * program that relied on more than there is would fail on one node alone.
  *

@@ -1,4 +1,4 @@
-/* What the second edition tells of the machine. */
+/* What the second revision tells of the machine. */
 #pragma once
 
 #include "tracer/world.h"

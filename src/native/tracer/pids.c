@@ -3,7 +3,7 @@
  * birth. Real ids stay valid there, and threads keep theirs.
  *
  * A pid file outlives its server, because it is part of the state. If the next server had the same id, it would find itself
- * under that id, and refuse to start. From the second edition on, the ids of each start are therefore shifted by its time.
+ * under that id, and refuse to start. From the second revision on, the ids of each start are therefore shifted by its time.
  */
 #include <errno.h>
 #include <linux/ptrace.h>
@@ -36,7 +36,7 @@ void enter_pids(struct task *task) {
   for (; highest_slot > 0; highest_slot--) processes[highest_slot].id = 0;
   processes[0].id = first_id;
   last_number = 0;
-  if (edition > 1) shift = moment.time_ns / MILLISECOND_NS % SHIFTS * SHIFT_PER_MS % SHIFTS;
+  if (revision >= SHIFTED_PIDS) shift = moment.time_ns / MILLISECOND_NS % SHIFTS * SHIFT_PER_MS % SHIFTS;
   task->number = add_process(task->process);
 }
 

@@ -1,5 +1,5 @@
 /*
- * The wall clock of the first edition, which release 0.4 has. Stored ledgers depend on these rules, so they must not change.
+ * The wall clock of the first revision, which release 0.4 has. Stored ledgers depend on these rules, so they must not change.
  *
  * The clock stands still within a moment, because no two machines are equally fast. It moves only for a thread that evidently
  * waits for it, and then in coarse steps, so that the wait ends at the same time everywhere. The monotonic clock stays real.

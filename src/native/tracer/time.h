@@ -1,5 +1,5 @@
 /*
- * Logical time, which the agreed world has from its second edition on.
+ * Logical time, which the agreed world has from its second revision on.
  *
  * The problem: a program must see the same times on a fast and on a slow machine, yet its sleeps, timers and loops that wait
  * for the clock must work. So the tracer runs it like a discrete-event simulation, in which computing takes no time:
@@ -103,7 +103,7 @@ void note_thread_end(void);
 
 /* idle.c */
 
-/* Whether all sockets that /proc lists are the contract's. The adapter says so when it chooses the edition. */
+/* Whether all sockets that /proc lists are the contract's. The adapter says so when it chooses the revision. */
 extern int has_own_network;
 
 /*

@@ -4,7 +4,7 @@
  *
  *   tracer NUMBER... PROGRAM [ARGUMENT...]   runs a contract, with the numbers of `struct settings`
  *   tracer enter PROGRAM [ARGUMENT...]       within such a contract, runs a program in the agreed world
- *   tracer filter                            prints the newest edition's seccomp filter, for a test to compare with the protocol
+ *   tracer filter                            prints the newest revision's seccomp filter, for a test to compare with the protocol
  *
  * Only the first form may trace. It refuses that to the contract before any of the contract's code runs.
  */
@@ -41,7 +41,7 @@ _Noreturn static void become_contract(int go[2], char **command, char **environm
   char byte;
   SYS(close, go[1]);
   if (SYS(read, go[0], &byte, 1) != 1 || !confine_contract()) end(CANNOT_TRACE);
-  if (!settings.newest_edition) SYS(close, settings.own_fd);
+  if (!settings.newest_revision) SYS(close, settings.own_fd);
   if (settings.is_simulated && !settings.moves_addresses) SYS(personality, ADDR_NO_RANDOMIZE);
   if (settings.is_simulated && !filter_for_simulation()) end(CANNOT_TRACE);
   execute(command, environment);
@@ -156,8 +156,8 @@ _Noreturn void run(long *stack) {
   char **words = (char **)(stack + 2), **environment = (char **)(stack + stack[0] + 2);
   enum { NUMBERS = sizeof settings / sizeof(long) };
   if (stack[0] > 2 && is_equal(*words, "enter", sizeof "enter")) {
-    edition = SYS(pwrite64, -1, 0, 0, ORDER_OFFSET(ENTER_WORLD));
-    if (edition < 0 || !filter_for_agreed_world()) end(CANNOT_TRACE);
+    revision = SYS(pwrite64, -1, 0, 0, ORDER_OFFSET(ENTER_WORLD));
+    if (revision < 0 || !filter_for_agreed_world()) end(CANNOT_TRACE);
     /* OpenSSL mixes addresses into its generator. */
     SYS(personality, ADDR_NO_RANDOMIZE);
     execute(words + 1, environment);

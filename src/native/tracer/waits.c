@@ -86,7 +86,7 @@ static enum verdict nap(struct task *task, const struct wait *wait, long length_
   int is_cut = task->is_monitor && length_ns > MONITOR_NAP_NS_MAX;
   if (is_cut) length_ns = MONITOR_NAP_NS_MAX;
   if (!task->is_monitor) note_nap(task, length_ns);
-  if (!task->is_monitor && edition > 2) wake_for_nap(task);
+  if (!task->is_monitor && revision >= TIMERS_AWAIT_WORK) wake_for_nap(task);
   task->nap_ends_ns = read_clock(CLOCK_MONOTONIC) + length_ns;
   return is_cut || has_deadline(task) ? wait_really(task, wait, length_ns) : PASS;
 }

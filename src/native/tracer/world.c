@@ -7,7 +7,7 @@
 struct settings settings;
 struct moment moment;
 long first_id, started_ns;
-int edition = 1;
+int revision = FIRST_REVISION;
 
 void release(struct task *task, enum verdict verdict) {
   SYS(ptrace, verdict == FOLLOW ? PTRACE_SYSCALL : PTRACE_CONT, task->id);

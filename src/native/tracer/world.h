@@ -3,8 +3,7 @@
  * The agreed world is for an adapter's program, and is the same on all machines. protocols/agreed-world.md describes it.
  *
  * What a program sees is part of a ledger's result, so the rules of the agreed world never change. New rules form a new
- * "edition". The first is that of release 0.4. A later one applies if the node offers it and the adapter asks for it.
- * The third is the second with a few other rules for the clocks, which `edition > 2` and `edition < 3` mark.
+ * "revision". The first is that of release 0.4. A later one applies if the node offers it and the adapter asks for it.
  */
 #pragma once
 
@@ -12,8 +11,8 @@
 
 /* The command line's numbers, in their order. src/contract/start/tracer.ts explains them. */
 struct settings {
-  /* `newest_edition` is 0 if the contract is no adapter, and gets no agreed world. */
-  long own_fd, newest_edition, is_simulated;
+  /* `newest_revision` is 0 if the contract is no adapter, and gets no agreed world. */
+  long own_fd, newest_revision, is_simulated;
   long clock_ns, frozen_ns, seed, spare_pids, host, reverses_entries, moves_addresses, processors;
   long files_since_s, file_variant;
 };
@@ -22,7 +21,7 @@ struct settings {
 struct moment {
   long time_ns;
   /*
-   * In the first edition, a thread that keeps waiting for the clock sees it step after this long. With 0, it never does.
+   * In the first revision, a thread that keeps waiting for the clock sees it step after this long. With 0, it never does.
    * In the third, a thread that has spun for this much logical time lets the timers of other threads run.
    */
   long patience_ns;
@@ -36,10 +35,27 @@ extern struct moment moment;
 /* The contract's first process, and the real time of its start. */
 extern long first_id, started_ns;
 
-extern int edition;
+/* The revision that brought each rule. */
+enum {
+  FIRST_REVISION = 1,
+  /* Timers and all clocks are logical (time.h). */
+  LOGICAL_CLOCK = 2,
+  /* The tracer follows how files are made, deleted and changed (file-changes.c). */
+  WATCHED_FILES = 2,
+  /* Each start has other process ids. */
+  SHIFTED_PIDS = 2,
+  /* Every system call is agreed, harmless or refused. */
+  FULL_FILTER = 2,
+  /* Both clocks keep their lead over the ledger's time, also across a restart. */
+  STEADY_CLOCKS = 3,
+  /* Work that reads the clock lets no timer run out. */
+  TIMERS_AWAIT_WORK = 3,
+};
 
-/* Whether the thread lives by the rules of the second edition, or a later one. */
-#define IS_LOGICAL(task) ((task)->number && edition > 1)
+extern int revision;
+
+/* Whether the thread lives by the rules of the second revision, or a later one. */
+#define IS_LOGICAL(task) ((task)->number && revision >= LOGICAL_CLOCK)
 
 /* What becomes of a call at its entry: it runs, it runs and stops again at its end, or it stays until `release`. */
 enum verdict { PASS, FOLLOW, HOLD };

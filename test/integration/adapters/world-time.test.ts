@@ -1,5 +1,5 @@
 /**
- * Holds the three invariants of the agreed world's third edition over random programs: a timer never runs out in the middle
+ * Holds the three invariants of the agreed world's third revision over random programs: a timer never runs out in the middle
  * of work, no clock goes back, and two requests to a server share neither a time nor a port.
  */
 import { existsSync, readFileSync } from 'node:fs'
@@ -133,7 +133,7 @@ async function expectInvariants(settings: Server | null, all: Ledger[]): Promise
 /** A long run takes a new seed, which a failure names. Shrinking would take hours. */
 const runs = (count: number) => ({ endOnFailure: true, ...(IS_LONG ? { numRuns: 40 } : { numRuns: count, seed: 1 }) })
 
-describe('time in the third edition of the agreed world', { ...NEEDS_TRACER, timeout: 3_000_000 }, () => {
+describe('time in the third revision of the agreed world', { ...NEEDS_TRACER, timeout: 3_000_000 }, () => {
   it('keeps its invariants for random servers', async () => {
     await fc.assert(fc.asyncProperty(server, ledgers, expectInvariants), runs(2))
   })

@@ -52,7 +52,7 @@ seen = dict(ms=time.time_ns() // 10**6, local=time.ctime(), bytes=os.urandom(8).
     expect(await probe().run([script])).toEqual([[streamOf(0), streamOf(1)]])
   })
 
-  it('ends its waits for the clock, which never goes back, in the first edition', async () => {
+  it('ends its waits for the clock, which never goes back, in the first revision', async () => {
     const since = 'seen = round(1000 * (time.time() - start))'
     const { run } = probe()
     const [slept, timed, spun, polled] = await run(
@@ -72,7 +72,7 @@ libc.sem_timedwait(lock, (ctypes.c_long * 2)(*divmod(time.time_ns() + 5 * 10**7,
     expect(next).toBeGreaterThan(START_MS + spun + polled)
   })
 
-  it('sees no more time pass than has passed, however many threads wait, in the first edition', async () => {
+  it('sees no more time pass than has passed, however many threads wait, in the first revision', async () => {
     const script = `
 start, real = time.time(), time.monotonic()
 threads = [threading.Thread(target=lambda: [time.time(), time.sleep(1.05), time.time()]) for _ in range(50)]
@@ -137,7 +137,7 @@ seen.append(libc.setgid(os.getgid()))`
     expect({ ...other, key: one.key }).toEqual(one)
   })
 
-  it('sees a changed file with the time of its request, and time pass while it polls, in the first edition', async () => {
+  it('sees a changed file with the time of its request, and time pass while it polls, in the first revision', async () => {
     const [first, second, polled] = await server().run(['POST /', 'POST /', 'POST /poll'], WIRE_7)
     expect([first.changed, second.changed].map(Math.floor)).toEqual([first.now, second.now])
     expect((polled.now - second.now) % 1000).toBe(1)
@@ -145,7 +145,7 @@ seen.append(libc.setgid(os.getgid()))`
   })
 })
 
-describe('the logical clock of the later editions', { ...NEEDS_TRACER, timeout: 300_000 }, () => {
+describe('the logical clock of the later revisions', { ...NEEDS_TRACER, timeout: 300_000 }, () => {
   it('begins with the first ledger of wire version 8, and gives each start other process ids', async () => {
     const { run } = server()
     const [old] = await run(['POST /'], WIRE_7)
@@ -157,7 +157,7 @@ describe('the logical clock of the later editions', { ...NEEDS_TRACER, timeout: 
     expect(new Set([old.pid, first.pid, restarted.pid]).size).toBe(3)
   })
 
-  it('keeps the rules of the second edition until wire version 9, as nodes of release 0.5 have no others', async () => {
+  it('keeps the rules of the second revision until wire version 9, as nodes of release 0.5 have no others', async () => {
     const script = `
 began = time.monotonic_ns()
 for _ in range(1500): time.monotonic()
@@ -212,7 +212,7 @@ seen = [result, left[1] // 10**6, (time.time_ns() - began) // 10**6]`
     ['second', WIRE_8],
     ['third', {}]
   ] as const)(
-    "runs a server's timers by the ledgers' time, and before a restart, in the %s edition",
+    "runs a server's timers by the ledgers' time, and before a restart, in the %s revision",
     async ([, wire]) => {
       const { runner, run } = adapt('http', ['node', 'bin/server.cjs'], [fixture('server.cjs')], {}, [
         'timeout=60',
@@ -226,7 +226,7 @@ seen = [result, left[1] // 10**6, (time.time_ns() - began) // 10**6]`
       await run(['POST /later'], wire)
       expect(savedMs()).toBe(1999)
       await run([], { ...wire, renews: true, timeMs: START_MS + 4000 })
-      // This server has written late, so even the third edition lets its wall clock pass the coming ledger.
+      // This server has written late, so even the third revision lets its wall clock pass the coming ledger.
       expect(savedMs()).toBe(7000)
     }
   )
