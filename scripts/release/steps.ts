@@ -47,7 +47,7 @@ const simulator = (name: string, minutes: number, command: string): Step => ({
   minutes,
   isOneCore: true,
   command,
-  uses: ['test/sim', 'scripts/sim*.ts', 'scripts/mutants.ts', 'scripts/search.ts']
+  uses: ['test/sim', 'scripts/sim']
 })
 
 /** In the order of the run. Those of one core stand together, the longest first, so that no core waits at their end. */
@@ -68,7 +68,7 @@ export const STEPS: Step[] = [
     needs: [ROOT, SANDBOX, HISTORY, PYTHON, MICROMAMBA, ...['nft', 'miniupnpd', 'jq', 'javac'].map(program)]
   },
   ...['node-state', 'python-db', 'web-server'].map(histories),
-  simulator('whole-nodes', 6, 'tsx scripts/sim.ts --whole --seed 10001 --count 500'),
+  simulator('whole-nodes', 6, 'tsx scripts/sim/seeds.ts --whole --seed 10001 --count 500'),
   {
     name: 'differential',
     minutes: 5,
@@ -109,8 +109,8 @@ export const STEPS: Step[] = [
     uses: ['scripts/check-install.ts'],
     needs: [MICROMAMBA, COMMITTED]
   },
-  simulator('core', 3, 'tsx scripts/sim.ts --seed 10001 --count 1400'),
-  simulator('search', 2, 'tsx scripts/search.ts --games 1000'),
+  simulator('core', 3, 'tsx scripts/sim/seeds.ts --seed 10001 --count 1400'),
+  simulator('search', 2, 'tsx scripts/sim/search.ts --games 1000'),
   {
     name: 'newest-node',
     minutes: 6,

@@ -13,7 +13,7 @@ describe('mutants of the core', () => {
   })
 })
 
-/** All of them are run by `npm run mutants`; here it is seen at once when the source has moved on. */
+/** All of them are run by `npm run sim mutants`; here it is seen at once when the source has moved on. */
 describe('mutants that take longer', () => {
   test.each([...UNIT_MUTANTS, ...WHOLE_MUTANTS])(
     '$name: what it replaces is there once, and the result compiles',

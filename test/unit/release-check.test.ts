@@ -110,7 +110,7 @@ describe('the list', () => {
     for (const { command } of STEPS) {
       for (const path of command.match(/\b(?:test|scripts)\/\S+\.ts\b/g) ?? []) read(path)
       for (const [, script = '', words = ''] of command.matchAll(/tsx (\S+)(.*)/g)) {
-        const source = read(script.replace('bench/main', 'bench/bank/index'))
+        const source = read(script)
         const flags = source.includes('allowNegative: true') ? words.replaceAll('--no-', '--') : words
         for (const flag of flags.match(/(?<=--)[\w-]+/g) ?? [])
           expect(source, `${script} --${flag}`).toMatch(new RegExp(`\\b${flag}'?: \\{ type:`))

@@ -9,7 +9,7 @@ const COLLAPSE = mutantOf('ledgers take all that waits')
 const IMPATIENCE = mutantOf('a halt uses up the deadline')
 
 describe('whole nodes under honest load', { timeout: 600_000 }, () => {
-  // The others run with npm run mutants.
+  // The others run with npm run sim mutants.
   test.each([COLLAPSE, IMPATIENCE])('find the fault $name', async (mutant) => {
     expect(await huntWhole(mutant, 3)).not.toBeNull()
   })

@@ -5,7 +5,7 @@ const { huntWhole, loadProgram, simulateWhole, WHOLE_MUTANTS, WHOLE_SEEDS_MAX } 
   await importBundled<typeof import('../../sim/whole/index.js')>('test/sim/whole/index.ts')
 
 describe('whole nodes with bad requests', { timeout: 600_000 }, () => {
-  // The others run with npm run mutants.
+  // The others run with npm run sim mutants.
   test.each(['users hear of an execution that is repeated', 'a restart forgets the report'])(
     'find the fault that %s',
     async (name) => {

@@ -18,7 +18,7 @@ const NAMING: Rule[] = [
   rule('begun', 'votes', ALL, 'fresh', { value: 'nil' })
 ]
 
-/** A winning plot for each mutant. The searches take minutes, so they are left to `npm run mutants`. */
+/** A winning plot for each mutant. The searches take minutes, so they are left to `npm run sim mutants`. */
 export const WINNERS: Record<string, Plot> = {
   'false hints': {
     ...CAST,

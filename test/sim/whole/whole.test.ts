@@ -113,7 +113,7 @@ describe('whole nodes on simulated machines', () => {
     expect.fail(`no seed reaches "${mark}"`)
   })
 
-  // The others take longer: npm run mutants.
+  // The others take longer: npm run sim mutants.
   test('a driver that goes on before a closed ledger is on disk is found', { timeout: 600_000 }, async () => {
     const mutant = WHOLE_MUTANTS.find(({ name }) => name.startsWith('driver goes on')) as WholeMutant
     const found = await huntWhole(mutant, WHOLE_SEEDS_MAX)

@@ -1,11 +1,11 @@
 /** Lets a Byzantine validator search for attacks on the real cores. See docs/development/simulator.md. */
-import { WIRE } from '../src/model/wire.js'
-import { importBundled } from '../test/sim/bundle.js'
-import { parseOptions, readCount, refuse } from './options.js'
+import { WIRE } from '../../src/model/wire.js'
+import { importBundled } from '../../test/sim/bundle.js'
+import { parseOptions, readCount, refuse } from '../options.js'
 
 /** The newest version and the two before it. */
 const WIRES = [WIRE.newest - 2, WIRE.newest - 1, WIRE.newest].join()
-const USAGE = `usage: npm run search -- [--goal halt|slow|exclude] [--n 4,5,7] [--wire ${WIRES}] [--seed 1] [--count 1]
+const USAGE = `usage: npm run sim search -- [--goal halt|slow|exclude] [--n 4,5,7] [--wire ${WIRES}] [--seed 1] [--count 1]
          [--games 2000] [--setting JSON] [--mutant TEXT] [--story]`
 
 const { values } = parseOptions(USAGE, {
@@ -22,7 +22,7 @@ const { values } = parseOptions(USAGE, {
   }
 })
 const { CORE, GOALS, isWon, loadMutant, SEARCH_MUTANTS, search, summarize, tell } =
-  await importBundled<typeof import('../test/sim/search/index.js')>('test/sim/search/index.ts')
+  await importBundled<typeof import('../../test/sim/search/index.js')>('test/sim/search/index.ts')
 
 const goal = GOALS.find((each) => each === values.goal) ?? refuse(`--goal is one of ${GOALS.join(', ')}`)
 const sizes = values.n.split(',').map((n) => readCount(n, 'n', 4))

@@ -1,10 +1,10 @@
 /** Tells which run or test finds each deliberate fault. See docs/development/simulator.md. */
 import Table from 'cli-table3'
-import { readKillers, writeKillers } from '../test/sim/killers.js'
-import { parseOptions, readCount, refuse } from './options.js'
-import { SimPool } from './sim-pool.js'
+import { readKillers, writeKillers } from '../../test/sim/killers.js'
+import { parseOptions, readCount, refuse } from '../options.js'
+import { SimPool } from './pool.js'
 
-const { values } = parseOptions('usage: npm run mutants -- [--only TEXT,TEXT] [--jobs 1] [--record]', {
+const { values } = parseOptions('usage: npm run sim mutants -- [--only TEXT,TEXT] [--jobs 1] [--record]', {
   options: {
     only: { type: 'string', default: '' },
     jobs: { type: 'string', default: '1' },

@@ -1,17 +1,22 @@
 /** Tries every combination of pledges and locks on the real cores. See docs/development/simulator.md. */
-import { importBundled } from '../test/sim/bundle.js'
-import { parseOptions, readCount, refuse } from './options.js'
 
-const { values } = parseOptions('usage: npm run standoffs -- [--n 4,5,6,7,8] [--wire 6] [--threshold 67] [--locks]', {
-  options: {
-    n: { type: 'string', default: '4,5,6,7,8' },
-    wire: { type: 'string', default: '6' },
-    threshold: { type: 'string', default: '67' },
-    locks: { type: 'boolean', default: false }
+import { WIRE } from '../../src/model/wire.js'
+import { importBundled } from '../../test/sim/bundle.js'
+import { parseOptions, readCount, refuse } from '../options.js'
+
+const { values } = parseOptions(
+  'usage: npm run sim standoffs -- [--n 4,5,6,7,8] [--wire VERSION] [--threshold 67] [--locks]',
+  {
+    options: {
+      n: { type: 'string', default: '4,5,6,7,8' },
+      wire: { type: 'string', default: String(WIRE.newest) },
+      threshold: { type: 'string', default: '67' },
+      locks: { type: 'boolean', default: false }
+    }
   }
-})
+)
 const { CORE, tryStandoffs } =
-  await importBundled<typeof import('../test/sim/search/index.js')>('test/sim/search/index.ts')
+  await importBundled<typeof import('../../test/sim/search/index.js')>('test/sim/search/index.ts')
 
 const wire = readCount(values.wire, 'wire', 2)
 const threshold = readCount(values.threshold, 'threshold', 67)

@@ -1,17 +1,18 @@
 /** Lets a lying validator search for attacks on the real driver, pool and fetcher. See docs/development/simulator.md. */
 import { resolve } from 'node:path'
-import { loadPlotter } from '../test/sim/plots/load.js'
-import { PLOT_MUTANTS } from '../test/sim/plots/mutants.js'
-import { parseOptions, readCount, refuse } from './options.js'
+import { WIRE } from '../../src/model/wire.js'
+import { loadPlotter } from '../../test/sim/plots/load.js'
+import { PLOT_MUTANTS } from '../../test/sim/plots/mutants.js'
+import { parseOptions, readCount, refuse } from '../options.js'
 
-const USAGE = `usage: npm run plots -- [--aim stop,outage,veto] [--n 4] [--wire 7] [--seed 1] [--count 1] [--games 2000]
+const USAGE = `usage: npm run sim plots -- [--aim stop,outage,veto] [--n 4] [--wire VERSION] [--seed 1] [--count 1] [--games 2000]
          [--mutant TEXT | --sources DIR] [--story]`
 
 const { values } = parseOptions(USAGE, {
   options: {
     aim: { type: 'string', default: 'stop,outage,veto' },
     n: { type: 'string', default: '4' },
-    wire: { type: 'string', default: '7' },
+    wire: { type: 'string', default: String(WIRE.newest) },
     seed: { type: 'string', default: '1' },
     count: { type: 'string', default: '1' },
     games: { type: 'string', default: '2000' },

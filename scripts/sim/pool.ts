@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
-import { bundle } from '../test/sim/bundle.js'
-import type { Answer, Tasks } from './sim-worker.js'
+import { bundle } from '../../test/sim/bundle.js'
+import type { Answer, Tasks } from './worker.js'
 
 /** Garbage is collected seldom and in one piece, because pauses do not matter here. */
 const FLAGS = [
@@ -14,14 +14,14 @@ const FLAGS = [
 /** glibc keeps freed buffers instead of returning them to the kernel, which spares their page faults. */
 const ENV = { MALLOC_TRIM_THRESHOLD_: String(2 ** 28), MALLOC_MMAP_THRESHOLD_: String(2 ** 24) }
 
-/** Processes that run the tasks of sim-worker.ts, each one task at a time, in the order of the calls. */
+/** Processes that run the tasks of worker.ts, each one task at a time, in the order of the calls. */
 export class SimPool {
   readonly #idle: ChildProcess[] = []
   readonly #waiting: ((worker: ChildProcess) => void)[] = []
   readonly #cpuSeconds = new Map<ChildProcess, number>()
 
   static async start(jobs: number): Promise<SimPool> {
-    const path = await bundle('scripts/sim-worker.ts')
+    const path = await bundle('scripts/sim/worker.ts')
     const pool = new SimPool()
     for (let job = 0; job < jobs; job++) {
       const worker = fork(path, { execArgv: FLAGS, env: { ...ENV, ...process.env }, serialization: 'advanced' })
