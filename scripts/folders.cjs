@@ -6,7 +6,19 @@
 const FORMATS = ['crypto', 'codec']
 const NODE_PARTS = [
   ...FORMATS,
-  ...['consensus', 'system', 'ledger', 'state', 'compare', 'network', 'mempool', 'users', 'contract', 'config'],
+  ...[
+    'consensus',
+    'system',
+    'compat',
+    'ledger',
+    'state',
+    'compare',
+    'network',
+    'mempool',
+    'users',
+    'contract',
+    'config'
+  ],
   ...['admin', 'logs', 'console', 'backup', 'sdk', 'adapters', 'query', 'client']
 ]
 const RUNNING_PARTS = ['replication', 'programs', 'governance', 'services', 'operator']
@@ -37,6 +49,7 @@ const parts = [
     imports: [],
     isPure: true
   },
+  { name: 'compat', job: 'Recognises which release a contract library or an adapter is from', imports: [] },
   {
     name: 'ledger',
     job: 'The chain and execution records; `leveldb/` opens and repairs the database',
@@ -51,7 +64,7 @@ const parts = [
     job: 'The WebSocket server, both user protocols and proofs; `http/` is the router, the API and the page, and `events/` serves subscribers',
     imports: [...FORMATS, 'mempool/types']
   },
-  { name: 'contract', job: '[Runs the contract](#the-contract)', imports: [...FORMATS, 'system'] },
+  { name: 'contract', job: '[Runs the contract](#the-contract)', imports: [...FORMATS, 'system', 'compat'] },
   {
     name: 'config',
     job: "hp.cfg, which is read before anything runs, and so knows little but the parts' limits",

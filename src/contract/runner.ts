@@ -6,6 +6,7 @@
  */
 
 import { BoundedMap } from '../base/collections/index.js'
+import { findEditionIn } from '../compat/edition.js'
 import type { Hash, PublicKey } from '../model/index.js'
 import { describeProgramFault } from '../model/program-fault.js'
 import { describeLacks } from '../system/libc.js'
@@ -21,7 +22,6 @@ import { OrphanReaper } from './process/orphan-reaper.js'
 import { RunMarker } from './process/run-marker.js'
 import { RESIDENT_PARTY_LINE, ResidentInterface } from './resident/run.js'
 import { AgreedWorld, type WorldLack } from './run/agreed-world.js'
-import { findEditionIn } from './run/edition.js'
 import { findBudget, RequestClock } from './run/marks.js'
 import { pythonVariables } from './run/python.js'
 import { Supervisor } from './run/supervisor.js'

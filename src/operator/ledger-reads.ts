@@ -4,8 +4,8 @@ import { AdminError, DEFAULT_LEDGERS, type LedgerRef, type LedgerSearch, type Le
 import { describeSpan } from '../base/duration.js'
 import { isFrame, splitFrames } from '../codec/frames.js'
 import { EMPTY_INPUTS_HASH } from '../codec/index.js'
+import { findEditionIn } from '../compat/edition.js'
 import { contractPaths } from '../config/index.js'
-import { findEditionIn } from '../contract/run/edition.js'
 import {
   describeRanges,
   type LedgerStore,

@@ -4,8 +4,8 @@
  */
 import { basename, join } from 'node:path'
 import { findTexts, listFilesBelow } from '../../base/file-texts.js'
+import { findEdition } from '../../compat/edition.js'
 import { DEFAULT_CONTRACT_ID } from '../../config/index.js'
-import { findEdition } from '../../contract/run/edition.js'
 import { BRISK_ROUNDTIME_MS, QUIET_ROUNDTIME_MS } from '../../model/pace.js'
 import { WIRE } from '../../model/wire.js'
 import { unwrap } from './adapters/wrap.js'

@@ -4,8 +4,8 @@ import { dirname, join } from 'node:path'
 import { makeDurable, replaceFile } from '../../base/durable-file.js'
 import { exists, makeDirs } from '../../base/files.js'
 import { PACKAGE_DIR } from '../../base/package.js'
+import { EDITIONS, type Edition, editionOf, withEdition } from '../../compat/library-source.js'
 import { CliError } from '../errors.js'
-import { EDITIONS, type Edition, editionOf, withEdition } from './editions.js'
 
 /** Each file's text, by its place in the project. */
 export type ProjectFiles = Map<string, string>

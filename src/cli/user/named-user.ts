@@ -1,10 +1,10 @@
 /** Reads the value of `check --user`. A check signs nothing, so it needs only the user's public key. */
 import { statOrNull } from '../../base/files.js'
 import { readKeyFile } from '../../client/key-file.js'
+import type { Edition } from '../../compat/library-source.js'
 import type { PublicKey } from '../../model/index.js'
 import { formerKeyOf, keyPairOf } from '../../sdk/testing/keys.js'
 import { usageError } from '../errors.js'
-import type { Edition } from '../project/editions.js'
 import { printable, printNote } from '../terminal/output.js'
 import { readHex32 } from '../terminal/pasted.js'
 

@@ -18,12 +18,12 @@
 
 import { fstatSync, readSync } from 'node:fs'
 import { RETRY_LIMITS } from '../../codec/limits.js'
+import type { Edition } from '../../compat/edition.js'
 import type { ConsensusConfig, PublicKey } from '../../model/index.js'
 import { isInJobRange, type JobReport, standsForJobs } from '../../model/jobs.js'
 import type { RequestReport, StopCause } from '../../model/retry.js'
 import { WIRE, wireOf } from '../../model/wire.js'
 import type { Execution } from '../types.js'
-import type { Edition } from './edition.js'
 import { suspectAmongJobs } from './job-suspect.js'
 
 /** Release 0.4 stops every program's request after this time, and release 0.5 none. All nodes must do the same. */

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path'
 import { ADAPTER_FILE, toArguments } from '../../../adapters/options.js'
-import { findEdition } from '../../../contract/run/edition.js'
+import { findEdition } from '../../../compat/edition.js'
 import type { ContractManifest, ProgramCommand } from '../../../programs/manifest.js'
 import { adaptedOf } from './port-rule.js'
 

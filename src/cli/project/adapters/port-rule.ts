@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { BYTECODE, FIRST_DATA } from '../../../adapters/data.js'
 import { findNamedPorts } from '../../../adapters/http/port-choice.js'
 import { ADAPTER_FILE, parseArguments, toArguments } from '../../../adapters/options.js'
-import { findEdition } from '../../../contract/run/edition.js'
+import { findEdition } from '../../../compat/edition.js'
 import type { ContractManifest, ProgramCommand } from '../../../programs/manifest.js'
 
 /** The commands add these to a program. */

@@ -1,11 +1,12 @@
 /**
  * Where two releases give the same call of a contract library different meanings, or different defaults, a project keeps
  * those that it was written for. Its edition is one line in its copy of the library. So it is part of the program and its
- * hash, and holds in the test harness too. src/contract/run/edition.ts finds it in a built program.
+ * hash, and holds in the test harness too. src/compat/edition.ts finds it in a built program.
  */
-import { type Edition, statementOf } from '../../contract/run/edition.js'
+import { type Edition, statementOf } from './edition.js'
+import { fits, OLD_LIBRARIES } from './old-libraries.js'
 
-export { EDITIONS, type Edition } from '../../contract/run/edition.js'
+export { EDITIONS, type Edition } from './edition.js'
 export const NEWEST_EDITION: Edition = '0.6'
 
 const STATED = new RegExp(`${statementOf('')}([\\d.]+)(?=['"])`)
@@ -19,9 +20,9 @@ export function editionOf(library: string): string {
   const former = FORMER_LINE.exec(library)?.[1]
   // Release 0.5 called its own edition 0.4, although it changed the defaults.
   if (former !== undefined) return former === '0.4' ? '0.5' : former
-  // The libraries up to release 0.4 have no such line, and differ in these messages.
-  if (library.includes('the message is not UTF-8')) return '0.4'
-  return library.includes('the message is not JSON') ? '0.3' : NEWEST_EDITION
+  // The libraries up to release 0.4 have no such line.
+  const old = OLD_LIBRARIES.find((row) => row.renewsAs !== undefined && fits(row, (text) => library.includes(text)))
+  return old?.renewsAs ?? NEWEST_EDITION
 }
 
 export const withEdition = (library: string, edition: Edition): string => library.replace(STATED, statementOf(edition))

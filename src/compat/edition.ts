@@ -6,8 +6,9 @@
  * the program's files, and is therefore the same on all nodes.
  */
 import { statSync } from 'node:fs'
-import { BoundedMap } from '../../base/collections/index.js'
-import { findTexts, listFilesBelow } from '../../base/file-texts.js'
+import { BoundedMap } from '../base/collections/index.js'
+import { findTexts, listFilesBelow } from '../base/file-texts.js'
+import { fits, OLD_LIBRARIES, STORE, textsOf } from './old-libraries.js'
 
 export const EDITIONS = ['0.3', '0.4', '0.5', '0.6'] as const
 export type Edition = (typeof EDITIONS)[number]
@@ -15,15 +16,10 @@ export type Edition = (typeof EDITIONS)[number]
 /** What a library states from release 0.6 on. It is joined here, so that this file does not state an edition. */
 export const statementOf = (edition: string): string => ['hp-p2p edition', edition].join(' ')
 
-/** Every library since release 0.3 has the first, and every one since 0.5 the second. */
-const STORE = 'kv.tree'
-const JOBS = 'hp-jobs'
-const TEXTS = [...EDITIONS.map(statementOf), STORE, JOBS]
+const UNSTATED = OLD_LIBRARIES.filter(({ runsAs }) => runsAs !== undefined)
+const TEXTS = [...EDITIONS.map(statementOf), ...textsOf(UNSTATED)]
 
-/**
- * Returns null for a program without a library. The library of release 0.3 counts as 0.4, from which it differs in
- * nothing that a node does.
- */
+/** Returns null for a program without a library. */
 export async function findEdition(files: Iterable<string>): Promise<Edition | null> {
   let found: Edition | null = null
   for (const file of files) {
@@ -32,7 +28,7 @@ export async function findEdition(files: Iterable<string>): Promise<Edition | nu
     if (!texts.has(STORE)) continue
     const stated = EDITIONS.find((edition) => texts.has(statementOf(edition)))
     if (stated !== undefined) return stated
-    found = found === '0.5' || texts.has(JOBS) ? '0.5' : '0.4'
+    if (found !== '0.5') found = UNSTATED.find((row) => fits(row, (text) => texts.has(text)))?.runsAs ?? found
   }
   return found
 }
