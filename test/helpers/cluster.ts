@@ -2,10 +2,11 @@ import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, onTestFinished, TestRunner } from 'vitest'
-import type { NodeStatus } from '../../src/admin/index.js'
+import { adminRequest, type NodeStatus } from '../../src/admin/index.js'
 import { prepareContract } from '../../src/cli/devnet/contract.js'
 import { createContractDir } from '../../src/config/index.js'
 import { createKeyPair } from '../../src/crypto/index.js'
+import { QUIET_ROUNDTIME_MS } from '../../src/model/pace.js'
 import { WIRE } from '../../src/model/wire.js'
 import { NodeProcess } from './node-process.js'
 import { findFreePort, HOST } from './ports.js'
@@ -16,6 +17,11 @@ const FIXTURES = new URL('../fixtures/contracts/', import.meta.url).pathname
 
 /** On a starved machine a returning node gains only slowly on a network that keeps closing ledgers. */
 const CATCH_UP_MS = 180_000
+
+/** A test that waits for idle ledgers names a shorter round. */
+const NEW_PROJECT = { roundtime: QUIET_ROUNDTIME_MS, wireversion: WIRE.newest }
+/** While anything waits for a ledger, a quiet network closes one each second: see protocols/consensus.md. */
+const REST_MS = 3000
 
 export interface ClusterOptions {
   /** Validators; default 4. */
@@ -81,7 +87,7 @@ export class Cluster {
         unl,
         binary: contract.binary,
         binargs: options.binargs ?? contract.binargs,
-        extra: { contractid: 'process-test', ip: HOST, peers, pubmaxcpm: 0, wireversion: WIRE.newest, ...config }
+        extra: { contractid: 'process-test', ip: HOST, peers, pubmaxcpm: 0, ...NEW_PROJECT, ...config }
       })
       await contract.install(path)
       nodes.push(new NodeProcess(path, pair.publicKey, `ws://${HOST}:${own.pubport}`, own))
@@ -175,11 +181,19 @@ export class Cluster {
    */
   async waitUntilSettled(): Promise<void> {
     const newest = await this.newestSeq()
-    // The execution of newest + 1 begins when the result of `newest` is in its place.
-    await this.#waitForEach(
-      `ledger ${newest} settled`,
-      ({ lastExecution, outputsAwaited }) => (lastExecution?.seq ?? 0) > newest && outputsAwaited === 0
-    )
+    for (const node of this.nodes.filter(({ isRunning }) => isRunning)) {
+      await this.waitUntil(`ledger ${newest} settled in ${node.dir}`, async () => {
+        const status = await node.status()
+        if (status?.outputsAwaited !== 0) return false
+        // The execution of newest + 1 begins when the result of `newest` is in its place.
+        const executed = status.lastExecution?.seq ?? 0
+        if (executed !== newest) return executed > newest
+        // A quiet network ends with a ledger that only commits the one before.
+        if (status.seq > newest || status.pace.roundtimeMs < QUIET_ROUNDTIME_MS) return false
+        const [tip] = await adminRequest(node.dir, `/v1/ledgers?from=${newest}&count=1`)
+        return tip?.inputs === 0 && Date.now() - Date.parse(tip.time) > REST_MS
+      })
+    }
   }
 
   /** A user of node `index`; with the key pair of another user it is that user's second connection. */

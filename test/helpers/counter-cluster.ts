@@ -6,7 +6,7 @@ const fileOf = (path: string) => new URL(path, import.meta.url).pathname
 
 /** Starts nodes that run the counter of `test/fixtures/clients`, and serve reads. */
 export async function startCounters(options: Omit<ClusterOptions, 'contract'>): Promise<Cluster> {
-  const config = { roundtime: 1000, reads: 'on', readtimeout: 60_000, ...options.config }
+  const config = { reads: 'on', readtimeout: 60_000, ...options.config }
   const cluster = await Cluster.create({ ...options, contract: 'switch.sh', config })
   for (const { dir } of cluster.nodes) {
     await copyFile(fileOf('../fixtures/clients/contract.mjs'), join(dir, 'bin/contract.mjs'))

@@ -105,10 +105,9 @@ describe('garbage on the ports of a node', () => {
     await cluster.waitUntil('the close', () => tooLarge.closes.length > 0)
     expect(tooLarge.closes[0]).toMatch(/^1009 /)
 
-    const { seq } = await node.waitFor('an answer', () => true)
     expect(await user.ask('after\n')).toBe('AFTER\n')
     expect(await (await cluster.connect(0)).ask('a newcomer\n')).toBe('A NEWCOMER\n')
-    await cluster.waitForSeq(seq + 3)
+    await cluster.closeLedgers(3, user, 'more\n')
     await cluster.waitUntilReady()
     expect(memoryGrowth()).toBeLessThan(MEMORY_BYTES)
     expect(node.log().filter(({ level }) => level >= 50)).toEqual([])

@@ -24,7 +24,7 @@ async function copyNode(original: NodeProcess, dir: string): Promise<NodeProcess
 
 describe('a key that two validators use at once', () => {
   it('stops nobody, forks nothing, and is noticed', async () => {
-    const cluster = await Cluster.start({ contract: 'echo' })
+    const cluster = await Cluster.start({ contract: 'echo', config: { roundtime: 1000 } })
     const honest = cluster.nodes.slice(0, 3)
     const original = cluster.node(3)
     const user = await cluster.connect(0)

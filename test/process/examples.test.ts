@@ -5,15 +5,15 @@ import { checkOneChain } from '../helpers/chain.js'
 import { Cluster } from '../helpers/cluster.js'
 import { askForSignatures, expectSigned } from '../helpers/multisig.js'
 
-describe('the examples on a network of four', () => {
+describe('the examples on a network', () => {
   it('echo-node answers', async () => {
-    const cluster = await Cluster.start({ contract: 'echo-node', config: { roundtime: 2000 } })
-    const user = await cluster.connect(2)
+    const cluster = await Cluster.start({ contract: 'echo-node', nodes: 2 })
+    const user = await cluster.connect(1)
     expect(await user.ask('hello\n')).toBe('HELLO\n')
   })
 
   it('directory lets the owner of a name alone change it', async () => {
-    const cluster = await Cluster.start({ contract: 'directory', config: { roundtime: 2000 } })
+    const cluster = await Cluster.start({ contract: 'directory', nodes: 2 })
     const owner = await cluster.connect(0)
     const stranger = await cluster.connect(1)
     const ask = async (user: typeof owner, request: Record<string, unknown>): Promise<unknown> =>
@@ -35,7 +35,7 @@ describe('the examples on a network of four', () => {
   })
 
   it('multisig collects a signature of every node, and of the others when one is dead', async () => {
-    const cluster = await Cluster.start({ contract: 'multisig', config: { roundtime: 2000 } })
+    const cluster = await Cluster.start({ contract: 'multisig' })
     const keys = cluster.nodes.map(({ publicKey }) => publicKey)
     const user = await cluster.connect(0)
     const first = await askForSignatures(cluster, user, 'pay 10 to alice')
@@ -52,8 +52,8 @@ describe('the examples on a network of four', () => {
   })
 
   it('upgrade replaces itself on every node by an agreed input, and a node that joins gets the new version', async () => {
-    const cluster = await Cluster.create({ contract: 'upgrade', observers: 1, config: { roundtime: 2000 } })
-    await Promise.all(cluster.nodes.slice(0, 4).map((node) => node.start()))
+    const cluster = await Cluster.create({ contract: 'upgrade', nodes: 2, observers: 1 })
+    await Promise.all(cluster.nodes.slice(0, 2).map((node) => node.start()))
     await cluster.waitUntilReady()
     const owner = await cluster.connect(0)
     const stranger = await cluster.connect(1)
@@ -67,9 +67,9 @@ describe('the examples on a network of four', () => {
     expect(await owner.ask(`install ${next}\n`)).toBe('ok: it runs from the next ledger on\n')
     expect(await stranger.ask('version\n')).toBe('two\n')
     // Its own copy of the first version gives way to the agreed one.
-    await cluster.node(4).start()
+    await cluster.node(2).start()
     await cluster.waitUntilReady()
-    const late = await cluster.connect(4)
+    const late = await cluster.connect(2)
     expect(await late.ask('version\n')).toBe('two\n')
     await cluster.waitUntilSettled()
     await cluster.stopAll()

@@ -10,7 +10,12 @@ import { mountFoldingDisk, releaseDisk } from '../helpers/small-disk.js'
 vi.setConfig({ testTimeout: 300_000 })
 
 it('a node whose file system cannot hold the agreed state says so, and does not pass for synced', async ({ skip }) => {
-  const cluster = await Cluster.create({ nodes: 1, observers: 1, contract: 'two-names.sh' })
+  const cluster = await Cluster.create({
+    nodes: 1,
+    observers: 1,
+    contract: 'two-names.sh',
+    config: { roundtime: 1000 }
+  })
   const node = cluster.node(1)
   const kept = await mkdtemp(join(tmpdir(), 'hp-kept-'))
   onCleanup(() => rm(kept, { recursive: true, force: true }))

@@ -10,7 +10,7 @@ const NOT_REACHABLE = 3
 
 describe('operating a network', () => {
   it('shows itself by the commands, stops in order and goes on from disk where it stood', async () => {
-    const cluster = await Cluster.start({ contract: 'counter', config: { roundtime: 1000 } })
+    const cluster = await Cluster.start({ contract: 'counter' })
     const user = await cluster.connect(0)
     expect(await user.ask('add 41\n')).toBe('41\n')
     await cluster.waitUntilSettled()

@@ -16,7 +16,7 @@ const stateOf = ({ checks }: DoctorReport, name: string) => checks.find((check) 
 
 describe('looking after peers', () => {
   it('pings, bans over a restart, lets in again, connects to an address', async () => {
-    const cluster = await Cluster.create({ nodes: 4, observers: 1, contract: 'counter', config: { roundtime: 1000 } })
+    const cluster = await Cluster.create({ nodes: 4, observers: 1, contract: 'counter' })
     const validators = cluster.nodes.slice(0, 4)
     await Promise.all(validators.map((node) => node.start()))
     await cluster.waitUntilReady()
@@ -65,7 +65,7 @@ describe('looking after peers', () => {
   })
 
   it('the doctor looks at a node that runs, stands alone, and is stopped', async () => {
-    const cluster = await Cluster.create({ nodes: 2, contract: 'counter', config: { roundtime: 1000 } })
+    const cluster = await Cluster.create({ nodes: 2, contract: 'counter' })
     const node = cluster.node(0)
     await node.start()
     await node.waitFor('the lack of the other', ({ sync }) => sync === 'waiting-for-quorum')

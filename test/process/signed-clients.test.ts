@@ -17,7 +17,7 @@ const cluster = await Cluster.create({
   nodes: 1,
   observers: 1,
   contract: 'switch.sh',
-  config: { roundtime: 1000, reads: 'on', readtimeout: 60_000, unsignedinputs: 'off' }
+  config: { reads: 'on', readtimeout: 60_000, unsignedinputs: 'off' }
 })
 for (const { dir } of cluster.nodes) {
   await copyFile(fileOf('../fixtures/clients/contract.mjs'), join(dir, 'bin/contract.mjs'))
