@@ -13,11 +13,12 @@ const CACHE = join(ROOT, 'node_modules/.cache/hp-p2p/releases')
  * the last commit of its wire version stands in for it.
  */
 export const OLD_RELEASES = [
-  { name: 'release 0.1', wire: 2, commit: 'e1ad5caa144ad207c66d5debda597e60ce2251b8' },
-  { name: 'release 0.2', wire: 5, commit: 'b526a7df6444ee4557a9b9ca8b2feffd8e75f4b6' },
-  { name: 'release 0.3', wire: 6, commit: '070e5fb3f142ead030faaa788ea5856df35f27d9' },
-  { name: 'release 0.4', wire: 7, commit: '691931059767151e1c90fb3cee9e18d9f9d0d14c' },
-  { name: 'release 0.5', wire: 8, commit: '8efa9abd16dc16ff7747897c60145d459086da92' }
+  { name: 'release 0.1', wire: 2, format: 1, commit: 'e1ad5caa144ad207c66d5debda597e60ce2251b8' },
+  { name: 'release 0.2', wire: 5, format: 2, commit: 'b526a7df6444ee4557a9b9ca8b2feffd8e75f4b6' },
+  { name: 'release 0.3', wire: 6, format: 3, commit: '070e5fb3f142ead030faaa788ea5856df35f27d9' },
+  { name: 'release 0.4', wire: 7, format: 4, commit: '691931059767151e1c90fb3cee9e18d9f9d0d14c' },
+  { name: 'release 0.5', wire: 8, format: 5, commit: '8efa9abd16dc16ff7747897c60145d459086da92' },
+  { name: 'release 0.6', wire: 9, format: 6, commit: '8d8a89fe157545541fe5ac4976f740cbd14665d9' }
 ]
 
 export const PREVIOUS_RELEASE = OLD_RELEASES.at(-1) as (typeof OLD_RELEASES)[number]

@@ -39,7 +39,8 @@ const RELEASES: Release[] = [
     wrong: {},
     // These describe the marks and stops between that library and the node, which no program sees. protocols/jobs.md has today's.
     leftOut: ['are marked together as a message', 'that were stopped give way', 'that fail ledgers without requests']
-  }
+  },
+  { edition: '0.6', commit: '8d8a89fe157545541fe5ac4976f740cbd14665d9', wrong: {} }
 ]
 
 /** Checks a release out, and puts today's libraries wherever its tests look for its own. */

@@ -105,7 +105,7 @@ it.for(PROGRAMS)('keeps every transfer of $name', { timeout: 900_000 }, async ({
     try {
       for (const [index, node] of network.nodes.entries()) {
         await awaitTransfers()
-        expect(await wireAt(node.dir)).toBe(WIRE.newest - 1)
+        expect(await wireAt(node.dir)).toBe(PREVIOUS_RELEASE.wire)
         await node.stop()
         await awaitTransfers()
         node.main = MAIN

@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
+import { STORAGE_FORMAT } from '../../src/base/storage-format.js'
 import { WIRE } from '../../src/model/wire.js'
 import { checkOneChain } from '../helpers/chain.js'
 import { Cluster } from '../helpers/cluster.js'
@@ -21,7 +22,7 @@ const UPDATED = IS_LONG ? OLD_RELEASES.filter(({ wire }) => wire >= WIRE.oldestP
 it.for(UPDATED)(
   'updates a network of $name node by node, while users send',
   { timeout: 600_000 },
-  async ({ wire, commit }, { skip }) => {
+  async ({ wire, format: oldFormat, commit }, { skip }) => {
     skip(!hasCommit(commit), lacking(commit))
     const cluster = await Cluster.create({
       contract: 'obedient.sh',
@@ -57,26 +58,30 @@ it.for(UPDATED)(
 
     expect(await wireAt(first)).toBe(wire)
     const lagging = `${last.publicKey.slice(0, 16)}… (speaks ${wire})`
-    await first.waitFor('the old validator’s name', ({ warnings }) => warnings.join().includes(lagging))
+    const isWireOlder = wire < WIRE.newest
+    if (isWireOlder)
+      await first.waitFor('the old validator’s name', ({ warnings }) => warnings.join().includes(lagging))
     // A message that the peer cannot read costs 25 points. A busy peer may lose a few to rate limits.
     for (const node of cluster.nodes) expect((await node.peers()).filter(({ score }) => score < -10)).toEqual([])
 
     await update(3, 2, async () => (await wireAt(first)) === WIRE.newest)
-    const advice = `your protocol version ${wire} is too old for this network, which needs ${WIRE.newest}: update hp-p2p`
-    await cluster.waitUntil('advice for the observer', () =>
-      observer.warnings().some(({ msg }) => msg.includes(advice))
-    )
-    const joining = [old, 'join', join(cluster.dir, 'late'), `${HOST}:${first.ports.peerport}`, '--no-start']
-    await expect(runOld(joining)).rejects.toThrow(advice)
+    if (isWireOlder) {
+      const advice = `your protocol version ${wire} is too old for this network, which needs ${WIRE.newest}: update hp-p2p`
+      await cluster.waitUntil('advice for the observer', () =>
+        observer.warnings().some(({ msg }) => msg.includes(advice))
+      )
+      const joining = [old, 'join', join(cluster.dir, 'late'), `${HOST}:${first.ports.peerport}`, '--no-start']
+      await expect(runOld(joining)).rejects.toThrow(advice)
+    }
 
     if (IS_LONG) await update(4, 3)
     await cluster.stopAll()
     // Going back is refused before a repair could take the new ledgers for damage.
-    for (const words of [['run'], ['ledger', 'verify'], ['forget-votes']]) {
-      await expect(runOld([old, ...words, first.dir])).rejects.toThrow(
-        /has layout 6, .* Run the newer hp-p2p|has storage format 6, .* install the newer hp-p2p/
-      )
-    }
+    const refusal = new RegExp(`has (layout|storage format) ${STORAGE_FORMAT}, .* (Run|install) the newer hp-p2p`)
+    if (oldFormat === STORAGE_FORMAT) await runOld([old, 'ledger', 'verify', first.dir])
+    else
+      for (const words of [['run'], ['ledger', 'verify'], ['forget-votes']])
+        await expect(runOld([old, ...words, first.dir])).rejects.toThrow(refusal)
     await checkOneChain(cluster.nodes.slice(0, IS_LONG ? 5 : 4), { isStateSettled: false })
   }
 )
