@@ -85,7 +85,7 @@ async function killMany(
   for (const kill of further) expect((await attempt(kill)).isCut).toBe(true)
   for (let step = 0; step < runs; step++) {
     // By turns from the beginning to the end, and anywhere in the step.
-    let share = (step + Math.random()) / runs
+    let share = (step + (IS_LONG ? Math.random() : 0.5)) / runs
     let outcome = await attempt({ afterMs: spanMs * share })
     // The next operation may need fewer calls than the last, but none does without a first.
     for (; !outcome.isCut; share /= 2) {
