@@ -16,7 +16,10 @@ const ALGORITHMS = [-8, -7, -257]
 
 /** The options of `fromPasskey`. */
 export interface PasskeyOptions {
-  /** Makes a new passkey, which the user's device lists under this name. Without it, the user picks an existing one. */
+  /**
+   * Makes a new passkey, which the user's device lists under this name, and signs in with it. The device thus asks twice.
+   * Without this option, the user picks an existing passkey.
+   */
   create?: string | undefined
   /**
    * The domain that the passkey belongs to: the page's host name, which is the default, or a parent of it. Every page
@@ -28,7 +31,7 @@ export interface PasskeyOptions {
 }
 
 /**
- * Asks the user for a passkey, and returns the key that follows from it: the same on every device that has the passkey.
+ * Asks the user for a passkey, and returns the key that follows from it. Most providers give the same key on every device.
  * Call it after a click. Fails with `aborted` if the user declines, and with `unsupported` if the browser or the passkey
  * cannot give a key. The messages are meant for the user.
  */
@@ -58,8 +61,39 @@ const unsupported = (message: string, cause?: unknown) => new HotPocketClientErr
 const noPrf = () =>
   unsupported("This browser or passkey cannot keep a key: it lacks WebAuthn's PRF extension. Try another one.")
 
+/** A new passkey whose sign-in was declined. A browser may want another click for that, so the next call resumes here. */
+let unconfirmed: { domain: string; name: string; made: PublicKeyCredential } | null = null
+
+/**
+ * What a provider says when it makes a passkey proves nothing: some give an output only then, and some only later. So the
+ * key always comes from a sign-in, which is how the user must get it back.
+ */
 async function createPasskey(ceremony: Ceremony, name: string): Promise<Uint8Array> {
-  const { domain, signal } = ceremony
+  const { domain } = ceremony
+  const earlier = unconfirmed
+  unconfirmed = null
+  const isResumed = earlier?.domain === domain && earlier.name === name
+  const made = isResumed ? earlier.made : await register(ceremony, name)
+  // These lead the browser straight to the device that has the passkey.
+  const response = made.response as Partial<AuthenticatorAttestationResponse> | undefined
+  const transports = (response?.getTransports?.() ?? []) as AuthenticatorTransport[]
+  try {
+    return await askPasskey(ceremony, [{ type: 'public-key', id: made.rawId, transports }])
+  } catch (error) {
+    if (Object(error).name === 'NotAllowedError' && !isResumed) {
+      unconfirmed = { domain, name, made }
+      const why = 'Your new passkey must sign in once, to show that it works. Please try again.'
+      throw new HotPocketClientError('aborted', why, { cause: error })
+    }
+    // Newer browsers then remove the useless passkey, which would otherwise be offered at each sign-in. One that has
+    // waited for a second call is left alone, because it may have given its key to a sign-in meanwhile.
+    const browser = PublicKeyCredential as { signalUnknownCredential?(which: object): Promise<void> }
+    if (!isResumed) browser.signalUnknownCredential?.({ rpId: domain, credentialId: made.id }).catch(() => {})
+    throw error
+  }
+}
+
+async function register({ domain, signal }: Ceremony, name: string): Promise<PublicKeyCredential> {
   const publicKey: PublicKeyCredentialCreationOptions = {
     rp: { id: domain, name: domain },
     // A passkey with the id of an earlier one would replace it, and so destroy the earlier key.
@@ -69,16 +103,7 @@ async function createPasskey(ceremony: Ceremony, name: string): Promise<Uint8Arr
     authenticatorSelection: { residentKey: 'required', requireResidentKey: true, userVerification: 'required' },
     extensions: prf()
   }
-  const made = (await navigator.credentials.create({ publicKey, ...signal })) as PublicKeyCredential
-  const seed = seedOf(made)
-  if (seed !== null) return seed
-  // Many security keys evaluate the function only when they sign in.
-  if (made.getClientExtensionResults().prf?.enabled)
-    return askPasskey(ceremony, [{ type: 'public-key', id: made.rawId }])
-  // Newer browsers then remove the useless passkey, which would otherwise be offered at each sign-in.
-  const browser = PublicKeyCredential as { signalUnknownCredential?(which: object): Promise<void> }
-  browser.signalUnknownCredential?.({ rpId: domain, credentialId: made.id }).catch(() => {})
-  throw noPrf()
+  return (await navigator.credentials.create({ publicKey, ...signal })) as PublicKeyCredential
 }
 
 async function askPasskey({ domain, signal }: Ceremony, allowed: PublicKeyCredentialDescriptor[]): Promise<Uint8Array> {

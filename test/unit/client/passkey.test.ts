@@ -45,8 +45,35 @@ describe('fromPasskey', () => {
     })
   })
 
+  it.each([
+    ['says nothing of PRF', credential()],
+    ['denies PRF', credential({ enabled: false })],
+    ['gives another output', giving(SEED.toReversed())]
+  ])('takes the key from the sign-in, if the provider %s at creation', async (_, created) => {
+    stubBrowser(created, giving(SEED))
+    expect(await fromPasskey({ create: 'Ann' })).toMatchObject({ publicKey })
+  })
+
+  it('refuses a passkey that gives an output only at creation', async () => {
+    const browser = stubBrowser(giving(SEED), credential({}))
+    await expect(fromPasskey({ create: 'Ann' })).rejects.toMatchObject({ code: 'unsupported' })
+    expect(browser.signalUnknownCredential).toHaveBeenCalledOnce()
+  })
+
+  it('repeats a declined first sign-in once, before it makes another passkey', async () => {
+    const { create, get, signalUnknownCredential } = stubBrowser(giving(SEED), new DOMException('', 'NotAllowedError'))
+    for (const made of [1, 1, 2]) {
+      await expect(fromPasskey({ create: 'Ann' })).rejects.toMatchObject({ code: 'aborted' })
+      expect(create).toHaveBeenCalledTimes(made)
+    }
+    get.mockResolvedValue(giving(SEED))
+    expect(await fromPasskey({ create: 'Ann' })).toMatchObject({ publicKey })
+    expect(create).toHaveBeenCalledTimes(2)
+    expect(signalUnknownCredential).not.toHaveBeenCalled()
+  })
+
   it('never replaces a passkey of the same name', async () => {
-    const { create } = stubBrowser(giving(SEED), null)
+    const { create } = stubBrowser(giving(SEED), giving(SEED))
     for (const _ of [1, 2]) await fromPasskey({ create: 'Ann' })
     const [first, second] = create.mock.calls.map(([options]) => options.publicKey.user.id)
     expect(first).not.toEqual(second)
