@@ -10,9 +10,12 @@ import type { ProgramView } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'
 import { tryDecodeText } from '../../codec/frames.js'
 import { printable } from '../terminal/output.js'
+import { isLibrary, splitBundle } from './bundles.js'
 import { findChanges, ownFilesFirst } from './changes.js'
 
 const LIMITS = { files: 40, fileBytes: 4 * 1024 * 1024, edits: 2000, lines: 300, lineLength: 500 }
+/** For one bundle. The author's own modules get more lines than a file, because no library is among them. */
+const MODULE_LIMITS = { modules: 100, ownLines: 2000, libraryLines: 50, allLines: 10_000 }
 /** These have no shape, yet they make two strings differ, and some are valid names in JavaScript. */
 const INVISIBLE = /\p{Default_Ignorable_Code_Point}/gu
 
@@ -42,15 +45,47 @@ function escapeLine(line: string): string {
   return printable(line).replace(INVISIBLE, (mark) => `\\u{${mark.codePointAt(0)?.toString(16)}}`)
 }
 
+/** Returns null if too many lines differ. `offset` counts the file's lines before `after`. */
+function findEdits(before: string, after: string, maxEditLength: number, offset = 0): string[] | null {
+  const patch = structuredPatch('', '', before, after, '', '', { context: 2, maxEditLength })
+  return patch?.hunks.flatMap((hunk) => [`@@ line ${offset + hunk.newStart}`, ...hunk.lines]) ?? null
+}
+
+function cut(lines: string[], most: number): string[] {
+  const shown = lines.slice(0, most).map(leaveOutIfLong)
+  const hidden = lines.length - shown.length
+  return hidden === 0 ? shown : [...shown, `not shown: ${formatCount(hidden, 'more line')}`]
+}
+
+const tooMany = (edits: number): string[] => [`not shown: more than ${edits} lines differ`]
+
+/** Compares two bundles module by module, so that a library cannot bury the author's lines. Null for other files. */
+function diffModules(before: string, after: string): string[] | null {
+  const [from, to] = [splitBundle(before), splitBundle(after)]
+  if (to.size < 2) return null
+  const changed = [...new Set([...to.keys(), ...from.keys()])]
+    .filter((name) => from.get(name)?.text !== to.get(name)?.text)
+    .sort((a, b) => Number(isLibrary(a)) - Number(isLibrary(b)))
+  const lines = changed.slice(0, MODULE_LIMITS.modules).flatMap((name) => {
+    const module = to.get(name)
+    if (module === undefined) return [`== ${name}: removed`]
+    const most = isLibrary(name) ? MODULE_LIMITS.libraryLines : MODULE_LIMITS.ownLines
+    return [`== ${name}`, ...(findEdits(from.get(name)?.text ?? '', module.text, most, module.offset) ?? tooMany(most))]
+  })
+  const shown = cut(lines, MODULE_LIMITS.allLines)
+  if (changed.length > MODULE_LIMITS.modules)
+    shown.push(`not shown: ${formatCount(changed.length - MODULE_LIMITS.modules, 'more module')}`)
+  const orderIn = (one: typeof to, other: typeof to) => [...one.keys()].filter((name) => other.has(name)).join('\n')
+  if (orderIn(from, to) !== orderIn(to, from)) shown.push('not shown: the modules have another order')
+  return shown
+}
+
 function diffLines(before: string | null, after: string | null): string[] {
   if (before === null || after === null) return ['not shown: it is large, or no text']
   if (before === after) return ['the text is the same']
-  const patch = structuredPatch('', '', before, after, '', '', { context: 2, maxEditLength: LIMITS.edits })
-  if (patch === undefined) return [`not shown: more than ${LIMITS.edits} lines differ`]
-  const lines = patch.hunks.flatMap((hunk) => [`@@ line ${hunk.newStart}`, ...hunk.lines])
-  const shown = lines.slice(0, LIMITS.lines).map(leaveOutIfLong)
-  const hidden = lines.length - shown.length
-  return hidden === 0 ? shown : [...shown, `not shown: ${formatCount(hidden, 'more line')}`]
+  const lines = findEdits(before, after, LIMITS.edits)
+  const byModule = lines !== null && lines.length <= LIMITS.lines ? null : diffModules(before, after)
+  return byModule ?? cut(lines ?? tooMany(LIMITS.edits), LIMITS.lines)
 }
 
 /** Returns printable lines for the added and changed files. */

@@ -60,3 +60,22 @@ it.each([
   expect(await describeTextChanges(from, to)).toContain(`=== bin/${own}`)
   expect(Object.fromEntries(await describeChanges(from, to)).changes).toContain(`added   bin/${own}`)
 })
+
+it.each([
+  ['Vite', '//#region ../'],
+  ['esbuild', '// ']
+])("shows the author's lines although %s has put a new library into their bundle", async (_, mark) => {
+  const module = (name: string, text: string) => `${mark}${name}\n${text}`
+  const [first, second] = [module('web/a.ts', 'a\n'), module('web/b.ts', 'b\n')]
+  const library = module('vendor/seal.js', 'library\n'.repeat(2500))
+  const from = await programOf({ page: first + second + module('web/gone.ts', '') })
+  const to = await programOf({ page: `${second}${library}${first}steal(key)\n${first}` })
+  const lines = (await describeTextChanges(from, to)).filter((line) => !line.includes(mark))
+  expect(lines.slice(2)).toEqual([
+    ...['== web/a.ts', '@@ line 2504', ' a', '+steal(key)'],
+    ...['== web/a.ts (part 2)', '@@ line 2507', '+a'],
+    '== web/gone.ts: removed',
+    ...['== vendor/seal.js', 'not shown: more than 50 lines differ'],
+    'not shown: the modules have another order'
+  ])
+})
