@@ -112,7 +112,10 @@ async function createWithProgram(
   await untilSignal((signal) =>
     inWorkFolder('build', async (workDir) => {
       const { binary: _, ...given } = options
-      const preparing = paths.map((path) => prepareProgram(path, { ...given, workDir, signal, mayFallBack: true }))
+      const target = { network: null, recoveries: [] }
+      const preparing = paths.map((path) =>
+        prepareProgram(path, { ...given, workDir, signal, target, mayFallBack: true })
+      )
       const program = (await Promise.all(preparing)).reduce(joinFiles)
       warnOfLongBudget(program.manifest, options)
       const { binary, args: binargs, settings } = program.manifest

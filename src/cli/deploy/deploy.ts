@@ -13,7 +13,7 @@ import { stat } from 'node:fs/promises'
 import { AdminError, adminPost, adminRequest, type Deployment, type ProgramView } from '../../admin/index.js'
 import { statOrNull } from '../../base/files.js'
 import { errorCodeOf } from '../../base/thrown.js'
-import { formatNeeds } from '../../config/index.js'
+import { formatNeeds, readRecoveries } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { findStoredFaults } from '../../governance/deploy/fault-watch.js'
 import { findLastDeploy, hasRun, isUndone, withoutUndone } from '../../governance/deploy/history.js'
@@ -274,7 +274,10 @@ async function prepare(
   const mayBeInstalled = isAdapter(options.adapter) && options.binary === undefined
   if (!found?.isFile() && !found?.isDirectory() && !mayBeInstalled)
     throw new CliError(`there is no file or folder ${path}: name one, or a hash of 64 digits, "previous" or "original"`)
-  const built = await prepareProgram(path, options)
+  const { networkId, fullNetworkId = networkId } = await adminRequest(to.dir, '/v1/id')
+  if (fullNetworkId === null) throw new CliError('the node is still starting: try again')
+  const target = { network: fullNetworkId, recoveries: await readRecoveries(to.dir) }
+  const built = await prepareProgram(path, { ...options, target })
   const homeless = await withHomeRule(built.manifest, options.replaces, to.dir)
   if (homeless !== null) printNote(KEEPS_NO_HOME)
   const program = { ...built, manifest: await withPortRule(homeless ?? built.manifest, options.replaces, to.dir) }

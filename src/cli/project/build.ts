@@ -28,6 +28,8 @@ export interface BuildOptions {
   /** Shows what a failed build has printed. */
   show: (text: string) => void
   signal?: AbortSignal | undefined
+  /** Further variables for the build. */
+  env?: Record<string, string> | undefined
 }
 
 /** Lists the examples in a folder below `EXAMPLES`. The gallery is a folder of further ones. */
@@ -45,9 +47,10 @@ interface Failure {
 }
 
 /** Resolves with null after a success. */
-function run([tool = '', ...args]: string[], cwd: string, signal?: AbortSignal): Promise<Failure | 'missing' | null> {
+function run([tool = '', ...args]: string[], cwd: string, options: BuildOptions): Promise<Failure | 'missing' | null> {
+  const { signal } = options
   return new Promise((done) => {
-    const env = { SOURCE_DATE_EPOCH, ...process.env, PWD: cwd }
+    const env = { SOURCE_DATE_EPOCH, ...process.env, ...options.env, PWD: cwd }
     const child = spawn(tool, args, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] })
     let printed = ''
     let isLate = false
@@ -116,13 +119,14 @@ async function copyProject(folder: string, workDir: string): Promise<string> {
 export async function buildProject(
   folder: string,
   { name, build }: { name: string; build: string[] },
-  { workDir, show, signal }: BuildOptions
+  options: BuildOptions
 ): Promise<string> {
+  const { workDir, show, signal } = options
   const whyCopied = await reasonToCopy(folder)
   const root = whyCopied === null ? folder : await copyProject(folder, workDir)
   await makeDirs(join(root, 'bin'))
   signal?.throwIfAborted()
-  const failure = await run(build, root, signal)
+  const failure = await run(build, root, options)
   signal?.throwIfAborted()
   if (failure === null) return root
   const [tool = ''] = build

@@ -35,6 +35,12 @@ export interface ContractJson extends Record<string, unknown> {
   /** A command that fills `bin/`, such as `["make"]`. It runs in the project's folder. */
   build?: string[]
   /**
+   * A command that `new` and `deploy` run in place of `build`, for a program that differs between development and a real
+   * network. It writes `bin/` and `public/` into the empty folder `$HP_OUT`. `deploy` also sets `HP_NETWORK` to the
+   * network's full id, and `HP_RECOVERIES` to the hashes of its recoveries, with commas between them.
+   */
+  deploybuild?: string[]
+  /**
    * The hidden files and folders directly in `bin/` that nodes get, as in `["bin/.next/"]`. Every peer can fetch them.
    * `.env`, `.git` and the like always stay behind, also within these.
    */
@@ -77,18 +83,18 @@ function accept(wanted: string, isRight: (value: unknown) => boolean): Read {
   }
 }
 
+const readCommand = accept(
+  'a command as an array of texts, such as ["make"] or ["sh", "-c", "npm ci && npm run build"]',
+  (value) => isList(value, 256) && value.every(isWord) && Boolean(value[0])
+)
+
 const KEYS = new Map<string, Read>([
   ['name', accept('1 to 64 lower-case letters, digits and hyphens', (value) => isText(value) && NAME.test(value))],
   ['description', accept('a text of at most 1000 characters', (value) => isText(value, 1000))],
   ['binary', CONFIG_KEYS.binary.read],
   ['binargs', CONFIG_KEYS.binargs.read],
-  [
-    'build',
-    accept(
-      'a command as an array of texts, such as ["make"] or ["sh", "-c", "npm ci && npm run build"]',
-      (value) => isList(value, 256) && value.every(isWord) && Boolean(value[0])
-    )
-  ],
+  ['build', readCommand],
+  ['deploybuild', readCommand],
   ['include', readIncludedPaths],
   ['fallback', accept('the name of an example', isWord)],
   ['state', accept('the path of a folder in the project', isWord)],

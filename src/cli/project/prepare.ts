@@ -37,6 +37,7 @@ import {
 } from './advice.js'
 import { buildProject, EXAMPLES, MissingToolError } from './build.js'
 import { CONTRACT_JSON, type ContractJson, nameOfFile, readContractJson } from './contract-json.js'
+import { type BuildTarget, buildForNetwork, refuseDevelopmentBuild } from './deploy-build.js'
 import { refuseFetched } from './fetched.js'
 import { type FirstState, listFirstState, writeFirstState } from './first-state.js'
 import { findFirstStateFaults, holdsStoreLibrary } from './first-state-faults.js'
@@ -81,6 +82,8 @@ export interface PrepareOptions extends CommandOptions {
   show?: (text: string) => void
   /** For a deploy: the command in force, which stays as far as it fits. A deploy takes a plain folder, and no state. */
   replaces?: ProgramCommand
+  /** For `new` and `deploy`, which run a project's `deploybuild` if it has one. */
+  target?: BuildTarget
   /** For a single file: its command, which the caller has checked. */
   command?: ProgramCommand
   /** Lets the example that contract.json names stand in, if the build's tool is missing. */
@@ -97,6 +100,7 @@ export interface PrepareOptions extends CommandOptions {
 export async function prepareProgram(named: string, options: PrepareOptions): Promise<Program> {
   const path = resolve(named)
   await refuseFetched(path)
+  if (options.target !== undefined) await refuseDevelopmentBuild(path)
   const isSingle = await isFile(path)
   if (isAdapter(options.adapter) && options.binary === undefined && (await statOrNull(path))?.isDirectory() !== true)
     return await prepareLone(named, options.adapter, options)
@@ -156,27 +160,35 @@ async function fitCommand(path: string, isSingle: boolean, listing: Listing, opt
   return command
 }
 
+/** Returns the folder that holds contract.json, and the one that holds bin/ and public/. */
+async function runBuild(folder: string, { name, build, deploybuild }: ContractJson, options: PrepareOptions) {
+  const { target, isBuilt, afterBuild, show = printNote } = options
+  if (deploybuild !== undefined && target !== undefined)
+    return await buildForNetwork(folder, { name, build: deploybuild }, target, { ...options, show })
+  if (build === undefined || isBuilt) return { root: folder, output: folder }
+  const root = await buildProject(folder, { name, build }, { ...options, show }).finally(afterBuild)
+  return { root, output: root }
+}
+
 async function prepareProject(folder: string, options: PrepareOptions): Promise<Program> {
   const notes: string[] = []
   const json = { ...(await readContractJson(folder, (words) => notes.push(words))), ...options.changes }
   const { name, description, sample, build, fallback } = json
-  let root = folder
+  let built: { root: string; output: string }
   try {
-    if (build !== undefined && !options.isBuilt)
-      root = await buildProject(folder, { name, build }, { ...options, show: options.show ?? printNote }).finally(
-        options.afterBuild
-      )
+    built = await runBuild(folder, json, options)
   } catch (error) {
     if (!(error instanceof MissingToolError) || fallback === undefined || !options.mayFallBack) throw error
     const example = await realpath(join(EXAMPLES, basename(fallback))).catch(() => Promise.reject(error))
     const other = await prepareProject(example, { ...options, mayFallBack: false })
     return { ...other, notes: [`${build?.[0]} is not installed: ${other.name} runs instead of ${name}`] }
   }
+  const { root, output } = built
   const choice = options.adapter ?? json.adapter
-  const data = await markFolders(json.data ?? [], root)
+  const data = await markFolders(json.data ?? [], output)
   if (data.length > 0 && !isAdapter(choice))
     throw new CliError('data in contract.json needs an adapter: a contract of your own keeps its data in state/')
-  const local = await markFolders(json.adapteroptions?.local ?? [], root, 'local')
+  const local = await markFolders(json.adapteroptions?.local ?? [], output, 'local')
   const covered = findCoveredData({ data, local })
   if (covered !== undefined)
     throw new CliError(
@@ -189,8 +201,8 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
   }
   const adapter = isAdapter(choice) ? { name: choice, options: adapterOptions } : null
   notes.push(...describeIdleOptions(adapter?.name ?? null, json.adapteroptions ?? {}))
-  const included = await findIncluded(root, json.include ?? [])
-  const own = await list(join(root, 'bin'), [root, folder], options.signal, included)
+  const included = await findIncluded(output, json.include ?? [])
+  const own = await list(join(output, 'bin'), [output, root, folder], options.signal, included)
   const listing = await withIncludedFile(own, included, options.workDir)
   const written = { binary: json.binary, args: json.binargs, settings: toSettings({ ...json, adapter: 'none' }) }
   const command = await applyOptions(written, { ...options, adapter: choice ?? 'none' }, folder, listing)
@@ -227,10 +239,10 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
     notes.push(`a contract library could not use the first state: ${words}`)
   }
   // Under `dev`, the bundler's own server shows the page, and public/ may well be old.
-  const oldPage = options.afterBuild === undefined ? await adviseOnOldPage(root) : null
+  const oldPage = options.afterBuild === undefined ? await adviseOnOldPage(output) : null
   if (oldPage !== null) notes.push(oldPage)
-  const whole = await withPage(await withBytecode(listing, adapter, command, options), root, (page) =>
-    list(page, [root, folder], options.signal)
+  const whole = await withPage(await withBytecode(listing, adapter, command, options), output, (page) =>
+    list(page, [output, root, folder], options.signal)
   )
   const program = assemble(
     ...(await adapt(
@@ -239,7 +251,7 @@ async function prepareProject(folder: string, options: PrepareOptions): Promise<
       await withEmptyFolders(
         whole,
         [...data, ...local.filter((path) => path.startsWith('bin/'))],
-        root,
+        output,
         options.workDir,
         included
       )
