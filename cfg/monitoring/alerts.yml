@@ -128,3 +128,34 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is running out of disk space"
           description: "Less than 1 GiB or 5 % is free. Free some space, or set `history` in hp.cfg to keep fewer ledgers."
+
+      - alert: HpBackupFailed
+        expr: hp_p2p_backup_failed == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} could not write its last backup"
+          description: "`hp-p2p status` says why, and when the last backup succeeded."
+
+      - alert: HpBackupOld
+        expr: time() - (hp_p2p_backup_timestamp_seconds != 0) > 2 * 86400
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} was last backed up {{ $value | humanizeDuration }} ago"
+          description: "Check the job that runs `hp-p2p backup`. For a service, `systemctl list-timers` shows it."
+
+      - alert: HpBackupMissing
+        expr: hp_p2p_backup_timestamp_seconds == 0 and on (job, instance) hp_p2p_node_info{role="validator"}
+        for: 2d
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is a validator, and has no backup on record"
+          description: "Run `hp-p2p backup` each night."
+
+      - alert: HpUnexpectedErrors
+        expr: increase(hp_p2p_unexpected_errors_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has survived an error that none of its parts handled"
+          description: "`hp-p2p doctor` names the error. Please report it, and restart the node if something hangs."

@@ -42,8 +42,10 @@ export interface PingResult {
 }
 
 export interface BackupRequest {
-  /** An absolute path that does not exist yet. */
+  /** An absolute path that does not exist yet, or a folder if `keep` is given. */
   path: string
+  /** How many of this node's backups the folder keeps. */
+  keep?: number | undefined
   /** False leaves the key pair out; true unless given. */
   keys?: boolean | undefined
 }
@@ -62,6 +64,15 @@ export interface BackupResult {
   stateRoot: Hash
   /** What was left out, in words. */
   notes: string[]
+  /** How many backups are kept, if the disk has room for fewer than `keep`. */
+  roomFor?: number | undefined
+}
+
+export interface BackupStatus {
+  /** The last backup that succeeded. Its file may have been moved since. The path `-` is the standard output. */
+  last: ({ atMs: number } & Pick<BackupResult, 'seq' | 'bytes' | 'path' | 'roomFor'>) | null
+  /** The last attempt, if it failed. */
+  failure: { atMs: number; reason: string } | null
 }
 
 /** The place of a state in the chain. Each ledger agrees on the state that the previous ledger's execution left. */

@@ -67,7 +67,11 @@ const PING = v.strictObject({
 })
 const path = v.pipe(v.string(), v.maxLength(4096), v.regex(/^\/[^\0]+$/, 'must be an absolute path'))
 const seq = v.pipe(v.number(), v.safeInteger(), v.minValue(1), v.maxValue(MAX_SEQ))
-const BACKUP = v.strictObject({ path, keys: v.optional(v.boolean()) })
+const BACKUP = v.strictObject({
+  path,
+  keys: v.optional(v.boolean()),
+  keep: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1)))
+})
 const EXPORT = v.strictObject({ path, from: v.optional(seq), to: v.optional(seq) })
 const STATE_DIFF = v.strictObject({ peer, files: v.optional(v.boolean()) })
 const wholeNumber = (most: number) => v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(most))

@@ -8,7 +8,7 @@ import type { ContentView, LedgerSummary, LedgerView } from '../ledger/views.js'
 import type { Hash, PublicKey } from '../model/index.js'
 import type { ProgramFault } from '../model/program-fault.js'
 import type { ConfigView, PendingChangeView, UnlView } from './membership.js'
-import type { AdminOperations, StateRootView } from './operations.js'
+import type { AdminOperations, BackupStatus, StateRootView } from './operations.js'
 import type { QueryRequest } from './query.js'
 import type { RequestSearch, RequestsFound } from './request-list.js'
 import type { UndoneDeploy } from './rollout.js'
@@ -134,6 +134,8 @@ export interface NodeStatus {
   outputsAwaited: number
   /** Changes of the config that are approved and not in force. */
   pendingChanges: PendingChangeView[]
+  /** Older nodes do not send this field. */
+  backup?: BackupStatus
   uptimeS: number
   /** The WebSocket URLs on which the node listens for users. */
   userUrls: string[]

@@ -3,6 +3,7 @@
  * Both directions stream, so a file may be larger than memory. A file appears under its name only when it is complete,
  * and a reader verifies the checksum before it returns any frame. See protocols/backup.md.
  */
+
 import { randomBytes } from 'node:crypto'
 import { type FileHandle, open, rename, stat, unlink } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
@@ -11,6 +12,7 @@ import { exists, readPieces, readRange } from '../base/files.js'
 import { errorCodeOf } from '../base/thrown.js'
 import { createHasher } from '../crypto/index.js'
 import type { Hash } from '../model/index.js'
+import { ReserveError, spareBytes } from '../system/disk-reserve.js'
 import { ArchiveError, toArchiveError } from './errors.js'
 
 /**
@@ -51,7 +53,10 @@ function frameHead(type: number, payloadBytes: number): Buffer {
   return head
 }
 
-/** Writes an archive under a temporary name, and moves it into place when it is complete. */
+/**
+ * Writes an archive under a temporary name, and moves it into place when it is complete. Before a write would touch
+ * the disk's reserve, it gives its space back. It then only counts, so that its error can name the whole size.
+ */
 export class ArchiveWriter {
   readonly #path: string
   readonly #draft: string
@@ -60,6 +65,7 @@ export class ArchiveWriter {
   #pending: Uint8Array[] = []
   #pendingBytes = 0
   #bytes = 0
+  #fits = true
 
   private constructor(path: string, draft: string, file: FileHandle) {
     this.#path = path
@@ -95,11 +101,16 @@ export class ArchiveWriter {
     if (this.#pendingBytes >= PIECE_BYTES) await this.#flush()
   }
 
-  /** The file is in its place and on disk when this returns. @throws ArchiveError 'io', 'exists' */
+  /** The file is in its place and on disk when this returns. @throws ArchiveError 'io', 'exists'; ReserveError */
   async finish(): Promise<Written> {
     const hash = this.#hasher.digest()
     this.#push(Buffer.concat([frameHead(END, HASH_BYTES), hash]))
     await this.#flush()
+    if (!this.#fits)
+      throw new ReserveError(dirname(this.#path), this.#bytes, {
+        what: 'the file',
+        otherwise: 'name a path on another disk'
+      })
     try {
       await this.#file.sync()
       await this.#file.close()
@@ -135,7 +146,10 @@ export class ArchiveWriter {
     const bytes = Buffer.concat(this.#pending)
     this.#pending = []
     this.#pendingBytes = 0
+    if (!this.#fits) return
     try {
+      this.#fits = spareBytes(dirname(this.#path)) >= bytes.length
+      if (!this.#fits) return await this.#file.truncate(0)
       for (let done = 0; done < bytes.length; ) done += (await this.#file.write(bytes, done)).bytesWritten
     } catch (error) {
       throw toArchiveError(error, `${this.#path} cannot be written`)

@@ -5,6 +5,7 @@
 import type { BackupResult } from '../admin/index.js'
 import type { LedgerStore } from '../ledger/index.js'
 import { hasLedgers } from '../system/directory-owner.js'
+import { type BackupOrder, backUp } from './back-up.js'
 import { ArchiveError } from './errors.js'
 import {
   type ExportOptions,
@@ -15,7 +16,6 @@ import {
 } from './ledger-file.js'
 import type { LedgerProgress } from './ledger-frames.js'
 import { withStateStore, withStoppedLedgers } from './stores.js'
-import { type BackupOptions, writeBackup } from './write-backup.js'
 
 /**
  * `exportLedgers` for a contract directory whose node does not run.
@@ -36,18 +36,18 @@ export async function importDirectory(dir: string, path: string, options: Ledger
 }
 
 /**
- * `writeBackup` for a contract directory whose node does not run.
+ * `backUp` for a contract directory whose node does not run.
  *
  * @throws DirectoryError when it runs; ArchiveError; LedgerStoreError; StateError
  */
-export async function backupDirectory(dir: string, path: string, options: BackupOptions = {}): Promise<BackupResult> {
+export async function backupDirectory(dir: string, path: string, options: BackupOrder = {}): Promise<BackupResult> {
   return await withChain(dir, (ledgers) =>
     withStateStore(dir, async (state) => {
       // A crash can lose the last commit of the state, so recover it first. A restored node would otherwise execute
       // that ledger again, perhaps with another result.
       const agreed = (await ledgers.header(ledgers.tip().seq))?.result.stateRoot
       if (agreed !== undefined && agreed === state.preservedRoot) await state.recover(agreed)
-      return await writeBackup({ dir, ledgers, state }, path, options)
+      return await backUp({ dir, ledgers, state }, path, options)
     })
   )
 }

@@ -5,10 +5,20 @@ import { explainNoRoom } from '../state/index.js'
  * `io`: a disk operation failed. `exists`: the target path is taken. `no-archive`: the file is of another kind.
  * `newer-version`: a newer version wrote the file. `damaged`: the file is truncated or altered. `not-proven`: its
  * ledgers do not follow from its genesis. `other-network`: the local ledgers have another genesis. `no-fit`: its
- * ledgers and the local ledgers do not form one chain. `missing`: the requested data is not kept.
+ * ledgers and the local ledgers do not form one chain. `missing`: the requested data is not kept. `busy`: another
+ * backup is being written.
  */
 export type ArchiveErrorCode =
-  'io' | 'exists' | 'no-archive' | 'newer-version' | 'damaged' | 'not-proven' | 'other-network' | 'no-fit' | 'missing'
+  | 'io'
+  | 'exists'
+  | 'no-archive'
+  | 'newer-version'
+  | 'damaged'
+  | 'not-proven'
+  | 'other-network'
+  | 'no-fit'
+  | 'missing'
+  | 'busy'
 
 export class ArchiveError extends Error {
   override readonly name = 'ArchiveError'

@@ -2,10 +2,12 @@
  * Gives a command the agreed state of a backup or of a stopped node, to read. Neither way starts a node or copies its
  * key, so both are safe beside the running original.
  */
+
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { hashState } from '../state/index.js'
 import { hasLedgers } from '../system/directory-owner.js'
+import { requireSpare, temporaryUse } from '../system/disk-reserve.js'
 import { ArchiveReader } from './archive.js'
 import { BACKUP_FRAMES, EntryWriter, JSON_BYTES_MAX, PIECE_BYTES_MAX, readEntry, readJson } from './entries.js'
 import { ArchiveError } from './errors.js'
@@ -30,7 +32,7 @@ function frameBytes(type: number): number | undefined {
  * Writes only the state of a backup into `folder`, and compares it with the root that the backup names. The ledgers may
  * be those of years, and are not verified.
  *
- * @throws ArchiveError
+ * @throws ArchiveError; ReserveError
  */
 export async function extractState(path: string, folder: string, signal?: AbortSignal): Promise<StoredState> {
   const archive = await ArchiveReader.open(path, 'backup', signal)
@@ -46,8 +48,10 @@ export async function extractState(path: string, folder: string, signal?: AbortS
     for await (const payload of frames.takeAll(BACKUP_FRAMES.entry)) {
       signal?.throwIfAborted()
       const entry = readEntry(archive, payload)
-      if (entry.path.startsWith('state/')) await writer.write(entry)
-      else while ((await frames.take(BACKUP_FRAMES.piece)) !== null) signal?.throwIfAborted()
+      if (entry.path.startsWith('state/')) {
+        requireSpare(folder, entry.kind === 'file' ? entry.bytes : 0, temporaryUse("the backup's state"))
+        await writer.write(entry)
+      } else while ((await frames.take(BACKUP_FRAMES.piece)) !== null) signal?.throwIfAborted()
     }
     const { root } = await hashState(stateDir)
     if (root !== stateRoot) throw archive.damaged(`its state has root ${root}, and not the one that it names`)

@@ -1,7 +1,7 @@
 /** The files that a user names on the command line. The name `-` means standard input or standard output. */
 import { randomBytes } from 'node:crypto'
-import { createReadStream, createWriteStream } from 'node:fs'
-import { open, rm } from 'node:fs/promises'
+import { createReadStream, createWriteStream, fstatSync } from 'node:fs'
+import { open, rm, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { formatBytes } from '../base/format.js'
@@ -14,6 +14,9 @@ import { inWorkFolder } from './work-folder.js'
 export const STDIO = '-'
 const TEXT_BYTES_MAX = 256 * 1024 * 1024
 const REASONS: Record<string, string> = { ENOENT: 'there is no such file', EISDIR: 'it is a folder' }
+
+/** It loads machine code, which most commands do not need. */
+const loadReserve = () => import('../system/disk-reserve.js')
 
 export const describeFile = (path: string): string => (path === STDIO ? 'the standard input' : path)
 
@@ -56,9 +59,24 @@ export async function withInputFile<T>(path: string, work: (path: string) => Pro
   if (process.stdin.isTTY) throw usageError('"-" means the standard input: pipe the file into this command')
   return await inWorkFolder('input', async (folder) => {
     const copy = join(folder, 'stdin')
-    await untilSignal((signal) => pipeline(process.stdin, createWriteStream(copy, { mode: 0o600 }), { signal }))
+    const { sparingReserve, temporaryUse } = await loadReserve()
+    const guard = sparingReserve(folder, temporaryUse('a copy of the standard input'))
+    await untilSignal((signal) => pipeline(process.stdin, guard, createWriteStream(copy, { mode: 0o600 }), { signal }))
     return await work(copy)
   })
+}
+
+/** The shell may have sent the standard output to a file on a node's disk. @throws ReserveError */
+export async function requireRoomOnStdout(bytes: number): Promise<void> {
+  // Elsewhere, /dev/stdout does not lead to the file's disk.
+  if (process.platform !== 'linux' || !fstatSync(1).isFile()) return
+  const { requireSpare } = await loadReserve()
+  requireSpare('/dev/stdout', bytes, { what: 'the output', otherwise: 'send it to another disk' })
+}
+
+export function checkBinaryStdout(json: boolean | undefined): void {
+  if (json) throw usageError('--json and the file cannot both go to the standard output')
+  if (process.stdout.isTTY) throw usageError('"-" means the standard output: pipe it into a command or a file')
 }
 
 /**
@@ -73,11 +91,11 @@ export async function withOutputFile<T>(
   write: (path: string) => Promise<T>
 ): Promise<T> {
   if (path !== STDIO) return await write(resolve(path))
-  if (json) throw usageError('--json and the file cannot both go to the standard output')
-  if (process.stdout.isTTY) throw usageError('"-" means the standard output: pipe it into a command or a file')
+  checkBinaryStdout(json)
   const copy = resolve(folder, `stdout-${randomBytes(6).toString('hex')}.tmp`)
   try {
     const result = await write(copy)
+    await requireRoomOnStdout((await stat(copy)).size)
     const file = await open(copy)
     // From here on, even a kill leaves nothing behind.
     await rm(copy)

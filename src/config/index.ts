@@ -41,6 +41,6 @@ export {
 } from './program-settings.js'
 export { parseConfigText, readConfigText, readNodeNames } from './read.js'
 export { readRecoveries, writeRecoveries } from './recoveries.js'
-export { newScratchPath, removeAbandonedScratch } from './scratch-files.js'
+export { expireLocalBackups, isScratchPath, newScratchPath, removeAbandonedScratch } from './scratch-files.js'
 export { HISTORY_MIN, isJsonObject, peerToMultiaddr } from './specs.js'
 export type { LogLevel, NodeConfig } from './types.js'

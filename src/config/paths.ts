@@ -28,6 +28,10 @@ export function contractPaths(dir: string) {
     deployedMark: at('hist', 'programs', 'deployed'),
     /** Records the last ledger whose outputs were delivered to users. */
     delivered: at('hist', 'delivered'),
+    /** The backups that the console makes. */
+    backups: at('hist', 'backups'),
+    /** Says when the last backup succeeded, and whether one has failed since. */
+    lastBackup: at('hist', 'last-backup'),
     /** The last execution in format 1. The first start moves it into the ledger store. */
     lastRun: at('hist', 'last-run')
   }

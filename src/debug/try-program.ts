@@ -2,6 +2,7 @@
  * The dry run with which `hp-p2p deploy` tests a new program on this machine before the validator approves it. It
  * catches a program that fails, or is not deterministic, on the network's current state.
  */
+
 import { randomBytes } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -15,9 +16,10 @@ import type { FoundProgram } from '../governance/deploy/store.js'
 import type { ConsensusConfig, Hash } from '../model/index.js'
 import type { ProgramFault } from '../model/program-fault.js'
 import { WIRE, wireOf } from '../model/wire.js'
+import { whileSpare } from '../system/disk-reserve.js'
 import { countChanges, type DataChange } from './count-changes.js'
 import { AuditError } from './errors.js'
-import { DirectoryCopy } from './replay/copy.js'
+import { COPY_USE, DirectoryCopy } from './replay/copy.js'
 import type { ScratchRun } from './scratch-node.js'
 
 /** A running node, as far as a dry run needs it. */
@@ -55,7 +57,10 @@ export interface TrialReport {
  *
  * @param isTrusted false for a program that may run only in a sandbox without network. Otherwise AuditError is thrown.
  */
-export async function tryProgram(
+export const tryProgram: typeof runTwice = (program, node, place, signal) =>
+  whileSpare(place.workDir, COPY_USE, (short) => runTwice(program, node, place, AbortSignal.any([signal, short])))
+
+async function runTwice(
   program: FoundProgram,
   node: TriedNode,
   { workDir, isTrusted }: { workDir: string; isTrusted: boolean },

@@ -14,12 +14,13 @@ import {
   type ExportView,
   type PingResult
 } from '../admin/index.js'
-import { ArchiveError, exportLedgers as exportChain, writeBackup } from '../backup/index.js'
+import { ArchiveError, backUp, exportLedgers as exportChain } from '../backup/index.js'
 import { errorCodeOf } from '../base/thrown.js'
 import { peerToMultiaddr } from '../config/index.js'
 import { isProgramWhole } from '../governance/deploy/store.js'
 import type { PublicKey } from '../model/index.js'
 import { NetworkError, toPublicKey } from '../network/index.js'
+import { ReserveError } from '../system/disk-reserve.js'
 import { describeProgram, viewDeployments } from './deploys.js'
 import { admitGuest, expelGuest, viewGuests } from './guests.js'
 import { approve, approveInvitation } from './membership.js'
@@ -127,14 +128,14 @@ async function ping(node: NodeView, publicKey: PublicKey, count: number): Promis
 
 async function backup(
   node: NodeView,
-  { path, keys = true }: BackupRequest,
+  { path, keys = true, keep }: BackupRequest,
   asking: AbortSignal
 ): Promise<BackupResult> {
   const { config, ledgers, state } = node
   return await writeFile(node, path, asking, async (signal) => {
-    const options = { keys, signal, patienceMs: BACKUP_PATIENCE_MS, isProgramWhole }
-    const result = await writeBackup({ dir: config.dir, ledgers, state }, path, options)
-    node.log.info({ path, bytes: result.bytes, seq: result.seq }, 'a backup is written')
+    const options = { keys, keep, signal, patienceMs: BACKUP_PATIENCE_MS, isProgramWhole }
+    const result = await backUp({ dir: config.dir, ledgers, state }, path, options)
+    node.log.info({ path: result.path, bytes: result.bytes, seq: result.seq }, 'a backup is written')
     return result
   })
 }
@@ -165,6 +166,7 @@ async function writeFile<T>(
     if (asking.aborted) node.log.info({ path }, 'the file was not completed: the command that asked for it has ended')
     if (asking.aborted) throw asking.reason
     if (error instanceof ArchiveError) throw new AdminError('refused', `${error.message}${adviceOf(error)}`)
+    if (error instanceof ReserveError) throw new AdminError('refused', error.message)
     if (node.signal.aborted) throw new AdminError('refused', 'the node stops')
     throw error
   }
@@ -172,6 +174,8 @@ async function writeFile<T>(
 
 /** The operator may have rights that the node's user lacks. */
 function adviceOf({ cause }: ArchiveError): string {
+  if (errorCodeOf(cause) === 'EROFS')
+    return '; the node writes it: if it runs as a service, add that folder to `ReadWritePaths=` of its unit, and restart it'
   if (errorCodeOf(cause) !== 'EACCES') return ''
   return `; the node writes it, as user ${process.geteuid?.()}: name a place where that user may write`
 }

@@ -4,6 +4,7 @@
  */
 
 import type { AdminSource, NodeStatus, PeerRow, StateView, SyncState } from '../admin/index.js'
+import { readBackupStatus } from '../backup/index.js'
 import { VERSION } from '../base/package.js'
 import { contractPaths } from '../config/index.js'
 import { describeAbstention } from '../consensus/abstention.js'
@@ -111,6 +112,7 @@ function statusOf(node: NodeView): NodeStatus {
     undoneDeploy: node.trials.undone,
     outputsAwaited: node.fastForward.waiting,
     pendingChanges: pendingChanges(node),
+    backup: readBackupStatus(config.dir),
     uptimeS: Math.floor((Date.now() - node.startedAtMs) / 1000),
     userUrls: [served?.address ?? [], served?.hotPocketAddress ?? []].flat(),
     addresses: network.addresses(),

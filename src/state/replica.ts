@@ -7,7 +7,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
-import { measureDisk } from '../system/disk-room.js'
+import { spareBytes } from '../system/disk-reserve.js'
 import { StateError, toStateError } from './disk/errors.js'
 import { removeTree } from './disk/files.js'
 import { NO_LIMITS } from './disk/limits.js'
@@ -33,9 +33,6 @@ import {
   sameNode
 } from './tree/tree.js'
 
-/** Replicas leave this much space to the ledgers, or `RESERVE_PART` of a small disk. */
-const RESERVE_BYTES = 512 * 1024 * 1024
-const RESERVE_PART = 1 / 5
 /** The space that an entry takes beside its content. */
 const ENTRY_BYTES = 4096
 /** A replica's share of the user's inotify watches. It is small, because the state directory needs them more. */
@@ -52,8 +49,7 @@ export function removeReplicas(store: StateStore): Promise<void> {
 
 /** The disk space that replicas may still take. A negative number means that replicas should be removed. */
 export function roomForReplicas(store: StateStore): number {
-  const { freeBytes, totalBytes } = measureDisk(store.metaDir)
-  return freeBytes - Math.min(RESERVE_BYTES, totalBytes * RESERVE_PART)
+  return spareBytes(store.metaDir)
 }
 
 /** What a new replica has to write, in bytes. */

@@ -110,10 +110,10 @@ describe('a node as the guide leaves it', NEEDS_LINUX, () => {
     for (const folder of [nodes, cwd]) await mkdir(folder, { recursive: true })
     await symlink(cluster.node(0).dir, join(nodes, 'mynode'))
     const unit = await readFile(join(PACKAGE_DIR, 'cfg/hp-p2p-backup@.service'), 'utf8')
-    const specifiers: Record<string, string> = { '%S': root, '%i': 'mynode', '%%': '%', $$: '$' }
+    const specifiers: Record<string, string> = { '%S': root, '%i': 'mynode' }
     const backUp = async () => {
-      for (const [, script = ''] of unit.matchAll(/^ExecStart=\/bin\/sh -c '(.*)'$/gm)) {
-        const command = script.replace(/%.|\$\$/g, (word) => specifiers[word] ?? word)
+      for (const [, script = ''] of unit.matchAll(/^ExecStart=\/usr\/bin\/env (.*)$/gm)) {
+        const command = script.replace(/%./g, (word) => specifiers[word] ?? word)
         await run('sh', ['-c', command.replace(/^hp-p2p /, `"${process.execPath}" "${MAIN}" `)], { cwd })
       }
     }

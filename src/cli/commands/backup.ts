@@ -3,18 +3,19 @@
  * the command reads the directory itself. src/backup has the file format.
  */
 
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { adminPost, type BackupResult } from '../../admin/index.js'
 import type { RestoreReport } from '../../backup/index.js'
 import { shellWord } from '../../base/shell-word.js'
 import { parseConfigText, readConfigText } from '../../config/index.js'
 import { withCommandLock } from '../../system/directory-lock.js'
-import { STDIO, withInputFile, withOutputFile } from '../named-file.js'
+import { usageError } from '../errors.js'
+import { checkBinaryStdout, STDIO, withInputFile, withOutputFile } from '../named-file.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
 import { adviseOnEntry, loadRekey } from '../operator/new-key.js'
 import { loadBackup, orOffline } from '../operator/node-api.js'
-import { type JsonOption, requireContractDir } from '../options.js'
+import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
 import { formatRange, formatTime, printFields, printLine, printNote, printValue } from '../terminal/output.js'
 
 const loadPrograms = () => import('../../governance/deploy/store.js')
@@ -30,16 +31,33 @@ function describeWrites({
   return hasOpenInputs ? `${held} The inputs of ledger ${seq} will run anew, and their results may differ.` : held
 }
 
-async function runBackup(dir: string, file: string, options: JsonOption & { keys: boolean }): Promise<void> {
-  await requireContractDir(dir)
-  const { keys, json } = options
-  const result = await withOutputFile(file, { folder: join(dir, 'hist'), json }, (path) =>
-    orOffline(adminPost(dir, '/v1/backup', { path, keys }, { timeoutMs: LONG_TASK_TIMEOUT_MS }), async () => {
+type BackupFlags = JsonOption & { keys: boolean; keep?: number }
+
+function writeTo(dir: string, path: string, options: BackupFlags): Promise<BackupResult> {
+  const { keys, keep } = options
+  return orOffline(
+    adminPost(dir, '/v1/backup', { path, keys, keep }, { timeoutMs: LONG_TASK_TIMEOUT_MS }),
+    async () => {
       const { backupDirectory } = await loadBackup()
       const { isProgramWhole } = await loadPrograms()
-      return await runLongTask(options, (task) => backupDirectory(dir, path, { keys, isProgramWhole, ...task }))
-    })
+      return await runLongTask(options, (task) => backupDirectory(dir, path, { keys, keep, isProgramWhole, ...task }))
+    }
   )
+}
+
+/** The command records this backup, because the node cannot know whether it has gone down the pipe. */
+async function writeToStdout(dir: string, options: BackupFlags): Promise<BackupResult> {
+  if (options.keep !== undefined) throw usageError('--keep needs a folder, and not the standard output')
+  checkBinaryStdout(options.json)
+  return await (await loadBackup()).recordBackup(dir, async () => ({
+    ...(await withOutputFile(STDIO, { folder: join(dir, 'hist') }, (path) => writeTo(dir, path, options))),
+    path: STDIO
+  }))
+}
+
+async function runBackup(dir: string, file: string, options: BackupFlags): Promise<void> {
+  await requireContractDir(dir)
+  const result = await (file === STDIO ? writeToStdout(dir, options) : writeTo(dir, resolve(file), options))
   for (const note of result.notes ?? []) printNote(`note: ${note}`)
   if (options.json) return printValue(result)
   if (file !== STDIO)
@@ -50,7 +68,8 @@ async function runBackup(dir: string, file: string, options: JsonOption & { keys
       ['state root', result.stateRoot]
     ])
   printNote(describeWrites(result))
-  printNote('Not checked: that the file reads back. `hp-p2p restore` into a spare directory shows that.')
+  if (options.keep === undefined)
+    printNote('Not checked: that the file reads back. `hp-p2p restore` into a spare directory shows that.')
   if (options.keys) printNote('The backup contains the secret key: whoever reads the file can vote as this node.')
 }
 
@@ -105,9 +124,17 @@ export function addBackupCommands(program: Command): void {
   program
     .command('backup <dir> <file>')
     .description('Back up a running or stopped node into one new file: hp.cfg, contract, ledgers and agreed state.')
+    .option(
+      '--keep <count>',
+      'take <file> as a folder, and keep so many backups in it; fewer if its disk is short',
+      wholeNumber(1, 100_000)
+    )
     .option('--no-keys', 'leave the key pair out: the restored node gets a new one')
     .option('--json', 'print JSON')
-    .addHelpText('after', '\nExample:\n  hp-p2p backup ./node1 ./node1.hpb')
+    .addHelpText(
+      'after',
+      '\nExamples:\n  hp-p2p backup ./node1 ./node1.hpb\n  hp-p2p backup ./node1 ./backups --keep 14'
+    )
     .action(runBackup)
   program
     .command('restore <file> <dir>')

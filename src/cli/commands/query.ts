@@ -3,6 +3,7 @@
  * (src/operator/queries.ts), and ../operator/stored-query.ts does it for a backup or a stopped node. This file prints the
  * rows as they arrive.
  */
+
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { type Command, Option } from 'commander'
@@ -20,6 +21,7 @@ import { statOrNull } from '../../base/files.js'
 import { formatCount } from '../../base/format.js'
 import { defaultDir } from '../default-dir.js'
 import { CliError, usageError } from '../errors.js'
+import { requireRoomOnStdout } from '../named-file.js'
 import { orOffline } from '../operator/node-api.js'
 import { findRedirectedSql, readSqlFile } from '../operator/sql-input.js'
 import { requireContractDir, wholeNumber } from '../options.js'
@@ -45,6 +47,7 @@ interface QueryOptions extends Partial<Record<(typeof LISTS)[number] | ExportFor
 type Ask = (request: QueryRequest, reader: QueryReader) => Promise<boolean>
 
 async function write(text: string): Promise<void> {
+  await requireRoomOnStdout(Buffer.byteLength(text))
   if (!process.stdout.write(text)) await once(process.stdout, 'drain')
 }
 

@@ -58,6 +58,16 @@ function formatNextJob({ lastExecution }: NodeStatus): string[] {
   return timeMs === undefined ? [] : [new Date(timeMs).toISOString().replace('.000', '')]
 }
 
+function formatBackup({ backup }: NodeStatus): string[] {
+  if (backup === undefined) return []
+  const { last, failure } = backup
+  const place = last?.path === '-' ? 'the standard output' : last?.path
+  return [
+    last === null ? 'none recorded' : `${formatTime(last.atMs)}, ledger ${last.seq}, to ${place}`,
+    ...(failure === null ? [] : [`failed ${formatTime(failure.atMs)}: ${failure.reason}`])
+  ]
+}
+
 function formatReason(reason: string | undefined): string {
   return reason === undefined ? '' : ` (${reason})`
 }
@@ -93,6 +103,7 @@ function formatStatus(status: NodeStatus, names: NodeNames): string {
       'changes',
       status.pendingChanges.map((change) => `${describeApproval(change.wish)}: ${describeSupport(change, names)}`)
     ],
+    ['last backup', formatBackup(status)],
     ['for users', status.userUrls],
     ['for peers', status.addresses],
     ['public key', status.publicKey],

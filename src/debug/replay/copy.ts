@@ -2,6 +2,7 @@
  * The scratch directory in which `hp-p2p replay` and the dry run of a deploy execute a contract. It loads a chosen
  * state and program into a copy of the node's directory, and opens a `ScratchNode` on them.
  */
+
 import { constants } from 'node:fs'
 import { cp, lstat, readdir, realpath } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -16,12 +17,16 @@ import { type FoundProgram, findProgram } from '../../governance/deploy/store.js
 import type { Hash } from '../../model/index.js'
 import { removeTree } from '../../state/disk/files.js'
 import { hashState, StateError } from '../../state/index.js'
+import { requireSpare, temporaryUse } from '../../system/disk-reserve.js'
 import { ScratchNode } from '../scratch-node.js'
+
+export const COPY_USE = temporaryUse('a copy of the state and the program')
 
 /** A copy of a contract directory, whose state and program can be set back. It never writes to the original. */
 export class DirectoryCopy {
   /** The root of the state that the next execution builds on; null while there is no state. */
   root: Hash | null = null
+  #copiedBytes = 0
   #open: { node: ScratchNode; program: Hash | undefined | null; intercept: Intercept | undefined } | null = null
 
   constructor(
@@ -42,9 +47,12 @@ export class DirectoryCopy {
   /** Returns false unless the files at `source` have this root. A null source is the empty state. */
   async restore(source: string | null, root: Hash): Promise<boolean> {
     await this.close()
+    this.#copiedBytes = 0
     await this.#replace('state', source)
     const { state } = contractPaths(this.dir)
     await makeDirs(state)
+    // A node on this state keeps a snapshot of it.
+    requireSpare(this.dir, this.#copiedBytes, COPY_USE)
     const found = await hashState(state).catch((error: unknown) => {
       if (error instanceof StateError) return null
       throw error
@@ -135,6 +143,8 @@ export class DirectoryCopy {
     const { tls } = this.config.users
     const entry = await lstat(path)
     if (!entry.isFile()) return entry.isDirectory() || entry.isSymbolicLink()
+    requireSpare(this.dir, entry.size, COPY_USE)
+    this.#copiedBytes += entry.size
     return tls === null || (await realpath(path)) !== (await realpath(tls.keyPath).catch(() => null))
   }
 }

@@ -13,6 +13,7 @@ import { DUPLICATE_KEY_ADVICE } from '../../network/index.js'
 import { describeFailures } from '../../replication/execution/failures.js'
 import { FILE_SYSTEM_ADVICE, StateError } from '../../state/index.js'
 import { describeTimeAhead } from '../agreed-time.js'
+import { examineBackups } from '../backups.js'
 import { adviseOnProgram, describeUnmetNeeds } from '../deploys.js'
 import { type NodeView, recoveryWarnings } from '../node-view.js'
 import { describeDiverged, hasLostState, setupWarnings } from '../setup-warnings.js'
@@ -50,6 +51,7 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
       ...examineNetwork(node),
       ...examineRisks(node),
       ...examineStrayErrors(node.strayErrors),
+      ...(status.backup ? [examineBackups(status.backup)] : []),
       examineState(node),
       examineContract(node, status),
       ...(await examineProgram(node, quick)),

@@ -48,6 +48,12 @@ export function createSampler(node: NodeView, admin: AdminSource): () => Promise
       ...readUsers(node),
       ['disk_free_bytes', 'Available space on the file system of hist/.', disk?.freeBytes ?? null],
       ['disk_size_bytes', 'Size of the file system of hist/.', disk?.totalBytes ?? null],
+      [
+        'backup_timestamp_seconds',
+        'When the last backup succeeded; 0 if none is recorded.',
+        toSeconds(status.backup?.last?.atMs ?? 0)
+      ],
+      ['backup_failed', '1 if the last attempt at a backup failed.', Boolean(status.backup?.failure)],
       ['ledger_store_bytes', 'Size of hist/ledgers, measured once a minute.', storeBytes],
       ['state_bytes', "Size of the contract's state.", state.bytes],
       ['state_files', "Files in the contract's state.", state.files]

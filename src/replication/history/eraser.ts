@@ -15,7 +15,7 @@
 import type { Logger } from 'pino'
 import { durationMs } from '../../base/duration.js'
 import type { SetAside } from '../../base/set-aside.js'
-import { contractPaths, type NodeConfig, removeAbandonedScratch } from '../../config/index.js'
+import { contractPaths, expireLocalBackups, type NodeConfig, removeAbandonedScratch } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import { expireLogs } from '../../logs/index.js'
 import type { StateStore } from '../../state/index.js'
@@ -91,6 +91,7 @@ export class Eraser implements LedgerListener {
     const spanMs = this.#spanMs
     if (spanMs !== null) {
       steps['the logs'] = () => expireLogs(contractPaths(config.dir).log, spanMs)
+      steps["the console's backups"] = () => expireLocalBackups(config.dir, spanMs)
       steps['the programs'] = () => programs.eraseFirstData()
       steps['what repairs have set aside'] = () => aside.expire(spanMs)
     }

@@ -1,0 +1,30 @@
+/** What an operator is told about a node's backups, and the backup that the console makes. */
+import type { AdminSource, BackupResult, BackupStatus, DoctorCheck } from '../admin/index.js'
+import { DAY_MS, describeSpan } from '../base/duration.js'
+import { formatCount } from '../base/format.js'
+import { contractPaths } from '../config/index.js'
+import { check } from './doctor/check.js'
+
+const LOCAL_BACKUPS = 3
+/** The alert HpBackupOld has the same limit. */
+const OLD_MS = 2 * DAY_MS
+
+/** Backs up into the node's own directory. That guards against a bad deploy, but not against the loss of the disk. */
+export function backUpLocally(
+  admin: Pick<AdminSource, 'backup'>,
+  dir: string,
+  signal: AbortSignal
+): Promise<BackupResult> {
+  return admin.backup({ path: contractPaths(dir).backups, keep: LOCAL_BACKUPS }, signal)
+}
+
+export function examineBackups({ last, failure }: BackupStatus): DoctorCheck {
+  const ago = (atMs: number) => `${describeSpan(Math.max(0, Date.now() - atMs))} ago`
+  const found = last === null ? 'none is recorded' : `the last one succeeded ${ago(last.atMs)}, at ledger ${last.seq}`
+  if (failure !== null) return check('backup', 'warning', `${found}; one failed ${ago(failure.atMs)}`, failure.reason)
+  if (last === null || Date.now() - last.atMs > OLD_MS)
+    return check('backup', 'note', found, 'run `hp-p2p backup` each night')
+  if (last.roomFor === undefined) return check('backup', 'ok', found)
+  const room = `${found}, but its disk has room for only ${formatCount(last.roomFor, 'backup')}`
+  return check('backup', 'warning', room, 'give the backups a larger disk')
+}
