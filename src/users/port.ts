@@ -8,6 +8,7 @@ import { createServer as createTlsServer, type Server as TlsServer } from 'node:
 import { type AddressInfo, createServer as createTcpServer, type Server, type Socket } from 'node:net'
 import { internalsOf } from '../base/internals.js'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
+import { hasBody } from './http/body.js'
 import { ReadLag } from './read-lag.js'
 
 export interface TlsFiles {
@@ -155,7 +156,10 @@ export class Port {
       maxHeaderSize: HEADER_BYTES,
       headersTimeout: this.#handshakeMs,
       requestTimeout: serve === undefined ? this.#handshakeMs : 0,
-      connectionsCheckingInterval: this.#checkMs
+      connectionsCheckingInterval: this.#checkMs,
+      // Node.js 26 keeps the body of an upgrade to itself, so `declineUpgrade` could not have it parsed again. Releases
+      // that lack this option leave the body in the socket.
+      shouldUpgradeCallback: (request: IncomingMessage) => !hasBody(request)
     }
     this.#plain = createServer(http, serve ?? refuseRequest)
     if (tls === undefined) return this.#plain

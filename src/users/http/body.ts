@@ -35,6 +35,9 @@ export function checkBodyHeaders({ headers }: IncomingMessage, { messageBytes }:
   throw new HttpError(415, 'encoded_body', reason, { headers: { 'Accept-Encoding': 'gzip' } })
 }
 
+export const hasBody = ({ headers }: IncomingMessage): boolean =>
+  Number(headers['content-length']) > 0 || headers['transfer-encoding'] !== undefined
+
 export const isGzip = (headers: IncomingHttpHeaders): boolean => /^(x-)?gzip$/i.test(headers['content-encoding'] ?? '')
 
 /** Unpacks piece by piece, and stops at the limit of any body. Rejects with an HttpError. */

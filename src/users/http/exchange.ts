@@ -6,7 +6,7 @@
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import { LightSignal, type Signal, toAbortSignal } from '../../base/light-signal.js'
 import type { UserLimits } from '../limits.js'
-import { checkBodyHeaders, isGzip, readBody, unpackBody } from './body.js'
+import { checkBodyHeaders, hasBody, isGzip, readBody, unpackBody } from './body.js'
 import { HttpError } from './errors.js'
 import type { HttpShares } from './shares.js'
 
@@ -189,8 +189,7 @@ export class Exchange implements Caller {
   }
 
   get #hasUnreadBody(): boolean {
-    const { headers, readableEnded } = this.request
-    return !readableEnded && (Number(headers['content-length']) > 0 || headers['transfer-encoding'] !== undefined)
+    return !this.request.readableEnded && hasBody(this.request)
   }
 
   async #readBody(): Promise<Buffer> {

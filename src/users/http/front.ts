@@ -38,6 +38,8 @@ export interface HttpFrontOptions {
 interface Pipeline {
   exchanges: Set<Exchange>
   last: Promise<void>
+  /** The bytes that the socket had read when it was last idle. */
+  idleBytes: number
   forget(): void
 }
 
@@ -76,6 +78,7 @@ export class HttpFront {
     const pipeline = this.#pipelines.get(socket) ?? this.#addPipeline(socket)
     if (pipeline.exchanges.size >= PIPELINED_MAX) return void socket.destroy()
     const exchange = new Exchange(request, response, caller, this.#context)
+    if (request.headers.upgrade !== undefined) closeIfPipelined(exchange, pipeline.idleBytes)
     this.#idle.delete(socket)
     pipeline.exchanges.add(exchange)
     this.#open.add(exchange)
@@ -90,7 +93,9 @@ export class HttpFront {
       this.#open.delete(exchange)
       this.#openOf.add(address, -1)
       pipeline.exchanges.delete(exchange)
-      if (pipeline.exchanges.size === 0 && this.#pipelines.has(socket)) this.#idle.add(socket, address)
+      if (pipeline.exchanges.size > 0 || !this.#pipelines.has(socket)) return
+      pipeline.idleBytes = socket.bytesRead
+      this.#idle.add(socket, address)
     })
   }
 
@@ -153,7 +158,7 @@ export class HttpFront {
       this.#idle.delete(socket)
       for (const exchange of pipeline.exchanges) exchange.callerLeft()
     }
-    const pipeline: Pipeline = { exchanges: new Set(), last: Promise.resolve(), forget }
+    const pipeline: Pipeline = { exchanges: new Set(), last: Promise.resolve(), idleBytes: 0, forget }
     this.#pipelines.set(socket, pipeline)
     socket.on('close', forget)
     return pipeline
@@ -205,4 +210,18 @@ export class HttpFront {
     const found = this.#options.service.routes.find(({ path }) => path === exchange.path)
     await (found?.refuse ?? sendError)(exchange, refusal)
   }
+}
+
+/**
+ * When Node.js declines an upgrade itself, it discards whatever it has read behind that request. So if more has come
+ * than the request, the response closes the connection, which tells the caller to send the rest again (RFC 9112, 9.3.2).
+ */
+function closeIfPipelined(exchange: Exchange, bytesBefore: number): void {
+  const { method, url, rawHeaders, headers, socket } = exchange.request
+  // Two bytes follow each name and each value.
+  const headBytes = `${method} ${url} HTTP/1.1\r\n${rawHeaders.join(': ')}\r\n\r\n`.length
+  const endBytes = bytesBefore + headBytes + Number(headers['content-length'] ?? 0)
+  exchange.request.once('end', () => {
+    if (socket.bytesRead > endBytes) exchange.setHeader('Connection', 'close')
+  })
 }

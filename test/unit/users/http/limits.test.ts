@@ -1,5 +1,6 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
+import { createServer } from 'node:http'
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
 import { gzipSync } from 'node:zlib'
@@ -238,14 +239,22 @@ describe('a connection', () => {
     const { decide } = node
     node.decide = (submission) => nextTurn().then(() => decide(submission))
     const offer = ['Connection: Upgrade', 'Upgrade: h2c']
-    const caller = open(post('one') + post('two', ...offer) + post('three', ...offer))
-    expect(await caller.hear(/three$/)).toMatch(/one.*two.*three/s)
+    const info = head('GET /v1/info', ...offer)
+    const caller = open(post('one') + info + post('three', ...offer))
+    expect(await caller.hear(/three$/)).toMatch(/one.*limits.*three/s)
     const warnings: Error[] = []
     const note = (warning: Error) => warnings.push(warning)
     process.on('warning', note)
-    await open(post('a', ...offer).repeat(30) + post('last')).hear(/last$/)
+    await open(info.repeat(30) + post('last')).hear(/last$/)
     process.off('warning', note)
     expect(warnings).toEqual([])
+  })
+
+  it('that sends more behind an offer with a body is served, or closed where Node.js discards the rest', async () => {
+    const { open } = await startHttp()
+    const caller = open(post('one', 'Connection: Upgrade', 'Upgrade: h2c') + post('two'))
+    if ('shouldUpgradeCallback' in createServer()) expect(await caller.closed).toMatch(/Connection: close.*one$/s)
+    else expect(await caller.hear(/two$/)).toMatch(/one.*two/s)
   })
 
   it('that offers an upgrade in each of many requests leaves the event loop to others between them', async () => {
