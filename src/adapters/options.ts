@@ -49,8 +49,13 @@ export interface AdapterOptions {
    * each read that writes.
    */
   restart: boolean
-  /** The milliseconds to wait for a program that saves by a timer. Without it, the adapter guesses. */
+  /** The milliseconds to wait for a program that saves by a timer. */
   linger?: number
+  /**
+   * The further milliseconds to wait for a save, if a request such as a POST has succeeded and has written nothing. The
+   * default is 1000. With `linger` it is 5000, but at most `timeout`. With `shutdown` or `"linger": 0` it is 0.
+   */
+  overtime?: number
   /** With `true`, the server is shut down gracefully after each ledger that had requests. */
   shutdown?: boolean
   /** With `false`, the program sees each machine's own clock and random bytes, in place of the agreed ones. */
@@ -104,6 +109,7 @@ export const OPTION_RANGES = new Map([
   ['timeout', [1, 3600]],
   ['requests', [1, 65_536]],
   ['linger', [0, LINGER_MS_MAX]],
+  ['overtime', [0, LINGER_MS_MAX]],
   ['port', [1, 65_535]]
 ])
 const SWITCHES = ['stderr', 'restart', 'shutdown', 'world', 'bytecode', 'home', 'copypackages']
@@ -114,6 +120,7 @@ export const READ_ONLY_BY: Partial<Record<string, AdapterName>> = {
   stderr: 'stdio',
   restart: 'http',
   shutdown: 'http',
+  overtime: 'http',
   port: 'http',
   bytecode: 'http',
   local: 'http',

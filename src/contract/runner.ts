@@ -132,6 +132,11 @@ export class ContractRunner {
     return this.#world.lack
   }
 
+  /** Describes a save of the adapted server that came later than its settings allow. Null if none has since its deploy. */
+  get lateSave(): string | null {
+    return this.#tools.lateSaves.found
+  }
+
   /**
    * True if the last ledger ran a server whose random generators match other nodes' only after a coordinated restart.
    */
@@ -200,6 +205,7 @@ export class ContractRunner {
       if (this.#isStopped) throw new ContractError('stopped', 'the contract was stopped')
       if (outcome.status === 'failed' && outcome.undo === undefined) this.#logFailure(execution, outcome)
       this.#logFaults(execution, outcome)
+      if (this.#options.readOnly === undefined) this.#tools.lateSaves.follow(execution)
       return outcome
     } catch (error) {
       // A start that `stop` interrupted also counts as stopped.

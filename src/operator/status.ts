@@ -8,6 +8,7 @@ import { readBackupStatus } from '../backup/index.js'
 import { VERSION } from '../base/package.js'
 import { contractPaths } from '../config/index.js'
 import { describeAbstention } from '../consensus/abstention.js'
+import { LATE_SAVE_REMEDY } from '../contract/run/late-saves.js'
 import { BLAKE3_WARNINGS } from '../crypto/index.js'
 import { verifyKept } from '../ledger/index.js'
 import { describeProgramFault } from '../model/program-fault.js'
@@ -152,7 +153,8 @@ function warningsOf(node: NodeView, standstill: Standstill | null): string[] {
     warnings.push(describeAbstention(abstention, node.chain.agreed.unl.length, timeAheadMs(node) > 0))
   const { sandbox, processBound, portable, lacks } = node.runner.capabilities
   warnings.push(...BLAKE3_WARNINGS, ...lacks, ...(node.runner.sandbox.leftOut ?? []))
-  const { worldLack } = node.runner
+  const { worldLack, lateSave } = node.runner
+  if (lateSave) warnings.push(`${lateSave}: ${LATE_SAVE_REMEDY}`)
   if (worldLack) warnings.push(`${worldLack.found}: ${worldLack.remedy}`)
   if (sandbox === 'none') warnings.push(portable ?? 'the contract runs without a sandbox')
   if (processBound === 'watch' && portable === null) {

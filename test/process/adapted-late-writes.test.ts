@@ -51,6 +51,16 @@ describe('an answered write, with a wrong setting,', NEEDS_WORLD, () => {
     expect(fileOf('notes')).toBe('/a/b')
   })
 
+  it('is in its own ledger after logins that have saved nothing, and the node remembers that it was late', async () => {
+    const files = notesServer('', "if (url === '/api/login') return response.end(); setTimeout(save, 900)")
+    const { send, fileOf, node } = await openAdapted(jsonOf({}), files)
+    for (let login = 0; login < 2; login++) await send(['POST /api/login'])
+    expect(node.runner.lateSave).toBeNull()
+    await send(['POST /api/note'])
+    expect(fileOf('notes')).toBe('/api/note')
+    expect(node.runner.lateSave).toMatch(/in ledger 3, the server wrote notes \d+ ms after its response/)
+  })
+
   it('survives a failed request of the ledger in which it is saved', async () => {
     const { send, fileOf, dir } = await openAdapted(jsonOf({ linger: 0 }), notesServer('setInterval(save, 20_000)'))
     await send(['POST /a'])

@@ -1,15 +1,9 @@
 /**
- * Handles late writes: data that a server saves by a timer, after it has responded and gone quiet. Only a write within
- * its own ledger is as safe as the response, so the ledger's end waits for it. Nobody can see that a timer is going to
- * save, and so the wait follows these signs:
+ * Waits for late writes: data that a server saves by a timer, after it has responded and gone quiet. Only a write within
+ * its own ledger is as safe as the response. So a ledger's end waits for `linger`, and then for up to `overtime` if a
+ * request with an unsafe method has succeeded without writing data.
  *
- * - The option `linger` sets the least wait. Without it, that is a second, and only after a sign.
- * - A request is traceless if it has an unsafe method and succeeds, but has written nothing except logs.
- * - If the server is known to save late, by `linger` or because it has done so, a ledger with a traceless request goes
- *   on waiting until the write comes. A `linger` that is too short then loses nothing.
- *
- * Logins and searches may be traceless too, so fruitless waits are limited for each start of the server. A write that
- * still comes too late is protected by late-copy.ts.
+ * Invariant: the wait depends only on the options and on its own ledger, so no earlier request can shorten it.
  */
 
 import { fileClock, nextFileTime } from '../changes.js'
@@ -18,13 +12,9 @@ import { warnOperator } from '../program.js'
 import { world } from '../world.js'
 import { type HttpRequest, isSafe } from './message.js'
 
-const GUESS_MS = 1000
-/** How much longer a ledger waits for the write of a server that is known to save late. */
-const OVERTIME_MS = 5000
-/** The limits on fruitless waiting, for one route and in total. */
-const IN_VAIN_MS_MAX = { route: 2 * GUESS_MS, all: 16 * GUESS_MS }
+/** The defaults of `overtime`. A server with `linger` is known to save by a timer. */
+const OVERTIME_MS = { usual: 1000, withLinger: 5000 }
 const POLL_MS = 50
-const ROUTES_MAX = 256
 
 const REMEDY = 'run `hp-p2p check`, and set the option `linger` or `shutdown` in "adapteroptions" of contract.json'
 
@@ -37,22 +27,17 @@ interface Writes {
 
 export const isAcknowledged = ({ method }: HttpRequest, status: number): boolean => !isSafe(method) && status < 400
 
-const routeOf = ({ method, target }: HttpRequest): string => `${method} ${/^\/[^/?\d]*/.exec(target)?.[0]}`
-
-/** A folder alone also changes when a job opens or closes a database, or makes a local file. */
-const isSave = (path: string): boolean => !path.endsWith('/')
+function overtimeOf({ overtime, linger, shutdown, timeout }: AdapterOptions): number {
+  const usualMs = linger === undefined ? OVERTIME_MS.usual : Math.min(OVERTIME_MS.withLinger, 1000 * timeout)
+  return Math.min(overtime ?? (linger === 0 || shutdown ? 0 : usualMs), LINGER_MS_MAX - (linger ?? 0))
+}
 
 export class LateWrites {
-  /** The routes at which a request has been saved at once. */
-  readonly #prompt = new Set<string>()
-  readonly #inVainMs = new Map<string, number>()
-  #allInVainMs = 0
-  /** The routes of this ledger's traceless requests that are worth a wait. */
-  readonly #traceless = new Set<string>()
-  #hasAcknowledged = false
-  /** True once the server has written a file later than `linger`. */
+  /** True if a request of this ledger has succeeded without writing data. */
+  #awaitsSave = false
+  /** True once the server has written a file later than `linger`. Only its shutdown goes by this. */
   hasSavedLate = false
-  /** True from a traceless request until the next late write. */
+  /** The same, from a wait in vain until the next late write. */
   mayHoldUnsaved = false
 
   constructor(
@@ -60,86 +45,42 @@ export class LateWrites {
     private readonly writes: Writes
   ) {}
 
-  /**
-   * True if this request may well be traceless. An earlier write in the same tick of the files' clock must then not pass
-   * for its own, on some nodes only. Waiting for the next tick takes milliseconds, which the other requests are spared.
-   */
-  isInDoubt(request: HttpRequest): boolean {
-    if (isSafe(request.method) || !this.#isWatching) return false
-    const route = routeOf(request)
-    return this.#isOpen(route) && (this.#savesLate || !this.#prompt.has(route))
+  /** True if the wait depends on whether this request writes. An earlier write must then not pass for its own. */
+  dependsOn({ method }: HttpRequest): boolean {
+    return !isSafe(method) && !this.#awaitsSave && overtimeOf(this.options) > 0
   }
 
   /** Records a response. Call it once the server is quiet. */
   noteResponse(request: HttpRequest, status: number, beganNs: bigint): void {
-    if (!isAcknowledged(request, status)) return
-    this.#hasAcknowledged = true
-    const route = routeOf(request)
-    const isOpen = this.#isOpen(route)
-    // The search may walk the whole state.
-    if (!this.#isWatching || (isOpen ? this.#traceless.has(route) : this.mayHoldUnsaved)) return
-    if (this.writes.findDataSince(beganNs) === null) {
-      this.mayHoldUnsaved = true
-      if (isOpen) this.#traceless.add(route)
-    } else if (this.#prompt.size < ROUTES_MAX) this.#prompt.add(route)
+    if (this.dependsOn(request) && isAcknowledged(request, status))
+      this.#awaitsSave = this.writes.findDataSince(beganNs) === null
   }
 
   /** Waits after a ledger's last request. */
   async linger(): Promise<void> {
-    const { linger, timeout } = this.options
-    if (this.#traceless.size === 0) {
-      if (linger !== undefined) return await world.pass(linger)
-      if (!this.#hasAcknowledged || !this.hasSavedLate) return
-    }
-    // File times decide whether a request is traceless and whether a write is late, and they can differ between nodes.
+    const { linger } = this.options
+    if (!this.#awaitsSave) return linger === undefined ? undefined : await world.pass(linger)
+    // The times of files decide on this wait, and they can differ between nodes.
     world.noteGuess()
-    if (this.#traceless.size === 0) return await world.pass(GUESS_MS)
-    const leastMs = linger ?? GUESS_MS
-    const overtimeMs = this.#savesLate ? Math.min(OVERTIME_MS, 1000 * timeout, LINGER_MS_MAX - leastMs) : 0
-    const late = await this.#watch(leastMs, leastMs + overtimeMs)
-    if (late === null) return this.#noteInVain(leastMs + overtimeMs - (linger ?? 0))
-    if (!this.hasSavedLate && late.afterMs > (linger ?? 0))
-      warnOperator(
-        `the server wrote ${late.path} ${late.afterMs} ms after its response. That write is kept, but a later one may be lost: ${REMEDY}`
-      )
-    this.hasSavedLate ||= late.afterMs > (linger ?? 0) && isSave(late.path)
-    this.mayHoldUnsaved = false
+    const mostMs = (linger ?? 0) + overtimeOf(this.options)
+    const late = await this.#watch(linger ?? mostMs, mostMs)
+    if (late === null) console.error(`[adapter] No save came in ${mostMs} ms. The option "overtime" sets that wait.`)
+    else if (late.afterMs > (linger ?? 0) && !this.hasSavedLate)
+      this.noteOverdue(late.path, `${late.afterMs} ms after its response`)
+    this.mayHoldUnsaved = late === null
   }
 
   endLedger(): void {
-    this.#hasAcknowledged = false
-    this.#traceless.clear()
+    this.#awaitsSave = false
   }
 
-  /** Warns of a write that came after its ledger had ended. */
+  /** Warns of a write that `linger` does not cover. The node knows these words (src/contract/run/late-saves.ts). */
   noteOverdue(path: string, when: string): void {
     warnOperator(`the server wrote ${path} ${when}. Such a write can be lost, or make the nodes differ: ${REMEDY}`)
-    if (!isSave(path)) return
-    // The earlier waits were only too short.
-    if (!this.hasSavedLate) {
-      this.#inVainMs.clear()
-      this.#allInVainMs = 0
-    }
+    // A folder alone also changes when a job opens or closes a database, or makes a local file.
+    if (path.endsWith('/')) return
     this.hasSavedLate = true
     this.mayHoldUnsaved = false
-  }
-
-  get #isWatching(): boolean {
-    return this.options.linger !== 0 && !this.options.shutdown
-  }
-
-  /** True if the server is known to save by a timer. */
-  get #savesLate(): boolean {
-    return this.options.linger !== undefined || this.hasSavedLate
-  }
-
-  #isOpen(route: string): boolean {
-    return (this.#inVainMs.get(route) ?? 0) < IN_VAIN_MS_MAX.route && this.#allInVainMs < IN_VAIN_MS_MAX.all
-  }
-
-  #noteInVain(ms: number): void {
-    for (const route of this.#traceless) this.#inVainMs.set(route, (this.#inVainMs.get(route) ?? 0) + ms)
-    this.#allInVainMs += ms
   }
 
   /** Lets `leastMs` pass, and then up to `mostMs` until a save has come and ended. Returns its last write. */

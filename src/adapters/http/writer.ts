@@ -188,7 +188,7 @@ export class LedgerServer {
     const woken = await this.#wake(mayHoldUnsaved ? FAREWELL_MS.unsaved : FAREWELL_MS.usual, freeMs)
     const beganNs = await nextFileTime()
     await this.#shutDown()
-    const path = this.#changes.findSince(beganNs)
+    const path = this.#changes.findDataSince(beganNs)
     if (path?.endsWith('/') === false) this.#late.noteOverdue(path, 'when it was stopped')
     await this.#checkpointLogs()
     this.#local.remove()
@@ -202,7 +202,7 @@ export class LedgerServer {
     const isKept = this.#server !== null
     const server = this.#server ?? (await asStart(() => this.#start()))
     if (typeof server === 'string') return await this.#fail({ kind: 'start', status: 503, text: server }, this.#beganNs)
-    const isExact = !retries.areOffered || this.#lateSurvey !== null || this.#late.isInDoubt(request)
+    const isExact = !retries.areOffered || this.#lateSurvey !== null || this.#late.dependsOn(request)
     // A timer that is due now saves for an earlier request.
     if (isExact) world.catchUp()
     const beganNs = isExact ? await nextFileTime() : fileClock()

@@ -80,8 +80,7 @@ export class ResidentInterface {
     } finally {
       clock?.finish()
       supervisor.settleLogs(process.logs, exit)
-      if (!isRead && process.isAdapter)
-        context.tools.adapterWarnings.pass(process.logs[1].tail, process.logs[0].tail, execution.seq)
+      if (!isRead && process.isAdapter) passWarnings(process, spec, context)
       // A server that restarted on one node alone would get other random bytes there, so it is always kept.
       const isKept = options.keepsResident !== false || needsCoordinatedRestart(execution, options)
       if (!last.isDone || supervisor.failure !== null || !isKept) await this.stop()
@@ -115,7 +114,7 @@ export class ResidentInterface {
       return kept.process
     }
     if (kept?.process.isUsable() && kept.process.hasMarks && execution.continues)
-      await bidFarewell(kept.process, context)
+      await bidFarewell(kept.process, kept.spec, context)
     await this.stop()
     const process = await ResidentProcess.start(context, specOf(context))
     process.isAdapter = adapterOf(execution.program ?? context.options) !== null
@@ -128,7 +127,7 @@ export class ResidentInterface {
  * Closes an adapter's input, so that it shuts its server down gracefully. What the server saves then belongs to the
  * coming execution.
  */
-async function bidFarewell(process: ResidentProcess, context: RunContext): Promise<void> {
+async function bidFarewell(process: ResidentProcess, started: StartSpec, context: RunContext): Promise<void> {
   const { options, execution, supervisor, spec, tools } = context
   if (options.readOnly !== undefined || options.intercept !== undefined || !process.isAdapter) return
   process.logs[0].continueIn(tools.stdout.open())
@@ -149,7 +148,12 @@ async function bidFarewell(process: ResidentProcess, context: RunContext): Promi
   }
   await supervisor.attend(ending, spec.limits, { onStarted }).finally(cancelTimeout)
   supervisor.settleLogs(process.logs, DONE)
-  tools.adapterWarnings.pass(process.logs[1].tail, process.logs[0].tail, execution.seq)
+  passWarnings(process, started, context)
+}
+
+function passWarnings({ logs }: ResidentProcess, { programHash }: StartSpec, { tools, execution }: RunContext): void {
+  tools.adapterWarnings.pass(logs[1].tail, logs[0].tail, execution.seq)
+  tools.lateSaves.take(logs[1].tail, execution.seq, programHash)
 }
 
 /**

@@ -18,6 +18,7 @@ import { Starter } from '../start/starter.js'
 import { chooseTempDir, TempFiles } from '../temp-files.js'
 import type { RunnerOptions } from '../types.js'
 import { AdapterWarnings } from './adapter-warnings.js'
+import { LateSaves } from './late-saves.js'
 
 export type RunTools = ReturnType<typeof createRunTools>
 
@@ -46,6 +47,6 @@ export function createRunTools(options: RunnerOptions) {
   // A process can have only one tracer, and `check` and `replay` bring their own.
   const mayTrace = options.intercept === undefined
   const starter = new Starter({ ...shared, sandbox, dir, log, mayTrace, startsAhead })
-  const adapterWarnings = new AdapterWarnings(log)
-  return { ...shared, sandbox, starter, outputs: new OutputFiles(files, libc), stdout, stderr, times, adapterWarnings }
+  const ofAdapters = { adapterWarnings: new AdapterWarnings(log), lateSaves: new LateSaves(dir, log) }
+  return { ...shared, sandbox, starter, outputs: new OutputFiles(files, libc), stdout, stderr, times, ...ofAdapters }
 }

@@ -2,10 +2,11 @@
 
 import type { DoctorCheck } from '../../admin/index.js'
 import type { ContractRunner, ProcessBound, SandboxFact } from '../../contract/index.js'
+import { LATE_SAVE_REMEDY } from '../../contract/run/late-saves.js'
 import { check } from './check.js'
 
-/** Reports how the contract is isolated, and which features the machine lacks. */
-export function examineSurroundings({ sandbox, capabilities, worldLack }: ContractRunner): DoctorCheck[] {
+/** Reports how the contract is isolated, which features the machine lacks, and what an adapter cannot keep safe. */
+export function examineSurroundings({ sandbox, capabilities, worldLack, lateSave }: ContractRunner): DoctorCheck[] {
   const { processBound, portable, lacks } = capabilities
   const advice = 'update the operating system, or use one whose C library has these functions'
   return [
@@ -13,6 +14,7 @@ export function examineSurroundings({ sandbox, capabilities, worldLack }: Contra
       ? [examineSandbox(sandbox), examineProcessBound(processBound)]
       : [examinePosixFallback(portable, sandbox)]),
     ...(worldLack ? [check('agreed world', 'warning', worldLack.found, worldLack.remedy)] : []),
+    ...(lateSave ? [check('late saves', 'warning', lateSave, LATE_SAVE_REMEDY)] : []),
     ...lacks.map((lack) => check('C library', 'warning', lack, advice))
   ]
 }

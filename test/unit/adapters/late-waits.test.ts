@@ -2,53 +2,56 @@
 import { afterEach, expect, it, vi } from 'vitest'
 import { LateWrites } from '../../../src/adapters/http/late-writes.js'
 import { parseRequest } from '../../../src/adapters/http/message.js'
-import { DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
+import { type AdapterOptions, DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
 import { world } from '../../../src/adapters/world.js'
+
+const NEVER = Number.POSITIVE_INFINITY
 
 afterEach(() => void vi.restoreAllMocks())
 
-/** The server writes `path` by a timer, every 3 s. */
-function open(path: string) {
-  let [nowMs, lookedMs] = [0, 0]
+/** Returns a function that runs a ledger whose one POST is saved after `savedMs`, and gives the length of its wait. */
+function open(options: Partial<AdapterOptions>) {
+  let [nowMs, dueMs] = [0, NEVER]
+  vi.spyOn(console, 'error').mockReturnValue()
   vi.spyOn(world, 'pass').mockImplementation(async (ms) => {
     nowMs += ms
   })
   const findDataSince = () => {
-    const isDue = Math.floor(nowMs / 3000) > Math.floor(lookedMs / 3000)
-    lookedMs = nowMs
-    return isDue ? path : null
+    if (nowMs < dueMs) return null
+    dueMs = NEVER
+    return 'notes'
   }
-  const late = new LateWrites(DEFAULT_OPTIONS, { findDataSince, collect: async () => {} })
-  /** Returns the wait of a ledger whose request writes nothing. */
-  const post = async (target: string): Promise<number> => {
-    const beganMs = nowMs
-    findDataSince()
-    late.noteResponse(parseRequest(Buffer.from(`POST ${target}`)), 200, 0n)
+  const late = new LateWrites({ ...DEFAULT_OPTIONS, ...options }, { findDataSince, collect: async () => {} })
+  return async (savedMs: number): Promise<number> => {
+    nowMs = 0
+    dueMs = savedMs
+    late.noteResponse(parseRequest(Buffer.from('POST /api')), 200, 0n)
     await late.linger()
     late.endLedger()
-    return nowMs - beganMs
+    return nowMs
   }
-  return { late, post }
 }
 
-it('waits for the save of a server that has written a file late', async () => {
-  const { late, post } = open('notes')
-  late.noteOverdue('notes', 'late')
-  expect(await post('/notes')).toBeGreaterThanOrEqual(3000)
+it.each([
+  [{}, [0, 1000, 1000, 1000]],
+  [{ linger: 1500 }, [1500, 1500, 3050, 6500]],
+  [{ linger: 1500, timeout: 1 }, [1500, 1500, 2500, 2500]],
+  [{ linger: 1500, overtime: 0 }, [1500, 1500, 1500, 1500]],
+  [{ linger: 19_000 }, [19_000, 19_000, 19_000, 20_000]],
+  [{ overtime: 4000 }, [0, 4000, 4000, 4000]],
+  [{ linger: 0 }, [0, 0, 0, 0]],
+  [{ shutdown: true }, [0, 0, 0, 0]]
+])('waits as long with %j, however many logins and late saves have come before', async (options, waits) => {
+  const post = open(options)
+  for (let round = 0; round < 20; round++)
+    expect([await post(0), await post(900), await post(3000), await post(NEVER)]).toEqual(waits)
 })
 
-it('waits no longer for a search because a job opens and closes a database, which changes only its folder', async () => {
-  const { late, post } = open('./')
-  late.noteOverdue('./', 'late')
-  for (const route of 'abcdef') expect(await post(`/${route}`)).toBeLessThanOrEqual(1000)
-})
-
-it('marks each wait as a guess that follows from the times of files', async () => {
-  vi.spyOn(world, 'pass').mockResolvedValue()
+it('marks a wait as a guess if it follows from the times of files', async () => {
   const noteGuess = vi.spyOn(world, 'noteGuess')
-  const prompt = new LateWrites(DEFAULT_OPTIONS, { findDataSince: () => 'notes', collect: async () => {} })
-  prompt.noteOverdue('notes', 'late')
-  prompt.noteResponse(parseRequest(Buffer.from('POST /')), 200, 0n)
-  await prompt.linger()
-  expect([vi.mocked(world.pass).mock.calls, noteGuess.mock.calls.length]).toEqual([[[1000]], 1])
+  const post = open({ linger: 100 })
+  await post(0)
+  expect(noteGuess).not.toHaveBeenCalled()
+  await post(50)
+  expect(noteGuess).toHaveBeenCalledOnce()
 })

@@ -1,0 +1,66 @@
+/**
+ * Remembers that an adapted server has saved later than its settings allow, for `status` and `doctor`. Only a deploy can
+ * correct the settings, and a restart is when such a save gets lost. So the note is a file, which lasts until a deploy.
+ */
+
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Logger } from 'pino'
+import type { Execution } from '../types.js'
+
+/** The words of all adapters since release 0.4. A folder alone, whose name ends with a slash, is no sign of a save. */
+const LATE_SAVE =
+  /^\[adapter\] Warning: (the server wrote .{0,400}?[^/\n] (?:\d{1,6} ms after its response|after the ledger of its last request had ended|when it was stopped))\./m
+
+export const LATE_SAVE_REMEDY =
+  'run `hp-p2p check`, set `linger` or `shutdown` in "adapteroptions" of contract.json, and deploy. If the file holds no data, name it in `local` there'
+
+export class LateSaves {
+  readonly #path: string
+  /** `program` is a hash, or empty for the one with which the network began. */
+  #note: { program: string; text: string } | null = null
+  #isOfRunning = true
+
+  constructor(
+    dir: string,
+    private readonly log: Logger
+  ) {
+    this.#path = join(dir, 'hist', 'late-save')
+    if (!existsSync(this.#path)) return
+    this.#useFile(() => {
+      const [program = '', text] = readFileSync(this.#path, 'utf8').split('\n')
+      if (text) this.#note = { program, text }
+    })
+  }
+
+  /** Describes the first late save of the running program, or is null. */
+  get found(): string | null {
+    return this.#isOfRunning ? (this.#note?.text ?? null) : null
+  }
+
+  /** @param printed the end of the standard error of this program's adapter */
+  take(printed: string, seq: number, program = ''): void {
+    const words = this.#note?.program === program ? undefined : LATE_SAVE.exec(printed)?.[1]
+    if (words === undefined) return
+    const text = `an answered write can be lost: in ledger ${seq}, ${words.replace(/\p{Cc}/gu, ' ')}, which is later than its settings allow`
+    this.#note = { program, text }
+    this.#useFile(() => writeFileSync(this.#path, `${program}\n${text}\n`, { flush: true }))
+  }
+
+  /** Call this after each ledger's execution. A deploy that is still on trial may be undone, and only hides the note. */
+  follow({ program, config }: Pick<Execution, 'program' | 'config'>): void {
+    this.#isOfRunning = this.#note === null || this.#note.program === (program?.hash ?? '')
+    if (this.#isOfRunning || config?.fallback !== undefined) return
+    this.#note = null
+    this.#useFile(() => rmSync(this.#path, { force: true }))
+  }
+
+  /** A full disk must not fail a ledger for the sake of a warning. */
+  #useFile(work: () => void): void {
+    try {
+      work()
+    } catch (error) {
+      this.log.warn(`the note of a late save cannot be kept: ${(error as Error).message}`)
+    }
+  }
+}
