@@ -34,6 +34,8 @@ const ADDRESS = v.strictObject({ address: FIELDS.address })
 const PEER = v.strictObject({ peer: FIELDS.peer })
 const PROGRAM = v.strictObject({ hash: FIELDS.hash })
 const REVIEW = v.strictObject({ hash: FIELDS.hash, again: v.optional(v.boolean(), false) })
+/** The node alone chooses the file, so that a session cannot put the node's key where it could fetch it. */
+const BACKUP = v.strictObject({})
 const SEARCH = v.pick(LEDGER_SEARCH, ['user', 'from'])
 /** The console cannot raise a query's time limit. */
 const SHORT_QUERY = v.pick(QUERY, ['sql', 'list', 'database', 'prefix', 'limit'])
@@ -43,6 +45,7 @@ const LEDGER_PATH = /^\/v1\/ledgers\/(.+)$/
 const READS = new Map<string, Read>([
   ['/v1/config', ({ admin }) => ({ pending: admin.config().pending })],
   ['/v1/doctor', ({ admin }) => getDoctor(admin)],
+  ['/backup', ({ backups }) => backups.progress()],
   ...(Object.keys(LOG_FILES) as LogSource[]).map((name): [string, Read] => [
     `/logs/${name}`,
     (source) => source.log(name)
@@ -62,6 +65,13 @@ const CHANGES = new Map<string, Change>([
   ],
   ['/deploys/approve', ({ deploys }, body) => deploys.approve(parseBody(PROGRAM, body).hash)],
   ['/deploys/withdraw', ({ deploys }, body) => deploys.withdraw(parseBody(PROGRAM, body).hash)],
+  [
+    '/backup',
+    ({ backups }, body) => {
+      parseBody(BACKUP, body)
+      return backups.start()
+    }
+  ],
   ['/v1/state/query', ({ admin }, body, signal) => startQuery(admin, parseBody(SHORT_QUERY, body), signal)],
   ['/v1/peers/connect', ({ admin }, body) => admin.connectPeer(parseBody(ADDRESS, body).address)],
   ['/v1/peers/ban', ({ admin }, body) => admin.banPeer({ peer: parseBody(PEER, body).peer })],

@@ -6,6 +6,7 @@ import type {
   Absentee,
   AdminSource,
   ApprovalResult,
+  BackupResult,
   DoctorCheck,
   NodeStatus,
   PeerRow,
@@ -131,6 +132,19 @@ export interface DeployReviews {
   withdraw(hash: Hash): Promise<ApprovalResult>
 }
 
+/** What has become of the last backup that the console has asked for. */
+export type BackupProgress =
+  | { state: 'none' }
+  | { state: 'running' }
+  | { state: 'done'; result: BackupResult }
+  | { state: 'failed'; reason: string }
+
+export interface ConsoleBackups {
+  /** Starts a backup into the node's directory, unless one is running. */
+  start(): BackupProgress
+  progress(): BackupProgress
+}
+
 export interface ConsoleSource {
   admin: Pick<
     AdminSource,
@@ -146,6 +160,7 @@ export interface ConsoleSource {
     | 'unbanPeer'
   >
   deploys: DeployReviews
+  backups: ConsoleBackups
   overview(): Promise<Overview>
   details(): Promise<Details>
   log(source: LogSource): Promise<LogEntry[]>

@@ -343,6 +343,10 @@ it('operators watch and steer their network in a browser', needs('Chromium', HAS
     .waitFor()
   const isConfined = (await findSandboxLack()) === null
   await see(isConfined ? 'The dry run passed' : 'would run without a sandbox')
+  await press('Make a backup')
+  const backup = /in (\S+\.hpb)/.exec(await page.getByText('The backup of ledger').innerText())?.[1] ?? ''
+  expect(backup).toContain(join(watched.dir, 'hist', 'backups'))
+  expect(await callCli(['restore', backup, join(cluster.dir, 'restored')])).toMatchObject({ code: 0 })
   await press('Approve deploy')
   await cluster.waitUntil('the deploy', async () => {
     return (await adminRequest(watched.dir, '/v1/programs')).deployments.at(-1)?.trial === 'passed'

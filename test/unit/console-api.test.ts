@@ -1,10 +1,11 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import { Readable } from 'node:stream'
 import { pino } from 'pino'
-import { describe, expect, it } from 'vitest'
-import type { AdminSource } from '../../src/admin/index.js'
+import { describe, expect, it, vi } from 'vitest'
+import type { AdminSource, BackupResult } from '../../src/admin/index.js'
 import { ConsoleApi } from '../../src/console/api.js'
 import type { ConsoleSource } from '../../src/console/index.js'
+import { createConsoleBackups } from '../../src/operator/monitoring/console-backups.js'
 import { createFakeSource, HASH, KEY, TIP } from './admin/fake-source.js'
 
 const HOST = '127.0.0.1:9860'
@@ -22,7 +23,9 @@ function signIn() {
   const admin = Object.fromEntries(entries) as AdminSource
   const unused = () => Promise.reject(new Error('no test asks for a snapshot'))
   const deploys = { review: () => expect.unreachable(), approve: unused, withdraw: unused }
-  const source: ConsoleSource = { admin, deploys, overview: unused, details: unused, log: async () => [] }
+  const backUp = vi.fn<() => Promise<BackupResult>>()
+  const backups = createConsoleBackups(backUp)
+  const source: ConsoleSource = { admin, deploys, backups, overview: unused, details: unused, log: async () => [] }
   const api = new ConsoleApi(source, true, pino({ level: 'silent' }))
   const authorization = `Bearer ${api.sessions.issue()}`
   const ask = (path: string, body?: unknown, headers: IncomingHttpHeaders = {}) => {
@@ -33,7 +36,7 @@ function signIn() {
     })
     return api.answer(request as IncomingMessage, path, new AbortController().signal)
   }
-  return { api, ask, calls }
+  return { api, ask, calls, backUp }
 }
 
 describe('a signed-in operator', () => {
@@ -66,6 +69,18 @@ describe('a signed-in operator', () => {
     expect(calls).toEqual([['doctor']])
   })
 
+  it('makes one backup at a time, and learns why one has failed', async () => {
+    const { ask, backUp } = signIn()
+    await expect(ask('/backup', {}, { authorization: '' })).rejects.toMatchObject({ status: 401 })
+    expect(await ask('/backup')).toEqual({ state: 'none' })
+    backUp.mockRejectedValueOnce(new Error('no room'))
+    await ask('/backup', {})
+    expect(await ask('/backup')).toEqual({ state: 'failed', reason: 'no room' })
+    backUp.mockReturnValue(new Promise(() => {}))
+    for (const _ of [1, 2]) expect(await ask('/backup', {})).toEqual({ state: 'running' })
+    expect(backUp).toHaveBeenCalledTimes(2)
+  })
+
   it('reads only the pending changes of the config', async () => {
     expect(await signIn().ask('/v1/config')).toEqual({ pending: [] })
   })
@@ -77,6 +92,7 @@ describe('a signed-in operator', () => {
     ['force a deploy', '/deploys/approve', { hash: HASH, force: true }, 'no such field'],
     ['run a program unconfined', '/deploys/review', { hash: HASH, unconfined: true }, 'no such field'],
     ['name a folder as a program', '/deploys/review', { hash: './contract' }, 'must be a hash'],
+    ["choose a backup's place", '/backup', { path: 'bin/hp-public/key' }, 'no such field'],
     ['ban for years', '/v1/peers/ban', { peer: KEY, seconds: 300_000_000 }, 'seconds'],
     ['write the reason of a ban', '/v1/peers/ban', { peer: KEY, reason: 'it signed twice' }, 'reason']
   ])('cannot %s', async (_what, path, body, words) => {

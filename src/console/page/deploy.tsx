@@ -3,6 +3,7 @@ import { useEffect, useState } from 'preact/hooks'
 import type { ApprovalResult, PendingChangeView } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'
 import type { DeployReview, DryRun, Snapshot } from '../types.js'
+import { BackupButton } from './backup.js'
 import { namerOf } from './members.js'
 import { Dialog, formatDuration, Notice, Table, type Tone, useAction, visible } from './parts.js'
 import { request } from './requests.js'
@@ -119,6 +120,7 @@ function Review({ hash, mayApprove }: { hash: string; mayApprove: boolean }) {
   const [turn, setTurn] = useState(0)
   const review = useReview(hash, turn)
   const [outcome, run] = useAction()
+  const [backupOutcome, runBackup] = useAction()
   const again = (
     <button type="button" onClick={() => setTurn(turn + 1)}>
       Run again
@@ -144,10 +146,12 @@ function Review({ hash, mayApprove }: { hash: string; mayApprove: boolean }) {
       <Printed title="Notes" text={notes} />
       <Printed title="What differs" text={differences ?? ''} isDiff />
       {refusal !== null && <Notice tone="bad" text={`This cannot be approved here: ${refusal}.`} />}
+      <div>{backupOutcome}</div>
       {outcome}
       {isDone && mayApprove && (
         <footer>
           {again}
+          <BackupButton run={runBackup} />
           {refusal === null && (
             <button type="button" class="primary" onClick={() => run(approve, `Approve the program ${hash}?`)}>
               Approve deploy

@@ -2,6 +2,7 @@
 import { useState } from 'preact/hooks'
 import type { CheckState, DoctorCheck, DoctorReport } from '../../admin/index.js'
 import type { Overview, Snapshot } from '../types.js'
+import { BackupButton } from './backup.js'
 import { Badge, Card, formatClock, Notice, Prose, SignInHint, type Tone, useAction, visible } from './parts.js'
 import { request } from './requests.js'
 
@@ -59,9 +60,12 @@ export function Health({ overview, details }: Snapshot) {
       <Card
         title="Doctor"
         tools={
-          <button type="button" onClick={() => run(examine)}>
-            Check ledgers and disk
-          </button>
+          <>
+            <BackupButton run={run} />
+            <button type="button" onClick={() => run(examine)}>
+              Check ledgers and disk
+            </button>
+          </>
         }
       >
         {outcome}

@@ -9,10 +9,12 @@ import { AGREED_KEYS, AGREED_NUMBERS, CONFIG_KEYS, contractPaths, readNodeNames 
 import type { ConsoleSource, Details, Member, Overview } from '../../console/index.js'
 import { LOG_FILES, readLastLines, readTimedTail, toLogEntry } from '../../logs/index.js'
 import { numberOf } from '../../model/config-numbers.js'
+import { backUpLocally } from '../backups.js'
 import { examineNode } from '../doctor/running.js'
 import type { NodeView } from '../node-view.js'
 import type { Activity } from './activity.js'
 import { cached } from './cached.js'
+import { createConsoleBackups } from './console-backups.js'
 import { dryRunCommand, Reviews } from './deploy-reviews.js'
 
 const OVERVIEW_MS = 250
@@ -28,6 +30,7 @@ export function createConsoleSource(node: NodeView, admin: AdminSource, activity
   let loading: Promise<void> | undefined
   return {
     admin,
+    backups: createConsoleBackups(() => backUpLocally(admin, node.config.dir, node.signal)),
     deploys: new Reviews(admin, node, dryRunCommand(node.config.dir, node.signal)),
     overview: cached(OVERVIEW_MS, async () => {
       loading ??= activity

@@ -1,0 +1,23 @@
+/** Makes the backups that an operator asks for in the console. One may outlast any request, so it runs in the background. */
+import type { BackupResult } from '../../admin/index.js'
+import { messageOf } from '../../base/thrown.js'
+import type { BackupProgress, ConsoleBackups } from '../../console/index.js'
+
+export function createConsoleBackups(backUp: () => Promise<BackupResult>): ConsoleBackups {
+  let progress: BackupProgress = { state: 'none' }
+  async function run(): Promise<void> {
+    progress = { state: 'running' }
+    try {
+      progress = { state: 'done', result: await backUp() }
+    } catch (error) {
+      progress = { state: 'failed', reason: messageOf(error) }
+    }
+  }
+  return {
+    progress: () => progress,
+    start() {
+      if (progress.state !== 'running') void run()
+      return progress
+    }
+  }
+}
