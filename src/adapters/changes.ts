@@ -3,12 +3,16 @@
  * That needs neither a copy of the state nor an earlier listing. The adapters use it to decide whether a failed
  * request must be undone, and to notice writes that come after a response.
  */
+import { hash } from 'node:crypto'
 import * as fs from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
+import { orElse } from './machine.js'
 
 const SECOND_NS = 1_000_000_000n
 /** The kernel's clock for files advances at least every 10 ms. */
 const STEP_POLLS_MAX = 20
+/** `watchContent` reads only this much, and counts each path as at least a block. */
+const COMPARED_BYTES = { all: 16 * 2 ** 20, block: 4096 }
 
 let probe: number | undefined
 
@@ -83,6 +87,21 @@ export class FileChanges {
     }
     this.#folders = inodes
     return found
+  }
+
+  /** Returns a test of whether a path has got other content since now. What is too large to compare counts as changed. */
+  watchContent(): (path: string) => boolean {
+    const digestOf = (path: string) =>
+      orElse(() => this.#statOf(path)?.isFile() && hash('sha256', fs.readFileSync(`${this.root}/${path}`)), false)
+    const before = new Map<string, ReturnType<typeof digestOf>>()
+    let room = COMPARED_BYTES.all
+    for (const path of this.listSince(0n)) {
+      const bytes = path.endsWith('/') ? 0 : COMPARED_BYTES.block + Number(this.#statOf(path)?.size ?? 0)
+      if (bytes > room) continue
+      room -= bytes
+      before.set(path, digestOf(path))
+    }
+    return (path) => !before.has(path) || before.get(path) !== digestOf(path)
   }
 
   /** True for a text file that is named like a log. Databases such as LevelDB keep their data in a binary `.log`. */

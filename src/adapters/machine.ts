@@ -15,7 +15,7 @@ const HAS_PROC = fs.existsSync('/proc/self/stat')
 const HAS_CHILDREN = fs.existsSync('/proc/thread-self/children')
 
 /** Returns the fallback if reading fails, since a process and its entries in /proc can vanish at any time. */
-function orElse<T>(read: () => T, fallback: T): T {
+export function orElse<T>(read: () => T, fallback: T): T {
   try {
     return read()
   } catch {

@@ -12,8 +12,9 @@
  *
  * In the third, no clock goes back. A new adapter knows only the ledger's time, so the program's clocks must never be
  * ahead of the next ledger: `endLedger` waits for real time, and the wall clock is held in a start and before a restart.
- * The exception is a server that may have yet to save, which matters more.
+ * A server that may have yet to save gets further. The next adapter then takes that time over with the save (`resumeAt`).
  */
+import { spawnSync } from 'node:child_process'
 import { readdirSync, readlinkSync, writeSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { running } from '../sdk/node/ledger-secrets.js'
@@ -56,6 +57,8 @@ const NO_CEILING_NS = 2n ** 63n - 1n
  * then run them up to this time after the start.
  */
 const START_MS = 1000
+/** Validators' clocks differ by less than this, so an older ledger is being caught up with or replayed. */
+const PAST_MS = 60_000
 /** The tracer serves src/native/preload under this path. */
 const PRELOAD = '/proc/hp-preload.so'
 const VARIABLES = {
@@ -89,6 +92,8 @@ class TracedWorld {
   /** The real time of this ledger's first moment, or null before it. */
   #beganMs: number | null = null
   #hasGuessed = false
+  /** Takes the place of this ledger's time if it is later. */
+  #resumedMs = 0
   /** What the tracer has granted. Undefined until the first moment. */
   #revision: Revision | undefined
   /** The real time for which the tracer may wait until the timers of one order have done their work. */
@@ -113,7 +118,7 @@ class TracedWorld {
     if (!this.#begin(true, isRequest)) return { prefix: [], env: {} }
     if (!isRequest) this.#holdWallClock(0n)
     const preloads = this.isLogical && { LD_PRELOAD: [PRELOAD, process.env.LD_PRELOAD ?? []].flat().join(':') }
-    return { prefix: [`/proc/${process.pid}/fd/${this.#tracer}`, 'enter'], env: { ...VARIABLES, ...preloads } }
+    return { prefix: [this.#tracerPath, 'enter'], env: { ...VARIABLES, ...preloads } }
   }
 
   /** Call this once a new server listens. */
@@ -139,7 +144,7 @@ class TracedWorld {
   /**
    * Moves a server's clocks to just before the next request of this ledger, or beyond, and runs the timers that are due.
    *
-   * @param freeMs before a restart, the wall clock goes this far beyond, even if the next server then begins behind it
+   * @param freeMs before a restart, the wall clock goes this far beyond, even if that is after the coming ledger
    */
   catchUp(beyondMs = 0, freeMs = 0): void {
     const ledger = this.#ledger()
@@ -173,21 +178,45 @@ class TracedWorld {
     if (this.isLogical) this.#order(ORDERS.releaseTimers)
   }
 
+  /** Returns the first time for a request after a server that has just ended, or 0 if the tracer cannot tell. */
+  findResumeTime(): number {
+    if (this.#revision !== REVISION.steadyClocks) return 0
+    // The tracer tells only the later of the two clocks. A new program without a lead has both at the wall clock.
+    this.#chooseRevision()
+    const { status } = spawnSync(this.#tracerPath, ['enter', '/bin/sh', '-c', ':'], { stdio: 'ignore' })
+    return status === 0 ? this.#nextMs() : 0
+  }
+
+  /** Lets this ledger begin no earlier than the last adapter's `findResumeTime`. */
+  resumeAt(timeMs: number): void {
+    if (timeMs <= (this.#ledger()?.timems ?? timeMs)) return
+    this.#resumedMs = timeMs
+    this.#beganMs = performance.now()
+  }
+
   /**
-   * Waits until a start in the next ledger would come after all that the program has seen. That ledger's time is the median
-   * of the validators' clocks, which they read after this. Sleeps have taken their real time, so it rarely has to wait.
+   * Makes the execution last as long as the program's clocks have run beyond the ledger's time. Validators date the next
+   * ledger at least that much later. Sleeps have taken their real time, so this rarely has to wait.
    */
   async endLedger(): Promise<void> {
-    const ledger = this.#ledger()
-    if (this.#revision !== REVISION.steadyClocks || ledger === null || this.#beganMs === null) return
+    if (this.#ledger() === null || this.#beganMs === null) return
+    const isSteady = this.#revision === REVISION.steadyClocks
+    const dueMs = isSteady ? this.#nextMs() : this.#resumedMs
+    const endMs = Date.now() > dueMs + PAST_MS ? 0 : this.#beganMs + dueMs - (this.#facts?.timems ?? 0)
+    while (performance.now() < endMs) await delay(Math.ceil(endMs - performance.now()))
+    if (isSteady && this.#hasGuessed) this.#chooseRevision()
+    this.#hasGuessed = false
+  }
+
+  get #tracerPath(): string {
+    return `/proc/${process.pid}/fd/${this.#tracer}`
+  }
+
+  /** Returns the first time of a ledger whose start comes after all that the program has seen. */
+  #nextMs(): number {
     const latest = toBytes(0n)
     this.#order(ORDERS.tellLatest, latest)
-    const dueMs = Number((latest.readBigInt64LE() + START_LEAD_NS[REVISION.steadyClocks]) / toNs(1)) + 1
-    // A machine whose own clock is slow goes by the ledger's.
-    const leftMs = () => dueMs - Math.max(Date.now(), ledger.timems + performance.now() - (this.#beganMs ?? 0))
-    while (leftMs() > 0) await delay(Math.ceil(leftMs()))
-    if (this.#hasGuessed) this.#chooseRevision()
-    this.#hasGuessed = false
+    return Number((latest.readBigInt64LE() + START_LEAD_NS[REVISION.steadyClocks]) / toNs(1)) + 1
   }
 
   #ledger(): { secret: string; timems: number } | null {
@@ -195,10 +224,10 @@ class TracedWorld {
     if (this.#tracer === null || facts?.secret === undefined || facts.timems === undefined) return null
     if (facts !== this.#facts) {
       this.#facts = facts
-      this.#requests = 0
+      this.#requests = this.#resumedMs = 0
       this.#beganMs = null
     }
-    return { secret: facts.secret, timems: facts.timems }
+    return { secret: facts.secret, timems: Math.max(facts.timems, this.#resumedMs) }
   }
 
   /** The layout is that of `struct moment` in src/native/tracer/world.h. */

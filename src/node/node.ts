@@ -14,6 +14,7 @@ import { StrayErrors } from '../base/stray-errors.js'
 import { isDiskFull } from '../base/thrown.js'
 import { contractPaths, type NodeConfig } from '../config/index.js'
 import { knowsLiveBatches } from '../consensus/dedup-log.js'
+import { adapterOf } from '../contract/run/agreed-world.js'
 import { Signer } from '../crypto/index.js'
 import { Approvals } from '../governance/approvals.js'
 import { openPrograms } from '../governance/deploy/index.js'
@@ -64,6 +65,7 @@ import { drainInputs } from '../replication/inputs/drain.js'
 import { JobClock } from '../replication/inputs/job-clock.js'
 import { LeftOutListeners } from '../replication/inputs/left-out-listeners.js'
 import { ProposalSource } from '../replication/inputs/proposal-source.js'
+import { ProposalTime } from '../replication/inputs/proposal-time.js'
 import { UserInputs } from '../replication/inputs/user-inputs.js'
 import { Lifecycle } from '../replication/lifecycle.js'
 import { Pacemaker } from '../replication/pacemaker.js'
@@ -205,6 +207,11 @@ async function assemble(
   const execution = { backlog, stateRepair, fastForward, differences, checkpoints, programs, trials, jobClock }
   const executor = new Executor({ ...baseFor('execution'), ...execution, answers, driver, pending: users.pending })
   const { agreedState } = executor
+  const time = new ProposalTime({
+    isAdapted: () => adapterOf(programs.installedOr(config.contract)) !== null,
+    tip: () => driver.tip,
+    lastExecution: () => executor.lastExecution
+  })
   const reads = new ContractReads({ ...baseFor('reads'), genesis, delivered, agreedState, source, backlog, programs })
   const partyLine = connectPartyLine(base)
   connectContractPeers(base)
@@ -232,13 +239,14 @@ async function assemble(
 
   // The driver and the chain were built before the parts that they call, so they are connected now. The listeners run
   // in this order for each closed ledger.
-  driver.connect({ source, executor, catchUp })
+  driver.connect({ source, time, executor, catchUp })
   chain.addListeners(
     joinedId,
     disk.recoveries,
     wire,
     trials,
     closes,
+    time,
     source,
     peers,
     proofs,

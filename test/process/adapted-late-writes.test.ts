@@ -95,6 +95,32 @@ describe('an answered write, with a wrong setting,', NEEDS_WORLD, () => {
   })
 })
 
+describe('the clock after a login and a restart', NEEDS_WORLD, () => {
+  /** Returns the time of the first request to the new server, and the one that the old server has stored. */
+  async function restart(atStop: string, ...failing: string[]) {
+    const saving = `process.on('SIGTERM', () => { fs.writeFileSync('stopped', ${atStop}); process.exit() })`
+    const files = { ...notesServer(saving, 'return response.end(String(Date.now()))'), 'state/stopped': 'same' }
+    const { send, fileOf } = await openAdapted(jsonOf({ overtime: 50 }), files)
+    // Ledgers of the past cost no real waits.
+    await send(['POST /login'], { timeMs: LOGIN_MS })
+    const { answers } = await send(['GET /', ...failing], { timeMs: LOGIN_MS + 2000, renews: true })
+    return { nowMs: Number(brief(answers[0] ?? '').slice(4)), stoppedMs: Number(fileOf('stopped')) }
+  }
+  const LOGIN_MS = 1_600_000_000_000
+
+  it.for([[[]], [['POST /crash']]])(
+    'goes on from the time that the old server has stored, beside %j',
+    async ([more]) => {
+      const { nowMs, stoppedMs } = await restart('String(Date.now())', ...(more ?? []))
+      expect([stoppedMs - LOGIN_MS, nowMs - LOGIN_MS]).toEqual([5000, 5002])
+    }
+  )
+
+  it('is that of a node without a server, if the old one has changed nothing', async () => {
+    expect((await restart("'same'")).nowMs).toBe(LOGIN_MS + 2000)
+  })
+})
+
 describe('a background job beside SQLite in WAL mode', { ...NEEDS_PYTHON, ...NEEDS_WORLD }, () => {
   /** Each path adds a note in memory. The answer has those notes, and the rows that the start has found. */
   const openServer = (job: string, linger: number) => {

@@ -8,16 +8,18 @@
  *
  * Invariant: a copy is used only by the execution that the writes belong to. Every node has then made the same one, and
  * so does a replay. An execution's first run therefore drops a copy, unless the state still has the very files that were
- * copied. That is how the adapter that was just shut down hands its copy on.
+ * copied. That is how the adapter that was just shut down hands its copy on, with the time that its server has reached.
  */
 import * as fs from 'node:fs'
 import { join, resolve } from 'node:path'
 import { LATE_FOLDER } from '../options.js'
 import { warnOperator } from '../program.js'
+import { world } from '../world.js'
 
 /** The copy counts towards the contract's disk space. */
 const BYTES_MAX = 2 ** 30
 const LIST = 'list.json'
+const TIME = 'time'
 
 /** A file has neither `names` nor `target`, and its content lies under its number in the list. */
 interface Copied {
@@ -65,19 +67,23 @@ export class LateCopy {
     const list = this.#readList()
     if (isRepeated) this.#restore(list)
     else if (list.some(({ path, stamp }) => stampOf(statOf(this.#placeOf(path))) !== stamp)) this.drop()
+    const time = join(this.#folder, TIME)
+    if (list.length > 0 && fs.existsSync(time)) world.resumeAt(Number(fs.readFileSync(time, 'utf8')) || 0)
   }
 
   /**
    * Copies these paths of the state. The server must not be writing.
    *
    * @param paths each folder before its content
+   * @param resumeMs the next server's clock must not begin before this
    */
-  save(paths: readonly string[]): void {
+  save(paths: readonly string[], resumeMs = 0): void {
     this.drop()
     if (paths.length === 0) return
     this.#isThere = true
     try {
       this.#copy(paths)
+      if (resumeMs > 0) fs.writeFileSync(join(this.#folder, TIME), String(resumeMs))
     } catch (error) {
       // Most ledgers undo nothing, so a full disk must not fail this one.
       this.drop()

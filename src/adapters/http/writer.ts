@@ -185,14 +185,18 @@ export class LedgerServer {
     const { mayHoldUnsaved, hasSavedLate } = this.#late
     // A timer may ask the wall clock whether its time has come, as that of a debounced save does.
     const freeMs = mayHoldUnsaved || hasSavedLate ? FAREWELL_MS.usual : 0
+    const isChanged = freeMs > 0 && world.isLogical ? this.#changes.watchContent() : () => true
     const woken = await this.#wake(mayHoldUnsaved ? FAREWELL_MS.unsaved : FAREWELL_MS.usual, freeMs)
     const beganNs = await nextFileTime()
     await this.#shutDown()
     const path = this.#changes.findDataSince(beganNs)
     if (path?.endsWith('/') === false) this.#late.noteOverdue(path, 'when it was stopped')
+    const saved = [...woken, ...this.#changes.listSince(beganNs)]
     await this.#checkpointLogs()
     this.#local.remove()
-    if (sinceNs !== null) this.#lateCopy.save([...woken, ...this.#changes.listSince(sinceNs)])
+    // If nothing has changed, no time was stored. The next server must then begin as on a node that had none to stop.
+    const resumeMs = saved.some(isChanged) ? world.findResumeTime() : 0
+    if (sinceNs !== null) this.#lateCopy.save([...woken, ...this.#changes.listSince(sinceNs)], resumeMs)
   }
 
   async #try(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer | Failure> {

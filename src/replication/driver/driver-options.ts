@@ -42,6 +42,8 @@ export interface ConsensusDriverOptions {
 /** The parts that are built after the driver, because they feed it as well. */
 export interface DriverPartners {
   source: { compose(seq: number): ProposalContent }
+  /** The time for a proposal. The default is this machine's clock. */
+  time?: { now(): number }
   executor: { resultCertain(seq: number, result: ExecutionResult): void }
   catchUp: { hear(seq: number, peer: PublicKey): void; isBehind(peer: PublicKey): boolean }
 }

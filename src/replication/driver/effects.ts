@@ -120,7 +120,7 @@ export class Effects {
       seq,
       lcl,
       result,
-      timeMs: Date.now(),
+      timeMs: (this.#driver.partners().time ?? Date).now(),
       selection,
       approvals,
       isSalted,

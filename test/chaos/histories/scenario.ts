@@ -6,15 +6,8 @@ import { drawManifest, FAULT_KINDS, type Manifest } from '../manifest.js'
 /** The small disks have no room for large requests, and a node of another version serves no users of this network. */
 export const HISTORY_FAULTS = FAULT_KINDS.filter((kind) => kind !== 'disk-full' && kind !== 'version')
 
-/**
- * A program gets the agreed clock and bytes only in a sandbox. The register's server demands that its clock never goes
- * back, which protocols/agreed-world.md promises across a restart only while the validators' clocks agree.
- */
-export const FOR_SERVERS: Partial<Manifest> = {
-  sandbox: 'auto',
-  clocks: [],
-  kinds: HISTORY_FAULTS.filter((kind) => kind !== 'clock')
-}
+/** A program gets the agreed clock and bytes only in a sandbox. */
+export const FOR_SERVERS: Partial<Manifest> = { sandbox: 'auto' }
 
 export const OPERATIONS = ['backup', 'deploy', 'absence', 'restore'] as const
 export type Operation = (typeof OPERATIONS)[number]

@@ -24,8 +24,6 @@ interface Line extends Record<Clock, string> {
   isInWork?: boolean
   /** The server has written it after the node has told its adapter to end. */
   isFarewell?: boolean
-  /** In its farewell, a server whose ticker has written between two ledgers may see the wall clock 5 s ahead. */
-  mayBeAhead?: boolean
   /** The number of the ledger in which it was written. */
   ledger: number
 }
@@ -82,10 +80,9 @@ async function play(settings: Server | null, all: Ledger[]): Promise<Line[]> {
     await run(messages, { timeMs: Date.now() + aheadMs, continues: restart !== 'killed', renews })
     const texts = existsSync(path) ? readFileSync(path, 'utf8').trimEnd().split('\n') : []
     const oldPid = renews && settings ? lines.at(-1)?.pid : undefined
-    const hasTicked = settings?.tickMs !== 0 && lines.some((line) => line.pid === oldPid && line.ledger < ledger - 1)
     for (const text of texts.slice(lines.length)) {
       const line = JSON.parse(text) as Line
-      lines.push({ ...line, ledger, isFarewell: line.pid === oldPid, mayBeAhead: line.pid === oldPid && hasTicked })
+      lines.push({ ...line, ledger, isFarewell: line.pid === oldPid })
     }
   }
   await runner.stop()
@@ -106,10 +103,7 @@ async function expectInvariants(settings: Server | null, all: Ledger[]): Promise
     a.kind === 'request' || (clock === 'processor' && a.pid !== b.pid) || inMs(clock, b) > inMs(clock, a)
   expect({
     timerInWork: lines.filter(({ isInWork }) => isInWork),
-    wallGoesBack: breaches(
-      lines,
-      (a, b) => passed('wall', a, b) >= (a.mayBeAhead && !b.isFarewell ? -5_010_000_000n : 0n)
-    ),
+    wallGoesBack: breaches(lines, (a, b) => passed('wall', a, b) >= 0n),
     steadyGoesBack: breaches(
       lines.filter(({ isFarewell }) => !isFarewell),
       (a, b) => passed('steady', a, b) >= 0n
@@ -158,7 +152,7 @@ describe('time in the third revision of the agreed world', { ...NEEDS_TRACER, ti
     ])
   })
 
-  it('takes the wall clock back by at most 5 s after a server that has written late', async () => {
+  it('keeps them across the restart of a server that has written late', async () => {
     const all: Ledger[] = [ledgerOf('none', []), { ...ledgerOf('none', []), idleMs: 30 }, ledgerOf('coordinated', [])]
     await expectInvariants({ tickMs: 15, atStart: [], atStop: [], linger: 0, shutdown: false }, all)
   })
