@@ -141,6 +141,8 @@ export interface NodeStatus {
   userUrls: string[]
   /** Multiaddrs for peers. */
   addresses: string[]
+  /** Whether peers can dial this node, and its addresses at all its relays. Nodes before release 0.7 omit it. */
+  reach?: { state: 'public' | 'private' | 'unknown'; relayed: string[] }
   warnings: string[]
 }
 
@@ -183,9 +185,18 @@ export interface PeerRow {
   /** The reason why the peer is not connected. */
   lastError: string | null
   lastErrorAtMs: number | null
+  /** Set while the peer is not connected. Nodes before release 0.7 omit it. */
+  diagnosis?: PeerDiagnosis
   /** Null when it is not banned. */
   bannedUntilMs: number | null
   banReason: string | null
+}
+
+/** Why a peer is not connected. */
+export interface PeerDiagnosis {
+  /** The last dial of each address. `outcome` is a word for programs, and `found` says the same for people. */
+  tried: { address: string; outcome: string; found: string; atMs: number }[]
+  remedy: string
 }
 
 /** The progress of the current state copy, or the outcome of the last copy. */

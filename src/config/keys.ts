@@ -227,23 +227,23 @@ const nodeKeys = {
   reachability: wordKey({
     words: ['auto', 'public', 'private'],
     fallback: DEFAULT_REACH.reachability,
-    doc: 'Whether other nodes can connect to this one: `public`, `private` (it then uses relays) or `auto` (it asks its peers).'
+    doc: 'Whether other nodes can connect to this one: `public`, `private` (it then announces its relays) or `auto` (it asks its peers).'
   }),
   relay: wordKey({
     words: ['auto', 'on', 'off'],
     fallback: DEFAULT_REACH.relay,
-    doc: 'Whether this node relays for nodes behind NAT: `on`, `off` or `auto`, which is on while the node is public.'
+    doc: 'Whether this node relays for nodes that cannot dial each other: `on`, `off` or `auto`, which is on while the node is public.'
   }),
   relays: peersKey({
     max: 64,
-    doc: 'The relays that this node uses while it is private. If the list is empty, it uses any.'
+    doc: 'The relays through which others may reach this node. If the list is empty, it uses any.'
   }),
   relaycount: integerKey({
     min: 0,
     max: 8,
     fallback: DEFAULT_REACH.relayCount,
     unit: 'a number of relays',
-    doc: 'How many relays this node uses at once. 0 means none.'
+    doc: 'How many relays this node keeps ready. It takes more only for a validator that it cannot reach otherwise. 0 means none at all.'
   }),
   upnp: wordKey({
     words: ['auto', 'on', 'off'],

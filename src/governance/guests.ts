@@ -17,6 +17,7 @@ import { WIRE } from '../model/wire.js'
 import type { Network } from '../network/index.js'
 import type { Chain, LedgerListener } from '../replication/driver/chain.js'
 import { JOIN_SERVICES } from '../replication/fetch/services.js'
+import { Introductions } from './introductions.js'
 import type { Invitations } from './invitations.js'
 import { GUESTS_MAX, type GuestList, type GuestLists } from './join/guest-lists.js'
 
@@ -51,6 +52,16 @@ export function decodeGuestList(bytes: Uint8Array): Answer {
   }
 }
 
+/** Fetches a peer's list. @throws RequestError or CodecError */
+export async function askForGuests(
+  network: Pick<Network, 'request'>,
+  peer: PublicKey,
+  signal: AbortSignal
+): Promise<Answer> {
+  const options = { signal, maxResponseBytes: ANSWER_BYTES }
+  return decodeGuestList(await network.request(peer, JOIN_SERVICES.guests, NOTHING, options))
+}
+
 export interface GuestsOptions {
   lists: GuestLists
   chain: Pick<Chain, 'isValidator'>
@@ -72,7 +83,9 @@ export class Guests implements LedgerListener {
   readonly #asking = new Map<PublicKey, Promise<void>>()
   readonly #openPeers = new Set<PublicKey>()
   #admitted: Set<PublicKey>
-  #peers: { network: GuestNetwork; invitations: Invitations } | null = null
+  /** Visitors are announced by the timer. One that keeps changing its key would otherwise make this node flood its peers. */
+  #isAnnouncementDue = false
+  #peers: { network: GuestNetwork; invitations: Invitations; introductions: Introductions } | null = null
 
   constructor(options: GuestsOptions) {
     this.#options = options
@@ -82,9 +95,12 @@ export class Guests implements LedgerListener {
 
   /** Attaches the network. It is built after this object, because it asks this object which peers to accept. */
   async connect(network: GuestNetwork, invitations: Invitations): Promise<void> {
-    const { isClosed, signal } = this.#options
-    this.#peers = { network, invitations }
-    this.lists.invited = () => invitations.holders()
+    const { chain, isClosed, signal } = this.#options
+    const { networkId } = invitations
+    const enter = (claim: Uint8Array, node: PublicKey) => this.enter(claim, node, true)
+    const introductions = new Introductions({ network, chain, networkId, invitations, enter, signal })
+    this.#peers = { network, invitations, introductions }
+    this.lists.invited = () => [...invitations.holders(), ...invitations.introduced()]
     invitations.host = this
     this.#admitted = this.lists.admitted()
     network.on('peer:disconnect', ({ publicKey }) => {
@@ -94,6 +110,7 @@ export class Guests implements LedgerListener {
       this.#askers.add(from)
       return encodeGuestList({ ...this.lists.own, isClosed })
     })
+    await introductions.serve()
     if (!isClosed) return
     await network.handle(JOIN_SERVICES.guestsChanged, 1, LIMITS, async (_, from) => {
       await this.#ask(network, from)
@@ -105,7 +122,8 @@ export class Guests implements LedgerListener {
       this.#askDue(network)
     })
     const timer = setInterval(() => {
-      this.review()
+      if (this.#isAnnouncementDue) void this.announce()
+      else this.review()
       this.#askDue(network)
     }, TICK_MS)
     signal.addEventListener('abort', () => clearInterval(timer))
@@ -125,15 +143,31 @@ export class Guests implements LedgerListener {
   }
 
   /** Lets the holder of an unused invitation fetch what it needs to join. Returns the reason of a refusal, or null. */
-  enter(claim: Uint8Array, from: PublicKey): string | null {
-    const refusal = this.#peers === null ? 'the node is starting' : this.#peers.invitations.enter(claim, from)
+  enter(claim: Uint8Array, from: PublicKey, isIntroduced = false): string | null {
+    if (this.#peers === null) return 'the node is starting'
+    const { invitations } = this.#peers
+    const before = JSON.stringify(invitations.introduced())
+    const refusal = invitations.enter(claim, from, isIntroduced)
     if (refusal !== null) return refusal
     this.#options.log.info(
       { peer: from },
       `node ${from} has shown an invitation, and may fetch the program and ledgers`
     )
+    if (JSON.stringify(invitations.introduced()) !== before) this.#isAnnouncementDue = true
     this.review()
     return null
+  }
+
+  /** Passes a new node's claim on to an inviter behind this relay. A stranger learns nothing of the outcome. */
+  async introduce(request: Uint8Array, from: PublicKey): Promise<void> {
+    if (this.#peers === null) return
+    const { network, introductions } = this.#peers
+    try {
+      const inviter = await introductions.passOn(request, from)
+      if (inviter !== null && this.#options.isClosed) await this.#ask(network, inviter)
+    } catch (error) {
+      this.#options.log.debug({ err: error, peer: from }, 'a node was not introduced to its inviter')
+    }
   }
 
   /** Adds or removes a permanent guest of this node, and notifies the peers. Returns false if nothing changes. */
@@ -146,6 +180,7 @@ export class Guests implements LedgerListener {
   /** Notifies the peers that this node's list has changed. */
   async announce(): Promise<void> {
     const { signal, log } = this.#options
+    this.#isAnnouncementDue = false
     this.review()
     const told = [...this.#askers].map((peer) =>
       this.#peers?.network
@@ -156,8 +191,8 @@ export class Guests implements LedgerListener {
   }
 
   async ledgerClosed(ledger: Pick<Ledger, 'config'>): Promise<void> {
-    if (ledger.config === null) return
     await this.lists.ledgerClosed(ledger)
+    if (ledger.config === null) return
     // A new validator's list did not count so far.
     this.#dueMs.clear()
     this.review()
@@ -183,8 +218,7 @@ export class Guests implements LedgerListener {
   #ask(network: GuestNetwork, peer: PublicKey): Promise<void> {
     const { signal, log } = this.#options
     const ask = async (): Promise<void> => {
-      const options = { signal, maxResponseBytes: ANSWER_BYTES }
-      const answer = decodeGuestList(await network.request(peer, JOIN_SERVICES.guests, NOTHING, options))
+      const answer = await askForGuests(network, peer, signal)
       if (!answer.isClosed) this.#openPeers.add(peer)
       if (await this.lists.take(peer, answer)) this.#dueMs.set(peer, performance.now() + REFRESH_MS)
       this.review()

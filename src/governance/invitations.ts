@@ -7,8 +7,9 @@
  * to vote, this validator's proposals approve adding it to the validators.
  *
  * In a closed network an invitation also lets its node connect: as a visitor of the inviter until it has taken the
- * invitation, and then as the inviter's guest on all nodes. An invitation for an observer does only that. "Becoming a
- * validator" in protocols/join.md has the rules.
+ * invitation, and then as the inviter's guest on all nodes. A visitor that a relay has introduced is a guest at once,
+ * because the relay must admit it too. An invitation for an observer does only that.
+ * "Becoming a validator" in protocols/join.md has the rules.
  */
 
 import * as v from 'valibot'
@@ -23,7 +24,7 @@ import { CLAIM_BYTES, openClaim } from './join/claims.js'
 import type { Guest, GuestLists } from './join/guest-lists.js'
 
 const META = 'invitations'
-const INVITATIONS_MAX = 256
+export const INVITATIONS_MAX = 256
 /** A holder counts as ready for this long after it has said so. */
 const READY_MS = 3000
 const CLAIM_RATE = { perSecond: 2, burst: 10 }
@@ -61,7 +62,7 @@ export class Invitations implements LedgerListener, ApprovalSource {
   /** Until when each holder counts as ready, by performance.now(). */
   readonly #readyUntil = new WeakMap<Entry, number>()
   /** The node that has last shown an unused invitation. A repeated `join` comes with a new key. */
-  readonly #visitors = new WeakMap<Entry, PublicKey>()
+  readonly #visitors = new WeakMap<Entry, { key: PublicKey; isIntroduced: boolean }>()
 
   private constructor(options: InvitationsOptions, entries: Entry[]) {
     this.#options = options
@@ -75,6 +76,10 @@ export class Invitations implements LedgerListener, ApprovalSource {
     const limits = { maxRequestBytes: CLAIM_BYTES, rateLimit: CLAIM_RATE }
     await options.network.handle(JOIN_SERVICES.claim, 1, limits, (request, from) => invitations.#onClaim(request, from))
     return invitations
+  }
+
+  get networkId(): Hash {
+    return this.#options.networkId
   }
 
   /** Stores an invitation unless it is known. Returns the node that has taken it, or null. */
@@ -97,7 +102,7 @@ export class Invitations implements LedgerListener, ApprovalSource {
   /** Closes all open invitations, or those by which one node has entered, and returns their number. */
   async revoke(holder?: PublicKey): Promise<number> {
     const count = await this.#close(
-      (entry) => holder === undefined || (entry.holder ?? this.#visitors.get(entry)) === holder
+      (entry) => holder === undefined || (entry.holder ?? this.#visitors.get(entry)?.key) === holder
     )
     if (count > 0) await this.host?.announce()
     return count
@@ -110,23 +115,43 @@ export class Invitations implements LedgerListener, ApprovalSource {
     )
   }
 
-  /** The nodes that have shown an invitation without taking it. Only this node admits them. */
+  /** The nodes that have shown an invitation to this node without taking it. Only this node admits them. */
   visitors(): Guest[] {
-    return this.#current().flatMap((entry) => {
-      const key = entry.holder === null && !entry.isClosed ? this.#visitors.get(entry) : undefined
-      return key === undefined ? [] : { key, untilMs: entry.expiresMs }
+    return this.#listVisitors(false)
+  }
+
+  /** The nodes that have done so through a relay. All nodes admit them. */
+  introduced(): Guest[] {
+    return this.#listVisitors(true)
+  }
+
+  #listVisitors(isIntroduced: boolean): Guest[] {
+    return this.#unused().flatMap((entry) => {
+      const visitor = this.#visitors.get(entry)
+      return visitor?.isIntroduced === isIntroduced ? { key: visitor.key, untilMs: entry.expiresMs } : []
     })
+  }
+
+  /** The public keys of the invitations with which a node can still enter. */
+  unusedKeys(): PublicKey[] {
+    return this.#unused().map(({ key }) => key)
+  }
+
+  #unused(): Entry[] {
+    return this.#current().filter(
+      ({ holder, isClosed, admits }) => holder === null && !isClosed && admits !== undefined
+    )
   }
 
   /**
    * Checks the claim of a node that wants to enter a closed network, and makes it a visitor. Returns the reason for a
    * refusal, or null.
    */
-  enter(request: Uint8Array, from: PublicKey): string | null {
+  enter(request: Uint8Array, from: PublicKey, isIntroduced = false): string | null {
     try {
       const entry = this.#find(openClaim(request, this.#options.networkId, from).key, from)
       if (entry.admits === undefined) return 'this validator has not made it for a closed network'
-      this.#visitors.set(entry, from)
+      this.#visitors.set(entry, { key: from, isIntroduced })
       return null
     } catch (error) {
       if (error instanceof RequestError) return error.message

@@ -27,9 +27,10 @@ import { openPeerStore } from './peers/database.js'
 import { Peers } from './peers/peers.js'
 import { isFromStranger } from './peers/restriction.js'
 import { Greeter } from './protocols/greeter.js'
-import { ENTRY_PROTOCOL, Inviter, JOIN_PROTOCOL } from './protocols/invitation.js'
+import { ENTRY_PROTOCOL, INTRODUCE_PROTOCOL, Inviter, JOIN_PROTOCOL } from './protocols/invitation.js'
 import { PeerExchange } from './protocols/peer-exchange.js'
 import { StatusExchange } from './protocols/status-exchange.js'
+import { CommonRelays } from './reach/common-relays.js'
 import { NatStatus } from './reach/nat-status.js'
 import { PortMapper } from './reach/port-mapping.js'
 import { Reachability } from './reach/reachability.js'
@@ -99,7 +100,7 @@ async function buildParts(context: Context, store: LevelDatastore, privateKey: P
   // The protocols of the network layer itself.
   const selfInfo = new SelfInfo(connected)
   const admission = new Admission(connected)
-  const peerExchange = new PeerExchange(connected)
+  const peerExchange = new PeerExchange({ ...connected, commonRelays: new CommonRelays(connected) })
   const statusExchange = new StatusExchange({ ...connected, selfInfo })
   const greeter = new Greeter({ ...connected, selfInfo, admission })
   for (const part of [greeter, statusExchange, peerExchange, reachability]) await part.start()
@@ -110,6 +111,9 @@ async function buildParts(context: Context, store: LevelDatastore, privateKey: P
     const enter = options.node.enter?.bind(options.node)
     if (options.restrict && enter !== undefined)
       await node.handle(ENTRY_PROTOCOL, inviter.entryFor(enter), { maxInboundStreams: 4 })
+    const introduce = options.node.introduce?.bind(options.node)
+    if (introduce !== undefined)
+      await node.handle(INTRODUCE_PROTOCOL, inviter.introductionFor(introduce), { maxInboundStreams: 4 })
   }
 
   return {

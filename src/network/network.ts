@@ -8,7 +8,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { startActiveClock } from '../base/active-clock.js'
 import { messageOf } from '../base/thrown.js'
 import type { PublicKey } from '../model/index.js'
-import { parseAddress } from './addresses/addresses.js'
+import { needsRelay, parseAddress, withoutCircuit } from './addresses/addresses.js'
 import { toPeerId, toPublicKey } from './addresses/peer-id.js'
 import { assemble, type Parts } from './assemble.js'
 import { checkPorts } from './create-node.js'
@@ -255,6 +255,8 @@ export class Network {
     const target = parsed.peerId === null ? parsed.transport : `${parsed.transport}/p2p/${parsed.peerId}`
     let key: PublicKey | null
     try {
+      // libp2p would take any connection to the relay, whatever address is given for it.
+      if (needsRelay(target)) await this.#dial(withoutCircuit(target))
       key = await this.#dial(target)
     } catch (error) {
       const words = `cannot connect to ${address}: ${(error as Error).message}`
@@ -265,9 +267,13 @@ export class Network {
     return key
   }
 
+  /** A connection to the same peer at another address says nothing about this one, so the dial is forced. */
   async #dial(target: string): Promise<PublicKey | null> {
     const { endpoint, tasks, peers } = this.#parts
-    const connection = await endpoint.dial(multiaddr(target), tasks.signal, { force: false, isUrgent: true })
+    const { transport, peerId } = parseAddress(target, this.limits.maxAddressLength)
+    const there = peers.findByAddress(transport)
+    if (there !== null && peers.isResponsive(there) && toPeerId(there).toString() === peerId) return there
+    const connection = await endpoint.dial(multiaddr(target), tasks.signal, { force: true, isUrgent: true })
     const key = await peers.admit(connection)
     return key ?? (await this.#otherLinkTo(toPublicKey(connection.remotePeer)))
   }

@@ -55,6 +55,7 @@ function describeAbsence(key: PublicKey, dialer: Dialer) {
   return {
     role: null,
     address: dialer.addressOf(key),
+    failedDials: dialer.failedDials(key),
     relayed: null,
     relay: null,
     transport: null,

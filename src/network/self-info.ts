@@ -49,7 +49,7 @@ export class SelfInfo {
   /** The full multiaddrs at which other nodes can dial this node. */
   addresses(): string[] {
     const { options, endpoint, portMapper, relays } = this.#parts
-    const relayed = relays.addresses()
+    const relayed = relays.addresses([...endpoint.listening(), ...portMapper.addresses()])
     const webrtc = options.webrtc ? relayed.slice(0, 2).map((transport) => `${transport}/webrtc`) : []
     const all = endpoint.listening().toSpliced(LEADING_ADDRESSES, 0, ...portMapper.addresses(), ...relayed, ...webrtc)
     const full = all.map((address) => (address.endsWith(this.#suffix) ? address : address + this.#suffix))

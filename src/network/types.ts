@@ -7,6 +7,7 @@
 import type { Logger } from 'pino'
 import type { KeyPair } from '../crypto/index.js'
 import type { Hash, PublicKey } from '../model/index.js'
+import type { FailedDial } from './dialing/dial-outcome.js'
 import type { NetworkLimits } from './limits.js'
 import type { NonVotingReason } from './non-voting-reasons.js'
 
@@ -131,6 +132,8 @@ export interface PeerInfo {
   /** Why it is not connected, and the time of that error in ms since the epoch. */
   lastError: string | null
   lastErrorAt: number | null
+  /** While it is not connected: the addresses that have failed since it last was. */
+  failedDials?: FailedDial[]
   /** Set if the last error is a refusal at hello. The code may be any text of the peer. */
   refusal?: Refusal
   /** ms since the epoch; null when it is not banned. */
@@ -233,6 +236,8 @@ export interface LocalNode {
   isGuest?(peer: PublicKey): boolean
   /** Makes a stranger a guest if its claim to an invitation holds. Returns the reason of a refusal, or null. */
   enter?(claim: Uint8Array, from: PublicKey): string | null
+  /** Passes a stranger's claim on to an inviter for which this node relays. */
+  introduce?(request: Uint8Array, from: PublicKey): Promise<void>
 }
 
 export interface NetworkOptions {
@@ -259,7 +264,7 @@ export interface NetworkOptions {
   relay?: 'auto' | 'on' | 'off'
   /** The multiaddrs of the relays to use. Without any, every connected relay may be used. */
   relays?: string[]
-  /** How many relays to use while this node cannot be dialled. */
+  /** How many relays to hold ready. */
   relayCount?: number
   /** Whether to ask the router to forward the ports. */
   upnp?: 'auto' | 'on' | 'off'

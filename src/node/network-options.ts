@@ -52,7 +52,8 @@ export function networkOptions(
       isBusy: () => users.isBusy,
       invitation: () => invitationOf(genesis, ledgers.tip().seq),
       isGuest: (peer) => guests.has(peer),
-      enter: (claim, from) => guests.enter(claim, from)
+      enter: (claim, from) => guests.enter(claim, from),
+      introduce: (request, from) => guests.introduce(request, from)
     },
     listen: { host: reach.host, wsPort: reach.wsPort, tcpPort: reach.tcpPort },
     dataDir: contractPaths(config.dir).hist,

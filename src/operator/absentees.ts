@@ -103,7 +103,7 @@ function adviseOn(obstacle: Obstacle, outlook: Outlook): string {
       return `start it with \`hp-p2p run\`; if it runs, check its address and firewall; if it is gone for good, ${ifGone}`
     }
     case 'unreachable':
-      return 'if it still runs, check firewalls and `restrict` between the two nodes; `hp-p2p peers connect` tries an address'
+      return 'if it still runs, check firewalls and `restrict` between the two nodes; `hp-p2p peers` shows what was tried'
     case 'cut-off':
       return `check firewalls between the validators; ${ASK_IT} names the validators that it cannot reach`
     case 'banned':

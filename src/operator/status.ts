@@ -23,6 +23,7 @@ import { describeRisks } from './doctor/risks.js'
 import { examineNode } from './doctor/running.js'
 import { listLedgers, searchLedgers, showLedger } from './ledger-reads.js'
 import { pendingChanges, viewConfig, viewUnl } from './membership.js'
+import { diagnose } from './missing-peers.js'
 import { type NodeView, quorumStatus, recoveryWarnings, validatorsPresent } from './node-view.js'
 import { createOperations } from './operations.js'
 import { Queries } from './queries.js'
@@ -70,6 +71,7 @@ function statusOf(node: NodeView): NodeStatus {
   const { config, driver, ledgers, network, users } = node
   const consensus = node.chain.agreed
   const tip = driver.tip
+  const reach = network.reachability()
   const served = users.server?.status()
   // The standstill is computed once, so that the sync state and the warnings cannot disagree.
   const standstill = findStandstill(node)
@@ -117,6 +119,7 @@ function statusOf(node: NodeView): NodeStatus {
     uptimeS: Math.floor((Date.now() - node.startedAtMs) / 1000),
     userUrls: [served?.address ?? [], served?.hotPocketAddress ?? []].flat(),
     addresses: network.addresses(),
+    reach: { state: reach.state, relayed: reach.relays.flatMap(({ addresses }) => addresses) },
     warnings: [...recoveryWarnings(node), ...config.warnings, ...setupWarnings(node), ...warningsOf(node, standstill)]
   }
 }
@@ -193,7 +196,7 @@ function syncState(node: NodeView, isStalled: boolean): SyncState {
 
 function peerRows(node: NodeView): PeerRow[] {
   const oldest = node.closes.oldestSynced(node.driver.tip.seq)
-  return node.network.peers().map((peer) => ({
+  return node.network.peers().map((peer, _, all) => ({
     publicKey: peer.publicKey,
     peerId: peer.peerId,
     role: peer.role ?? (peer.inUnl ? 'validator' : 'unknown'),
@@ -219,6 +222,7 @@ function peerRows(node: NodeView): PeerRow[] {
     connectedSinceMs: peer.connectedSince,
     lastError: peer.lastError,
     lastErrorAtMs: peer.lastErrorAt,
+    ...(!peer.connected && { diagnosis: diagnose(peer, all) }),
     bannedUntilMs: peer.bannedUntil,
     banReason: peer.banReason
   }))

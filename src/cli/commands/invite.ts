@@ -12,9 +12,10 @@ import { formatCount } from '../../base/format.js'
 import { loadConfig, readRecoveries } from '../../config/index.js'
 import { parseNetworkId } from '../../model/network-id.js'
 import { WIRE, wireOf } from '../../model/wire.js'
-import { ipOf, isLoopback, parseAddress } from '../../network/addresses/addresses.js'
-import { isPublicIp } from '../../network/addresses/ip.js'
+import { needsRelay, parseAddress } from '../../network/addresses/addresses.js'
+import { realmOf } from '../../network/addresses/realms.js'
 import { CliError, usageError } from '../errors.js'
+import { chooseOwnAddresses } from '../operator/invitation-addresses.js'
 import { ADDRESSES_MAX, formatInvitation, SEED_BYTES } from '../operator/invitation-line.js'
 import { approveOn } from '../operator/invitations.js'
 import { collect, nodeAddress, requireContractDir } from '../options.js'
@@ -40,18 +41,15 @@ function readDuration(text: string): number {
 const SCOPES = ['everywhere', 'this network', 'this machine'] as const
 
 function scopeOf(address: string): (typeof SCOPES)[number] {
-  if (isLoopback(address)) return 'this machine'
-  const ip = ipOf(address)
-  return ip === null || isPublicIp(ip) ? 'everywhere' : 'this network'
+  const realm = realmOf(address)
+  if (realm === 'loopback') return 'this machine'
+  return realm === 'private' ? 'this network' : 'everywhere'
 }
 
-/** Puts the addresses first that most machines can reach. The loopback is named only if there is nothing else. */
-function chooseAddresses({ addresses, peerId }: NodeStatus, given: string[] | undefined): string[] {
+function chooseAddresses(status: NodeStatus, given: string[] | undefined): string[] {
+  const { peerId } = status
   if (given !== undefined && given.length > ADDRESSES_MAX) throw usageError(`at most ${ADDRESSES_MAX} addresses fit`)
-  const outer = addresses
-    .filter((each) => !isLoopback(each))
-    .sort((a, b) => SCOPES.indexOf(scopeOf(a)) - SCOPES.indexOf(scopeOf(b)))
-  const chosen = given?.map(nodeAddress) ?? (outer.length > 0 ? outer : addresses).slice(0, ADDRESSES_MAX)
+  const chosen = given?.map(nodeAddress) ?? chooseOwnAddresses(status)
   if (chosen.length === 0)
     throw new CliError('peers cannot dial this node: invite on another validator, or give --address')
   return chosen.map((address) => {
@@ -97,7 +95,10 @@ async function runInvite(dirs: string[], options: InviteOptions): Promise<void> 
   if (status.isClosed)
     printNote("Whoever holds it can read all of the closed network's ledgers, with its users' requests.")
   printNote(`It leads to ${addresses.join(', ')}; use --address for another address.`)
-  if (!network.host.includes(':') && addresses.some((address) => /^\/(ip6|dns6)\//.test(address)))
+  if (
+    !network.host.includes(':') &&
+    addresses.some((address) => !needsRelay(address) && /^\/(ip6|dns6)\//.test(address))
+  )
     printNote(
       'This node listens only on IPv4. Unless a proxy passes IPv6 on, set "ip" in its hp.cfg to "::", and restart it.'
     )

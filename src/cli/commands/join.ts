@@ -8,7 +8,7 @@ import { type Command, Option } from 'commander'
 import { describeSpan, durationMs, isBareM, spellOutM } from '../../base/duration.js'
 import { formatBytes, formatCount } from '../../base/format.js'
 import { shellWord } from '../../base/shell-word.js'
-import { errorCodeOf } from '../../base/thrown.js'
+import { errorCodeOf, messageOf } from '../../base/thrown.js'
 import { LOG_LEVELS, type NodeConfig } from '../../config/index.js'
 import type { History } from '../../model/history.js'
 import type { Joined, JoinOptions, NodeProgress, RunningNode } from '../../node/index.js'
@@ -118,13 +118,13 @@ async function addressesOf({ addresses, inviter }: Invitation): Promise<string[]
   return addresses.map((address) => `${address}/p2p/${toPeerId(inviter)}`)
 }
 
-/** Joins through the first address that answers. */
+/** Joins through the first address that works. Each failure is shown, because the last one may say the least. */
 async function joinAny([address = '', ...others]: string[], options: Omit<JoinOptions, 'address'>): Promise<Joined> {
   try {
     return await (await loadNode()).prepareJoin({ ...options, address })
   } catch (error) {
     if (errorCodeOf(error) !== 'unreachable' || others.length === 0) throw error
-    printNote(`${printable(address)} does not answer: the next address is tried`)
+    printNote(`${printable(messageOf(error))}\nThat address does not work: the next address is tried`)
     return await joinAny(others, options)
   }
 }

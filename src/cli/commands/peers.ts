@@ -168,7 +168,7 @@ export function addPeersCommands(program: Command): void {
     .command('peers')
     .enablePositionalOptions()
     .argument('<dir>', 'the contract directory; write ./connect for a directory named like a subcommand')
-    .description('List the peers that a running node knows, or connect to, name, ban or admit a peer.')
+    .description('List a running node’s peers, and why any is not connected; or connect to, name, ban or admit a peer.')
     .option('--watch [seconds]', `refresh the list, every ${DEFAULT_WATCH_S} s unless given`, seconds)
     .option('--wide', 'all columns, with whole keys, peer ids and addresses')
     .option('--json', 'print JSON; with --watch, one line for each refresh')

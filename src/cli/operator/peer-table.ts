@@ -12,7 +12,7 @@ const text = (value: string | number | null): string => (value === null ? '-' : 
 export const shortKey = (key: string | null): string => (key === null ? '-' : `${key.slice(0, 12)}\u2026`)
 
 /** `host:port` of a multiaddr. */
-function shortAddress({ address }: PeerRow): string {
+function shortAddress({ address }: Pick<PeerRow, 'address'>): string {
   const [, , host, , port] = address?.split('/') ?? []
   if (host === undefined || port === undefined) return text(address)
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
@@ -68,7 +68,28 @@ function columnsOf(names: NodeNames, address: (peer: PeerRow) => string): Column
 /** Everything that is known of each peer. */
 export function formatWidePeers(peers: PeerRow[], names: NodeNames): string {
   const columns = columnsOf(names, (peer) => text(peer.address))
-  return formatTable(peers, columns)
+  const missing = peers.filter(({ diagnosis }) => diagnosis !== undefined)
+  return withTroubles(formatTable(peers, columns), missing, names, terminalWidth() ?? WIDTH)
+}
+
+/** The peer's trouble. For one that is not connected, what was tried and the remedy follow, indented. */
+function explain(peer: PeerRow, names: NodeNames, width: number): string[] {
+  const { diagnosis } = peer
+  const trouble = describeTrouble(peer, names) ?? (diagnosis === undefined ? null : 'not connected')
+  if (trouble === null) return []
+  const tried = (diagnosis?.tried ?? []).map((dial) => {
+    return `tried ${dial.address.includes('/p2p-circuit') ? 'the relay at ' : ''}${shortAddress(dial)}: ${dial.found}`
+  })
+  const details = diagnosis === undefined ? [] : [...new Set(tried.sort()), `-> ${diagnosis.remedy}`]
+  return [
+    ...wrapText(printable(`${nameOf(peer.publicKey, names)}: ${trouble}`), width, true),
+    ...details.flatMap((detail) => wrapText(printable(detail), width - 2, true)).map((line) => `  ${line}`)
+  ]
+}
+
+function withTroubles(table: string, peers: PeerRow[], names: NodeNames, width: number): string {
+  const troubles = peers.flatMap((peer) => explain(peer, names, width))
+  return [table, ...(troubles.length === 0 ? [] : ['', ...troubles])].join('\n')
 }
 
 /** What an operator looks at first, within 120 columns. Troubles are sentences, and follow below the table. */
@@ -96,9 +117,5 @@ export function formatPeers(peers: PeerRow[], names: NodeNames, terminal = termi
           null
         )
       : formatTable(peers, brief(shortAddress), width)
-  const troubles = peers.flatMap((peer) => {
-    const trouble = describeTrouble(peer, names)
-    return trouble === null ? [] : wrapText(printable(`${nameOf(peer.publicKey, names)}: ${trouble}`), width, true)
-  })
-  return [table, ...(troubles.length === 0 ? [] : ['', ...troubles])].join('\n')
+  return withTroubles(table, peers, names, width)
 }

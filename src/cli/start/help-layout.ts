@@ -24,6 +24,7 @@ export const COMMAND_GROUPS: Record<string, Record<string, string>> = {
   'Watch a node:': {
     status: 'Show whether the node and its network are well',
     doctor: 'Check a node and its machine, and suggest remedies',
+    peers: 'List peers, and show why one is not connected',
     console: 'Open the web page of a node',
     logs: 'Show the logs of the node and its contract',
     requests: 'List requests with their answers and errors',
@@ -31,7 +32,6 @@ export const COMMAND_GROUPS: Record<string, Record<string, string>> = {
   },
   'Less often:': {
     config: 'List the settings, or change an agreed one',
-    peers: 'List, connect, name, ban or admit peers',
     ping: 'Measure round trips to a peer',
     id: 'Show the key, the addresses and the network id',
     health: 'Succeed if the node answers, for containers',

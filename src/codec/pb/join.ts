@@ -126,6 +126,24 @@ export const Claim = new MessageType<Claim>(() => ({ key: NO_BYTES, signature: N
   [3, 'stage', 'uint32']
 ])
 
+export interface Introduction {
+  node: Uint8Array
+  claim: Uint8Array
+}
+
+export const Introduction = new MessageType<Introduction>(() => ({ node: NO_BYTES, claim: NO_BYTES }), [
+  [1, 'node', 'bytes'],
+  [2, 'claim', 'bytes']
+])
+
+export interface InvitationKeys {
+  keys: Uint8Array[]
+}
+
+export const InvitationKeys = new MessageType<InvitationKeys>(() => ({ keys: [] }), [
+  [1, 'keys', 'bytes', 'repeated']
+])
+
 export interface Guest {
   key: Uint8Array
   untilMs: number

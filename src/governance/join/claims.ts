@@ -15,6 +15,7 @@ import { readRequest } from '../../replication/read-request.js'
 import { type MetaStore, readStored, writeStored } from '../../replication/stored-json.js'
 
 export const CLAIM_BYTES = 128
+export const INTRODUCTION_BYTES = CLAIM_BYTES + 64
 const META = 'claim'
 const ATTEMPTS = 3
 const TIMEOUTS = { firstByteMs: 10_000, totalMs: 15_000 }
@@ -60,6 +61,20 @@ export function openClaim(
   const stage = STAGES[claim.stage]
   if (stage !== undefined && verifySignature(key, claimBytes(networkId, from), claim.signature)) return { key, stage }
   throw new RequestError('refused', 'the claim is not valid')
+}
+
+/** Wraps a claim for its way through a relay. `node` is the other end: first the inviter, and then the new node. */
+export function encodeIntroduction(node: PublicKey, claim: Uint8Array): Uint8Array {
+  return pb.Introduction.encode({ node: hashToBytes(node), claim })
+}
+
+/** @throws CodecError */
+export function decodeIntroduction(bytes: Uint8Array): { node: PublicKey; claim: Uint8Array } {
+  const { node, claim } = decodeCanonical(pb.Introduction, bytes, {
+    maxBytes: INTRODUCTION_BYTES,
+    name: 'introduction'
+  })
+  return { node: hashOf(node, 'introduction: node'), claim }
 }
 
 /**

@@ -23,7 +23,15 @@ export const GUESTS_MAX = OBSERVERS_MAX + 256
 const GUEST = v.object({ key: v.string(), untilMs: v.number() })
 export type Guest = v.InferOutput<typeof GUEST>
 
-const INVITER = v.object({ key: v.string(), untilSeq: v.number(), untilMs: v.number() })
+const INVITER = v.object({
+  key: v.string(),
+  untilSeq: v.number(),
+  untilMs: v.number(),
+  /** The relay through which the inviter was reached. Its `untilMs` is 0 until this node has caught up. */
+  relay: v.optional(GUEST)
+})
+/** A relay may itself be a guest. A node that has caught up needs it for this long, to fetch the list that says so. */
+const RELAY_GRACE_MS = 60_000
 /** The clock of a joining node may be behind the ledgers' time. */
 const CLOCK_SLACK_MS = 60_000
 const META = {
@@ -51,10 +59,15 @@ export interface GuestListsOptions {
  * Records the validator that invited this node. The new node's ledgers may end before the inviter became a validator,
  * so the inviter is admitted until this node has ledger `untilSeq`. The inviter supplies that number, and could inflate
  * it to stay admitted after its removal. So the admission also ends once this node has a ledger that closed at least
- * `CLOCK_SLACK_MS` after the join.
+ * `CLOCK_SLACK_MS` after the join. The same goes for the relay, without which the inviter may be out of reach.
  */
-export function saveInviter(store: MetaStore, key: PublicKey, untilSeq: number): Promise<void> {
-  return writeStored(store, META.inviter, { key, untilSeq, untilMs: Date.now() + CLOCK_SLACK_MS })
+export function saveInviter(store: MetaStore, key: PublicKey, untilSeq: number, relay?: PublicKey): Promise<void> {
+  return writeStored(store, META.inviter, {
+    key,
+    untilSeq,
+    untilMs: Date.now() + CLOCK_SLACK_MS,
+    ...(relay && { relay: { key: relay, untilMs: 0 } })
+  })
 }
 
 const isLive = ({ untilMs }: Guest): boolean => untilMs === 0 || Date.now() < untilMs
@@ -108,9 +121,18 @@ export class GuestLists implements LedgerListener {
   admitted(): Set<PublicKey> {
     const keys = new Set(this.list().map(({ key }) => key))
     const inviter = this.#inviter
-    const { seq, timeMs } = this.#options.ledgers.tipLink().header
-    if (inviter !== null && seq < inviter.untilSeq && timeMs < inviter.untilMs) keys.add(inviter.key)
+    if (inviter === null) return keys
+    const { key, relay } = inviter
+    const isBehind = this.#isBehindInviter()
+    if (isBehind) keys.add(key)
+    if (relay !== undefined && isLive(relay) && (isBehind || this.#options.chain.dates.removedAt(relay.key) === 0))
+      keys.add(relay.key)
     return keys
+  }
+
+  #isBehindInviter(): boolean {
+    const { seq, timeMs } = this.#options.ledgers.tipLink().header
+    return this.#inviter !== null && seq < this.#inviter.untilSeq && timeMs < this.#inviter.untilMs
   }
 
   hasRoomFor(key: PublicKey): boolean {
@@ -144,6 +166,9 @@ export class GuestLists implements LedgerListener {
 
   async ledgerClosed({ config }: Pick<Ledger, 'config'>): Promise<void> {
     if (config !== null) await this.#prune()
+    if (this.#inviter?.relay?.untilMs !== 0 || this.#isBehindInviter()) return
+    this.#inviter.relay.untilMs = Date.now() + RELAY_GRACE_MS
+    await writeStored(this.#options.ledgers, META.inviter, this.#inviter)
   }
 
   /**

@@ -39,13 +39,7 @@ import { LedgerStore } from '../../ledger/index.js'
 import type { Duration, History } from '../../model/history.js'
 import type { Genesis, Hash, PublicKey } from '../../model/index.js'
 import { bareIdOf } from '../../model/network-id.js'
-import {
-  askForInvitation,
-  createNetwork,
-  MAX_INVITATION_BYTES,
-  type Network,
-  RequestError
-} from '../../network/index.js'
+import { createNetwork, MAX_INVITATION_BYTES, type Network, NetworkError, RequestError } from '../../network/index.js'
 import { chooseJoinedCommand } from '../../programs/command.js'
 import { type ContractManifest, manifestHash } from '../../programs/manifest.js'
 import { beginJournal } from '../../replication/driver/journal-note.js'
@@ -53,16 +47,9 @@ import { describeNetwork } from '../../replication/genesis.js'
 import { wantedFor } from '../../replication/history/start-records.js'
 import { describeJoinGap } from '../../replication/recovery/gap.js'
 import { acquireNodeLock } from '../../system/directory-lock.js'
-import {
-  type Claim,
-  type ClaimStage,
-  createClaim,
-  encodeClaim,
-  type InvitationSecret,
-  saveClaim,
-  sendClaim
-} from './claims.js'
+import { type Claim, type ClaimStage, createClaim, type InvitationSecret, saveClaim, sendClaim } from './claims.js'
 import { FileFetch } from './fetch-files.js'
+import { askFirstHop, type FirstHop, isPeerClosed } from './first-hop.js'
 import { saveInviter } from './guest-lists.js'
 import { checkNamedValidators } from './named-validators.js'
 import { askForSettings } from './settings.js'
@@ -136,7 +123,9 @@ export async function prepareJoin(options: JoinOptions): Promise<Joined> {
   try {
     const draft = join(place, 'node')
     await removeAll(draft)
-    const joined = await prepareIn(draft, options)
+    // The new node has no WebRTC yet, and the same relay carries a plain connection too.
+    const address = options.address.replace('/p2p-circuit/webrtc/', '/p2p-circuit/')
+    const joined = await prepareIn(draft, { ...options, address })
     await syncFolder(draft)
     await rename(draft, dir)
     await syncUpwards(dirname(dir))
@@ -151,8 +140,7 @@ async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
   const { address, invitation, signal, onStep } = options
   const keyPair = createKeyPair()
   const claim = invitation && createClaim(invitation, invitation.networkId, keyPair.publicKey)
-  const asking = { keyPair, claim: claim && encodeClaim(claim, 'check'), timeoutMs: INVITATION_TIMEOUT_MS, signal }
-  const invited = await askForInvitation(address, asking)
+  const invited = await askFirstHop(address, claim, { keyPair, timeoutMs: INVITATION_TIMEOUT_MS, signal })
   const genesis = readInvitation(invited.invitation, address)
   const networkId = networkIdOf(genesis)
   if (options.network !== null && bareIdOf(options.network) !== networkId) {
@@ -165,14 +153,18 @@ async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
   return await withTempDir(join(tmpdir(), 'hp-p2p-join-'), async (peerStore) => {
     const branch = new AbortController()
     const network = await connect(peerStore, keyPair, genesis, options, (peer, words) => {
-      if (peer === invited.peer) branch.abort(new NodeError(words))
+      if (peer === invited.peer || peer === invited.relay) branch.abort(new NodeError(words))
     })
     try {
-      await waitForPeer(network, invited.peer, AbortSignal.any([signal, branch.signal]))
-      const { peer, isClosed } = invited
+      await waitForPeer(network, invited, AbortSignal.any([signal, branch.signal]))
+      const { peer, relay } = invited
+      const isClosed = invited.isClosed ?? (await isPeerClosed(network, peer, signal))
       const peersHistory = toDuration(network.peer(peer).historyMs ?? 0)
       const history = (options.takesPeersHistory ? peersHistory : null) ?? options.history
-      const fetched = await fetchAll({ network, peer, isClosed, dir, genesis, keyPair, claim }, { ...options, history })
+      const fetched = await fetchAll(
+        { network, peer, relay, isClosed, dir, genesis, keyPair, claim },
+        { ...options, history }
+      )
       const { contractId } = genesis
       return { publicKey: keyPair.publicKey, networkId, contractId, isClosed, history, peersHistory, ...fetched }
     } finally {
@@ -184,6 +176,7 @@ async function prepareIn(dir: string, options: JoinOptions): Promise<Joined> {
 interface Parts {
   network: Network
   peer: PublicKey
+  relay: PublicKey | undefined
   isClosed: boolean
   dir: string
   genesis: Genesis
@@ -299,13 +292,14 @@ function connect(
     },
     listen: { host: '127.0.0.1', wsPort: null, tcpPort: null },
     peers: [address],
+    relayCount: 0,
     dataDir,
     agentVersion: `hp-p2p/${VERSION}`,
     log
   })
 }
 
-async function waitForPeer(network: Network, peer: PublicKey, signal: AbortSignal): Promise<void> {
+async function waitForPeer(network: Network, { peer, relay }: FirstHop, signal: AbortSignal): Promise<void> {
   const endMs = performance.now() + HELLO_TIMEOUT_MS
   for (;;) {
     await pause(HELLO_POLL_MS, signal)
@@ -315,8 +309,13 @@ async function waitForPeer(network: Network, peer: PublicKey, signal: AbortSigna
     if (why.startsWith('refused by the peer')) {
       throw new NodeError(`that node refuses the new node: ${why}. The new node's key was ${network.publicKey}.`)
     }
-    if (performance.now() > endMs)
-      throw new NodeError(`the node was reached and did not complete the handshake: ${why}`)
+    if (performance.now() <= endMs) continue
+    if (relay === undefined) throw new NodeError(`the node was reached and did not complete the handshake: ${why}`)
+    const cause = network.peer(relay).lastError ?? why
+    throw new NetworkError(
+      'unreachable',
+      `the relay answers, but the node behind it does not (${cause}): is that node running? \`hp-p2p id\` prints its addresses there`
+    )
   }
 }
 
@@ -332,7 +331,7 @@ async function storeStart(parts: Parts, options: JoinOptions): Promise<Pick<Join
   return await withOpen(LedgerStore.open(contractPaths(dir).ledgers, { log, recoveries }), async (store) => {
     await store.putGenesis(genesis)
     if (parts.claim !== undefined && !options.invitation?.isForObserver) await saveClaim(store, parts.claim)
-    if (parts.isClosed) await saveInviter(store, parts.peer, parts.network.peer(parts.peer).seq ?? 0)
+    if (parts.isClosed) await saveInviter(store, parts.peer, parts.network.peer(parts.peer).seq ?? 0, parts.relay)
     await beginJournal(store, contractPaths(dir).journal, parts.keyPair.publicKey)
     const wanted = options.isFromGenesis ? { ledgers: Number.POSITIVE_INFINITY } : wantedFor(history)
     const start = await takeStart(store, { ...parts, ...wanted, log, signal })

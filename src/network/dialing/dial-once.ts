@@ -12,6 +12,7 @@ import type { Endpoint } from '../endpoint.js'
 import { describeDialError } from '../errors.js'
 import type { Peers } from '../peers/peers.js'
 import { rankOf } from './backoff.js'
+import { classifyDialError, type DialOutcome } from './dial-outcome.js'
 import type { Target } from './dial-target.js'
 
 interface DialResult {
@@ -27,12 +28,17 @@ interface DialResult {
 
 /** Dials one address and waits for hello. A failure is recorded in `target`. */
 export async function dialOnce(
-  { endpoint, peers, members, tasks }: Context & { endpoint: Endpoint; peers: Peers },
+  { endpoint, peers, members, tasks, limits }: Context & { endpoint: Endpoint; peers: Peers },
   targets: ReadonlyMap<string, Target>,
   target: Target,
   address: Multiaddr,
   turn?: AbortSignal
 ): Promise<DialResult> {
+  const record = (outcome: DialOutcome): void => {
+    const failed = { address: address.toString().replace(/\/p2p\/[^/]+$/, ''), outcome, atMs: Date.now() }
+    const others = target.failedDials.filter((each) => each.address !== failed.address)
+    target.failedDials = [...others, failed].slice(-limits.maxAddressesPerPeer)
+  }
   let connected = false
   try {
     const signal = turn === undefined ? tasks.signal : AbortSignal.any([tasks.signal, turn])
@@ -48,6 +54,7 @@ export async function dialOnce(
         target.notBeforeMs = Math.max(target.notBeforeMs, postponed.notBeforeMs)
         target.lastError = postponed.lastError
       }
+      record('broken-off')
       target.lastError ??= { text: 'the peer closed the connection before hello was complete', atMs: Date.now() }
     }
     return { key, connected, wrongNode: false, self: false }
@@ -56,11 +63,9 @@ export async function dialOnce(
     // The error may name the relay's address, which an operator would take for the peer's.
     const text = isRelayed(address.toString()) ? `through a relay: ${words}` : words
     target.lastError = { text, atMs: Date.now() }
-    return {
-      key: null,
-      connected,
-      wrongNode: /UnexpectedPeerError|peer id|Payload identity key/i.test(words),
-      self: /can not dial self|tried to dial self/i.test(words)
-    }
+    const outcome = classifyDialError(words)
+    // A dial that gave way to a better address has shown nothing.
+    if (turn?.aborted !== true) record(outcome)
+    return { key: null, connected, wrongNode: outcome === 'wrong-node', self: outcome === 'self' }
   }
 }

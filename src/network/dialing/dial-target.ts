@@ -4,6 +4,7 @@
  */
 
 import type { PublicKey } from '../../model/index.js'
+import type { FailedDial } from './dial-outcome.js'
 
 /** A node to reach, by key, or by a configured address whose key we do not know yet. */
 export interface Target {
@@ -31,6 +32,8 @@ export interface Target {
   /** When a newly reported address last reset the backoff. */
   newsMs: number
   lastError: { text: string; atMs: number } | null
+  /** The last failure of each address since the peer was connected, oldest first. */
+  failedDials: FailedDial[]
 }
 
 export function createTarget(id: string, key: PublicKey | null): Target {
@@ -48,7 +51,8 @@ export function createTarget(id: string, key: PublicKey | null): Target {
     lostMs: performance.now(),
     eagerMs: performance.now(),
     newsMs: 0,
-    lastError: null
+    lastError: null,
+    failedDials: []
   }
 }
 

@@ -22,6 +22,7 @@ import type { Peers } from '../peers/peers.js'
 import { backoffMs, maxConcurrentDials, type Rank, rankOf } from './backoff.js'
 import { dialOnce } from './dial-once.js'
 import { type Candidate, DialOrder, MAX_UNCONFIRMED_IN_A_ROW } from './dial-order.js'
+import type { FailedDial } from './dial-outcome.js'
 import { DialQueue } from './dial-queue.js'
 import { createTarget, explainNoAddress, NO_ADDRESS, type Target } from './dial-target.js'
 import { shouldYield, type TurnParts, Turns } from './turns.js'
@@ -91,6 +92,14 @@ export class Dialer {
   lastError(peer: PublicKey): { text: string; atMs: number } | null {
     const error = this.#targets.get(peer)?.lastError ?? null
     return error?.text === NO_ADDRESS ? explainNoAddress(this.#targets.values(), error) : error
+  }
+
+  /** For a peer without any address, these are the configured addresses that lack a key, one of which may be its own. */
+  failedDials(peer: PublicKey): FailedDial[] {
+    const target = this.#targets.get(peer)
+    if (target?.lastError?.text !== NO_ADDRESS) return target?.failedDials ?? []
+    const keyless = [...this.#keyless].flatMap((transport) => this.#targets.get(transport)?.failedDials ?? [])
+    return [...target.failedDials, ...keyless].slice(0, this.#parts.limits.maxAddressesPerPeer)
   }
 
   addressOf(peer: PublicKey): string | null {
@@ -200,6 +209,7 @@ export class Dialer {
     if (this.#isTrusted(target)) this.#hurryLike(target)
     target.failures = 0
     target.lastError = null
+    target.failedDials = []
     target.taken.clear()
     // The reason for any postponement has passed.
     target.notBeforeMs = 0

@@ -8,7 +8,7 @@ import { BoundedMap } from '../../base/collections/index.js'
 import type { PublicKey } from '../../model/index.js'
 import type { AddressBook } from '../addresses/address-book.js'
 import { checkToldAddresses } from '../addresses/address-rules.js'
-import { ipOf, isLoopback, isRelayed, needsRelay, parseAddress } from '../addresses/addresses.js'
+import { ipOf, isLoopback, isRelayed, needsRelay, parseAddress, relayOf, throughRelay } from '../addresses/addresses.js'
 import { toPeerId } from '../addresses/peer-id.js'
 import type { Context } from '../context.js'
 import { remoteOf } from '../patches/socket.js'
@@ -99,6 +99,14 @@ export class Contacts {
     if (good.length === 0 || !this.#mayReport(reporter.publicKey, about)) return null
     const isNews = this.#add(about, good)
     return this.#parts.book.has(about) ? isNews : null
+  }
+
+  /** Stores an address of a node through a connected relay. Returns false if it has one through that relay already. */
+  addThrough(relay: Peer, node: PublicKey): boolean {
+    const relayId = toPeerId(relay.publicKey).toString()
+    if (this.#parts.book.addresses(node).some((each) => isRelayed(each) && relayOf(each) === relayId)) return false
+    const [transport] = this.ofRelay(relay)
+    return transport !== undefined && this.#add(node, [throughRelay(transport, relay.publicKey)])
   }
 
   /** @param remote where the reporter's connection comes from */

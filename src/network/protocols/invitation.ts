@@ -5,8 +5,6 @@
  * validator. protocols/join.md has the wire format.
  */
 
-import { circuitRelayTransport } from '@libp2p/circuit-relay-v2'
-import { identify } from '@libp2p/identify'
 import type { Connection, Stream, StreamHandler } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import { multiaddr } from '@multiformats/multiaddr'
@@ -26,16 +24,18 @@ import { repairedNoise } from '../patches/noise.js'
 import { repairedWebSockets } from '../patches/websockets.js'
 import { provideWithResolvers } from '../patches/with-resolvers.js'
 import { repairedYamux } from '../patches/yamux.js'
-import { Deadline } from '../wire/deadline.js'
+import { Deadline, raceAbort } from '../wire/deadline.js'
 import { FRAME_ERROR, FRAME_MESSAGE, FrameReader, finishStream, writeFrame } from '../wire/frames.js'
 
 export const JOIN_PROTOCOL = '/hp/join/1'
 /** The same for a closed network, where the asking node must show a claim to an invitation first. */
 export const ENTRY_PROTOCOL = '/hp/entry/1'
+/** Shows a claim to the relay of the inviter. The answer is empty, whatever came of it. */
+export const INTRODUCE_PROTOCOL = '/hp/introduce/1'
 
 /** An invitation is a genesis and a ledger's number. */
 export const MAX_INVITATION_BYTES = LIMITS.genesisBytes + 16
-const MAX_CLAIM_BYTES = 128
+const MAX_CLAIM_BYTES = 192
 const MAX_REASON_CHARS = 200
 const ANSWER_TIMEOUT_MS = 5000
 /** The rates are low because each new node asks only once. */
@@ -45,7 +45,11 @@ const ADDRESSES_MAX = 4096
 const RESTRICTED_REMEDY =
   'is in a closed network ("restrict"): join with a line that a validator has made by `hp-p2p invite`, or by `hp-p2p invite --observer`'
 
-type RequestCheck = (deadline: Deadline) => Promise<string | null>
+const NOT_INTRODUCED =
+  'is the relay of a closed network, and does not accept the invitation. Either that is used or revoked, or the inviting node is not connected there, or one of the two runs release 0.6 or older: `hp-p2p invite` on any validator makes a new one'
+
+/** Returns the answer, or the reason for a refusal. */
+type Responder = (deadline: Deadline) => Promise<Uint8Array | string>
 
 async function readOne(stream: Stream, maxBytes: number, deadline: Deadline) {
   const reader = new FrameReader(stream)
@@ -54,7 +58,14 @@ async function readOne(stream: Stream, maxBytes: number, deadline: Deadline) {
   return frame
 }
 
-/** The server side of both protocols. */
+async function readClaim(stream: Stream, connection: Connection, deadline: Deadline): Promise<[Uint8Array, PublicKey]> {
+  const frame = await readOne(stream, MAX_CLAIM_BYTES, deadline)
+  const from = toPublicKey(connection.remotePeer)
+  if (frame?.kind !== FRAME_MESSAGE || from === null) throw new Error('it has shown no claim')
+  return [frame.body, from]
+}
+
+/** The server side of these protocols. */
 export class Inviter {
   readonly #invitation: () => Uint8Array
   readonly #isStranger: (connection: Connection) => boolean
@@ -73,26 +84,31 @@ export class Inviter {
   }
 
   readonly onStream: StreamHandler = (stream, connection) =>
-    this.#serve(stream, connection, async () => (this.#isStranger(connection) ? '' : null))
+    this.#serve(stream, connection, async () => (this.#isStranger(connection) ? '' : this.#invitation()))
 
   /** @param enter judges a claim, and returns the reason of a refusal, or null */
   entryFor(enter: (claim: Uint8Array, from: PublicKey) => string | null): StreamHandler {
     return (stream, connection) =>
       this.#serve(stream, connection, async (deadline) => {
-        const frame = await readOne(stream, MAX_CLAIM_BYTES, deadline)
-        const from = toPublicKey(connection.remotePeer)
-        if (frame?.kind !== FRAME_MESSAGE || from === null) throw new Error('it has shown no claim')
-        return enter(frame.body, from)
+        return enter(...(await readClaim(stream, connection, deadline))) ?? this.#invitation()
       })
   }
 
-  #serve(stream: Stream, connection: Connection, checkRequest: RequestCheck): void {
+  introductionFor(introduce: (request: Uint8Array, from: PublicKey) => Promise<void>): StreamHandler {
+    return (stream, connection) =>
+      this.#serve(stream, connection, async (deadline) => {
+        await raceAbort(introduce(...(await readClaim(stream, connection, deadline))), deadline.signal)
+        return new Uint8Array()
+      })
+  }
+
+  #serve(stream: Stream, connection: Connection, respond: Responder): void {
     const from = connection.remoteAddr.toString()
     if (!this.#mayAsk(ipOf(from) ?? from)) {
       stream.abort(new Error('asked too often'))
       return
     }
-    this.#answer(stream, checkRequest).catch((error: unknown) => {
+    this.#answer(stream, respond).catch((error: unknown) => {
       stream.abort(toError(error))
       this.#log.debug({ err: error }, 'a stranger who asked for the network went away')
     })
@@ -103,12 +119,12 @@ export class Inviter {
     return bucket.take() && this.#all.take()
   }
 
-  async #answer(stream: Stream, checkRequest: RequestCheck): Promise<void> {
+  async #answer(stream: Stream, respond: Responder): Promise<void> {
     const deadline = new Deadline(ANSWER_TIMEOUT_MS, undefined, true)
     try {
-      const refusal = await checkRequest(deadline)
-      if (refusal !== null) await writeFrame(stream, FRAME_ERROR, Buffer.from(refusal), deadline)
-      else await writeFrame(stream, FRAME_MESSAGE, this.#invitation(), deadline)
+      const answer = await respond(deadline)
+      if (typeof answer === 'string') await writeFrame(stream, FRAME_ERROR, Buffer.from(answer), deadline)
+      else await writeFrame(stream, FRAME_MESSAGE, answer, deadline)
       await finishStream(stream)
     } finally {
       deadline.clear()
@@ -120,30 +136,31 @@ export interface AskOptions {
   keyPair: KeyPair
   /** Is shown if the node is closed. */
   claim?: Uint8Array | undefined
+  /** Takes the place of the claim if the node is only the relay of the inviter. */
+  introduction?: Uint8Array | undefined
   timeoutMs: number
   signal?: AbortSignal
 }
 
 /**
- * Asks the node at `address` for its network. The answer is not checked here.
+ * Asks the node at the direct `address` for its network. The answer is not checked here.
  *
  * @throws NetworkError 'bad-address', 'refused', 'unreachable' with what went wrong
  */
 export async function askForInvitation(
   address: string,
-  { keyPair, claim, timeoutMs, signal }: AskOptions
+  { keyPair, claim, introduction, timeoutMs, signal }: AskOptions
 ): Promise<{ invitation: Uint8Array; peer: string; isClosed: boolean }> {
   parseAddress(address)
   provideWithResolvers()
   const node = await createLibp2p({
     privateKey: toPrivateKey(keyPair),
     addresses: { listen: [] },
-    transports: [repairedWebSockets(), tcp(), circuitRelayTransport()],
+    transports: [repairedWebSockets(), tcp()],
     connectionEncrypters: [repairedNoise()],
     streamMuxers: [repairedYamux()],
     connectionGater: { denyDialMultiaddr: () => false },
     connectionMonitor: { enabled: false },
-    services: { identify: identify() },
     connectionManager: { dialTimeout: timeoutMs, addressDialTimeout: timeoutMs, reconnectRetries: 0 }
   })
   limitHandshakes(node)
@@ -152,8 +169,11 @@ export async function askForInvitation(
     const connection = await node.dial(multiaddr(address), { signal: deadline.signal })
     const peer = toPublicKey(connection.remotePeer)
     if (peer === null) throw new Error('its key is no ed25519 key of a node')
+    // Older relays lack this protocol, and an open network does not need it.
+    if (introduction !== undefined) await ask(connection, INTRODUCE_PROTOCOL, introduction, deadline).catch(() => {})
     const open = await ask(connection, JOIN_PROTOCOL, null, deadline)
     if (!open.isRefused) return { invitation: open.body, peer, isClosed: false }
+    if (introduction !== undefined) throw new NetworkError('unreachable', `${address} ${NOT_INTRODUCED}`)
     if (claim === undefined) throw new NetworkError('refused', `${address} ${RESTRICTED_REMEDY}`)
     const closed = await ask(connection, ENTRY_PROTOCOL, claim, deadline)
     if (!closed.isRefused) return { invitation: closed.body, peer, isClosed: true }
@@ -163,7 +183,7 @@ export async function askForInvitation(
     throw new NetworkError('refused', `the invitation is not accepted (${reason}): \`hp-p2p invite\` makes a new one`)
   } catch (error) {
     if (signal?.aborted === true) throw signal.reason
-    if (error instanceof NetworkError && error.code === 'refused') throw error
+    if (error instanceof NetworkError) throw error
     const remedy = 'is that node running, and is this its port for peers? `hp-p2p id` prints its addresses there'
     const words = `${address} does not tell its network (${wordsOf(error)}): ${remedy}`
     throw new NetworkError('unreachable', words, { cause: error })

@@ -14,6 +14,7 @@ import type { Upgrades } from '../dialing/upgrades.js'
 import type { Contacts } from '../peers/contacts.js'
 import type { Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
+import type { CommonRelays } from '../reach/common-relays.js'
 import type { RequestClient } from '../requests/client.js'
 import type { RequestServer } from '../requests/server.js'
 import type { PeerScores } from '../scores.js'
@@ -28,6 +29,7 @@ export interface PeerExchangeParts extends Context {
   dialer: Dialer
   upgrades: Upgrades
   liveness: Liveness
+  commonRelays: CommonRelays
 }
 
 const PEERS = 'peers'
@@ -155,10 +157,12 @@ export class PeerExchange {
   }
 
   #hear(reporter: Peer, about: PublicKey, addresses: readonly string[]): void {
-    const { peers, contacts, dialer, upgrades } = this.#parts
+    const { peers, contacts, dialer, upgrades, commonRelays } = this.#parts
     // A peer with a working direct connection reports its addresses itself.
     if (peers.get(about)?.primary.relayed === false && peers.isResponsive(about)) return
-    const isNews = this.#isWanted(about) ? contacts.hear(reporter, about, addresses) : null
+    if (!this.#isWanted(about)) return
+    const isNews = contacts.hear(reporter, about, addresses)
+    commonRelays.hear(reporter, about)
     if (isNews === null) return
     dialer.hearOf(about, isNews)
     if (isNews) upgrades.retry(about)

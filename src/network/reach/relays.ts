@@ -1,7 +1,8 @@
 /**
- * Makes a node behind a NAT reachable through relays. It chooses a few relays among the directly connected peers,
- * preferring validators, holds a reservation at each, and supplies the relayed addresses that the node announces. A
- * lost relay is replaced immediately.
+ * Makes a node reachable through relays. It chooses a few relays among the directly connected peers, preferring
+ * validators, holds a reservation at each, and supplies the relayed addresses that the node announces. A lost relay is
+ * replaced immediately. A public node does this too, because some peer may lack its address family, or be kept out by its
+ * firewall. A reservation costs one request, and nothing more until somebody uses it.
  */
 
 import type { CircuitRelayTransportComponents } from '@libp2p/circuit-relay-v2'
@@ -10,6 +11,7 @@ import { BoundedMap } from '../../base/collections/index.js'
 import type { PublicKey } from '../../model/index.js'
 import { type DialAddress, parseConfigured, throughRelay, withoutCircuit } from '../addresses/addresses.js'
 import { toPeerId } from '../addresses/peer-id.js'
+import { isPublicRealm, onePerRealm, realmOf } from '../addresses/realms.js'
 import type { Context } from '../context.js'
 import { createRelayClient, type ReservationStore } from '../patches/relay.js'
 import type { Contacts } from '../peers/contacts.js'
@@ -17,7 +19,10 @@ import type { Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
 import type { NatStatus } from './nat-status.js'
 
+/** A relay that lies in more realms than this gets one address for each. */
 const ADDRESSES_PER_RELAY = 2
+/** The most further reservations at nodes outside the UNL, of which there may be any number. */
+const MAX_FURTHER_STRANGERS = 8
 /** A relay that refused is asked again after this time. */
 const RETRY_MS = 5000
 
@@ -36,10 +41,12 @@ export interface HeldRelay {
   addresses: string[]
 }
 
-/** Holds `relayCount` reservations while this node needs relays. */
+/** Holds `relayCount` reservations, and further ones for validators that none of those serves. */
 export class Relays {
   readonly #parts: RelaysParts
   readonly #held = new Map<PublicKey, HeldRelay>()
+  /** The relays of `reserveAlsoAt`. They are not announced, because the validator in question finds them by itself. */
+  readonly #further = new Set<PublicKey>()
   readonly #retryAtMs: BoundedMap<PublicKey, number>
   /** The relays that the operator named. If there are any, no others are used. */
   readonly configured: DialAddress[]
@@ -52,8 +59,8 @@ export class Relays {
     const { options, log, limits, peers, events } = parts
     this.configured = parseConfigured(options.relays.map(withoutCircuit), log, limits.maxAddressLength)
     for (const name of ['peer:connect', 'peer:ready', 'peer:disconnect'] as const) events.on(name, () => this.check())
-    peers.events.on('status', ({ status }) => {
-      if (status.relay) this.check()
+    peers.events.on('status', (peer) => {
+      if (this.#mayAsk(peer) && this.#isWanted(peer.publicKey)) this.check()
     })
   }
 
@@ -68,10 +75,28 @@ export class Relays {
     return [...this.#held.values()]
   }
 
-  /** Transports to announce; empty while this node can be dialled. */
-  addresses(): string[] {
-    if (!this.#parts.nat.needsRelays) return []
-    return [...new Set(this.held().flatMap(({ addresses }) => addresses))]
+  /**
+   * The transports to announce beside this node's `direct` addresses. Peers try relays before untested direct addresses,
+   * so a node that can be dialled announces them only for the parts of the internet in which it has no address.
+   */
+  addresses(direct: readonly string[]): string[] {
+    const all = this.held().flatMap(({ addresses }) => addresses)
+    if (this.#parts.nat.needsRelays) return [...new Set([...onePerRealm(all), ...all])]
+    if (all.length === 0 || this.#parts.options.announce.length > 0) return []
+    const own = direct.map(realmOf)
+    // A relay's name may stand for the same family as this node's address.
+    if (own.some(isPublicRealm)) own.push('name')
+    return onePerRealm(all).filter((address) => isPublicRealm(realmOf(address)) && !own.includes(realmOf(address)))
+  }
+
+  /** Reserves at a relay that reaches a validator which this node does not, unless the operator's settings forbid it. */
+  reserveAlsoAt(relay: Peer): void {
+    const { options, members } = this.#parts
+    if (options.relayCount === 0 || !this.#mayAsk(relay)) return
+    const strangers = [...this.#further].filter((key) => !members.isValidator(key))
+    if (!members.isValidator(relay.publicKey) && strangers.length >= MAX_FURTHER_STRANGERS) return
+    this.#further.add(relay.publicKey)
+    this.check()
   }
 
   /** Drops lost reservations and requests missing ones. Runs every second, and when a peer comes or goes. */
@@ -83,13 +108,27 @@ export class Relays {
       this.#parts.log.info({ relay: publicKey }, 'a relay is lost')
       this.#parts.events.emit('self:addresses', null)
     }
-    if (this.#asking !== null || !this.#parts.nat.needsRelays) return
-    const relay = this.#choose()
-    if (relay === undefined || !this.#hasRoomFor(relay.publicKey)) return
+    for (const key of this.#further) if (this.#parts.peers.get(key) === undefined) this.#further.delete(key)
+    if (this.#asking !== null) return
+    const candidates = this.#parts.peers.all().filter((peer) => this.#mayAsk(peer) && this.#isWanted(peer.publicKey))
+    const relay = this.#choose(candidates)
+    if (relay === undefined) return
     this.#asking = this.#reserve(relay).finally(() => {
       this.#asking = null
       this.check()
     })
+  }
+
+  #isWanted(relay: PublicKey): boolean {
+    return this.#hasRoomFor(relay) || (this.#further.has(relay) && !this.#store?.hasReservation(toPeerId(relay)))
+  }
+
+  #mayAsk({ publicKey, status, primary }: Peer): boolean {
+    const { options, members } = this.#parts
+    if (primary.relayed || this.#held.has(publicKey)) return false
+    if ((this.#retryAtMs.get(publicKey) ?? 0) > performance.now()) return false
+    if (options.relays.length === 0) return status.relay
+    return this.configured.some(({ transport }) => members.configuredAddresses(publicKey).includes(transport))
   }
 
   /** A validator replaces a stranger, who might relay nothing. */
@@ -104,22 +143,13 @@ export class Relays {
   }
 
   /** Prefers validators. Each node orders them differently, which spreads the load. */
-  #choose(): Peer | undefined {
-    const nowMs = performance.now()
-    const { self, options, members } = this.#parts
-    const isConfigured = (peer: PublicKey): boolean =>
-      this.configured.some(({ transport }) => members.configuredAddresses(peer).includes(transport))
+  #choose(candidates: Peer[]): Peer | undefined {
+    const { self, members } = this.#parts
     const rank = ({ publicKey }: Peer): string => {
       const mixed = Number.parseInt(publicKey.slice(0, 8), 16) ^ Number.parseInt(self.slice(0, 8), 16)
-      return `${isConfigured(publicKey) ? 0 : 1}${members.isValidator(publicKey) ? 0 : 1}${(mixed >>> 0).toString(16).padStart(8, '0')}`
+      return `${members.isValidator(publicKey) ? 0 : 1}${(mixed >>> 0).toString(16).padStart(8, '0')}`
     }
-    return this.#parts.peers
-      .all()
-      .filter(({ publicKey, status, primary }) => {
-        if (primary.relayed || this.#held.has(publicKey) || (this.#retryAtMs.get(publicKey) ?? 0) > nowMs) return false
-        return options.relays.length > 0 ? isConfigured(publicKey) : status.relay
-      })
-      .sort((a, b) => (rank(a) < rank(b) ? -1 : 1))[0]
+    return candidates.sort((a, b) => (rank(a) < rank(b) ? -1 : 1))[0]
   }
 
   async #reserve(relay: Peer): Promise<void> {
@@ -127,9 +157,11 @@ export class Relays {
     const { log } = this.#parts
     try {
       await this.#store?.addRelay(toPeerId(publicKey), 'configured')
-      const addresses = this.#parts.contacts
-        .ofRelay(relay)
-        .slice(0, ADDRESSES_PER_RELAY)
+      if (!this.#hasRoomFor(publicKey)) return
+      const all = this.#parts.contacts.ofRelay(relay)
+      const needed = onePerRealm(all)
+      const addresses = [...new Set([...needed, ...all])]
+        .slice(0, Math.max(needed.length, ADDRESSES_PER_RELAY))
         .map((transport) => throughRelay(transport, publicKey))
       this.#held.set(publicKey, { publicKey, since: Date.now(), addresses })
       this.#retryAtMs.delete(publicKey)

@@ -5,7 +5,10 @@
 
 import type { DoctorCheck } from '../../admin/index.js'
 import { abbreviate, formatCount } from '../../base/format.js'
+import { needsRelay } from '../../network/addresses/addresses.js'
+import { realmOf } from '../../network/addresses/realms.js'
 import type { PeerInfo, ReachabilityInfo } from '../../network/index.js'
+import { diagnose } from '../missing-peers.js'
 import type { NodeView } from '../node-view.js'
 import { check } from './check.js'
 
@@ -47,11 +50,23 @@ function examinePorts({ config }: NodeView): DoctorCheck {
   )
 }
 
+/** Peers can vouch only for the ways on which they have come themselves. */
+function describeRealms({ observed, addresses }: ReachabilityInfo): string {
+  const seen = observed.map((ip) => `/ip${ip.includes(':') ? 6 : 4}/${ip}`)
+  const realms = (seen.length > 0 ? seen : addresses.filter((each) => !needsRelay(each))).map(realmOf)
+  const families = (['IPv4', 'IPv6'] as const).filter((family) => realms.includes(family))
+  if (families.length > 0) return `over ${families.join(' and ')}`
+  return realms.includes('private') ? 'within its private network' : 'on this machine'
+}
+
 function examineReach(reach: ReachabilityInfo, peers: PeerInfo[]): DoctorCheck {
   const { state, source, addresses, relays, portMappingError } = reach
   const how = { config: 'as hp.cfg says', announce: 'as announced', peers: 'as peers found' }[source]
   const at = addresses.length === 0 ? 'no address' : addresses.join(', ')
-  if (state === 'public' && source === 'peers') return check('reachable', 'ok', `by all, ${how}: ${at}`)
+  if (state === 'public' && source === 'peers') {
+    const others = relays.length === 0 ? '' : ', and otherwise through relays'
+    return check('reachable', 'ok', `${describeRealms(reach)}, ${how}${others}: ${at}`)
+  }
   if (state === 'public') {
     const dialled = peers.filter(
       ({ connected, direction, relayed }) => connected && direction === 'inbound' && !relayed
@@ -91,7 +106,9 @@ function examineRelays({ state, relays, offersRelay }: ReachabilityInfo): Doctor
   if (relays.length > 0) {
     const names = relays.map(({ publicKey }) => `${abbreviate(publicKey)}`).join(', ')
     const one =
-      relays.length === 1 ? 'add a second relay, so that this node stays reachable if the first one fails' : null
+      relays.length === 1 && state !== 'public'
+        ? 'add a second relay, so that this node stays reachable if the first one fails'
+        : null
     return check(
       'relays',
       one === null ? 'ok' : 'note',
@@ -100,7 +117,7 @@ function examineRelays({ state, relays, offersRelay }: ReachabilityInfo): Doctor
     )
   }
   if (state === 'unknown') return check('relays', 'note', `none, and it is not known yet whether one is needed${offer}`)
-  if (state === 'public') return check('relays', 'ok', `none needed${offer}`)
+  if (state === 'public') return check('relays', 'ok', `none, so peers need a direct path to this node${offer}`)
   return check('relays', 'warning', 'none', 'connect to nodes that can be dialled and offer relaying, or set `relays`')
 }
 
@@ -117,7 +134,11 @@ function examineValidators(peers: PeerInfo[]): DoctorCheck {
     return `${abbreviate(peer.publicKey)}: ${why}`
   })
   const more = absent.length > NAMED_MAX ? `; and ${absent.length - NAMED_MAX} more` : ''
-  const advice = 'check that they run and can be dialled; `hp-p2p peers connect` tries an address at once'
+  const [remedy, ...otherRemedies] = new Set(absent.map((peer) => diagnose(peer, peers).remedy))
+  const advice =
+    otherRemedies.length === 0
+      ? `${remedy}; \`hp-p2p peers\` shows what was tried`
+      : '`hp-p2p peers` shows for each what was tried, and the remedy'
   return check('validators', 'warning', `${found}; missing ${named.join('; ')}${more}`, advice)
 }
 

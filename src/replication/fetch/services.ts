@@ -31,6 +31,8 @@ export const JOIN_SERVICES = {
   claim: 'claim',
   guests: 'guests',
   guestsChanged: 'guests-changed',
+  invitations: 'invitations',
+  introduce: 'introduce',
   program: 'program',
   settings: 'settings'
 } as const

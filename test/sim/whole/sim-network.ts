@@ -7,6 +7,7 @@ import type {
   NetworkOptions,
   PeerInfo,
   PublishOptions,
+  ReachabilityInfo,
   RequestHandler,
   RequestOptions,
   Topic
@@ -252,6 +253,10 @@ export class SimNetwork {
 
   dropOutdated(): void {
     for (const { node } of [...this.#peers.values()]) if (!this.accepts(node)) this.#hub.part(this, node)
+  }
+
+  reachability(): Pick<ReachabilityInfo, 'state' | 'relays'> {
+    return { state: 'public', relays: [] }
   }
 
   addresses(): string[] {

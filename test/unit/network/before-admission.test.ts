@@ -165,14 +165,14 @@ describe('before hello', () => {
     const { options } = await start()
     const node = await start({
       restrict: true,
-      node: { ...options.node, invitation: () => Buffer.of(), enter: () => 'no' }
+      node: { ...options.node, invitation: () => Buffer.of(), enter: () => 'no', introduce: async () => {} }
     })
     const { connection } = await startAttacker(node, false)
     const frames = lpStream(await openBare(connection))
     for (const line of [HEADER, LIST]) await frames.write(Buffer.from(line.slice(1)))
     await frames.read()
     const listed = Buffer.from((await frames.read()).subarray()).toString()
-    expect(listed.match(/\/[ -~]+/g)).toEqual(['/hp/entry/1', '/hp/hello/1', '/hp/join/1'])
+    expect(listed.match(/\/[ -~]+/g)).toEqual(['/hp/entry/1', '/hp/hello/1', '/hp/introduce/1', '/hp/join/1'])
     await expect(connection.newStream('/ipfs/ping/1.0.0')).rejects.toThrow()
   })
 

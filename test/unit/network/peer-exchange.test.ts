@@ -25,6 +25,7 @@ function startExchange(validators: string[], told: string[] = []) {
     {
       client: { request },
       liveness: { isConnecting: true },
+      commonRelays: { hear: () => {} },
       scores: { isBanned: () => false },
       contacts: { hear: (_teller, about) => heard.push(about) > 0 && null },
       peers: {

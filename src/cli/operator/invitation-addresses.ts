@@ -1,0 +1,31 @@
+/** Chooses the few addresses of an invitation. Nobody knows where the new node is, so they serve as many places as they can. */
+
+import type { NodeStatus } from '../../admin/index.js'
+import { isLoopback, isRelayed, needsRelay } from '../../network/addresses/addresses.js'
+import { isPublicRealm, onePerRealm, realmOf } from '../../network/addresses/realms.js'
+import { ADDRESSES_MAX } from './invitation-line.js'
+
+const isPublic = (address: string): boolean => isPublicRealm(realmOf(address))
+
+/** Returns them in the order in which `join` should try them. The loopback is named only if there is nothing else. */
+export function chooseOwnAddresses({ addresses, reach }: Pick<NodeStatus, 'addresses' | 'reach'>): string[] {
+  // WebRTC is left out, because the new node has not installed it.
+  const all = [...addresses, ...(reach?.relayed ?? [])].filter((each) => isRelayed(each) || !needsRelay(each))
+  const outer = all.filter((each) => !isLoopback(each))
+  const usable = outer.length > 0 ? outer : addresses.filter((each) => all.includes(each))
+  // An address behind a firewall takes long to fail.
+  const isSecondChoice = (address: string): boolean => isRelayed(address) !== (reach?.state === 'private')
+  const rank = (each: string): number => (isPublic(each) ? Number(isSecondChoice(each)) : 2 + Number(isRelayed(each)))
+  const ranked = [...new Set(usable)].sort((a, b) => rank(a) - rank(b))
+  // A relay's name only repeats its addresses.
+  const distinct = ranked.filter((each) => !isRelayed(each) || realmOf(each) !== 'name')
+  const relayed = distinct.filter(isRelayed)
+  const byNeed = new Set([
+    ...onePerRealm(distinct),
+    // A firewall may let this node's present peers in, and nobody else.
+    ...relayed.slice(0, 1),
+    ...relayed.filter((each) => !isPublic(each)).slice(0, 1),
+    ...ranked
+  ])
+  return [...byNeed].slice(0, ADDRESSES_MAX).sort((a, b) => rank(a) - rank(b))
+}

@@ -1,0 +1,51 @@
+/**
+ * Gets the genesis for `hp-p2p join` from the machine that an address leads to first. A relay carries connections only
+ * for nodes that have passed hello, and hello needs the genesis. So for a relayed address, the relay is asked for it. The
+ * relay cannot substitute another network, because the node behind it compares the network id in its own hello.
+ */
+
+import { peerIdFromString } from '@libp2p/peer-id'
+import type { PublicKey } from '../../model/index.js'
+import { WIRE } from '../../model/wire.js'
+import { needsRelay, withoutCircuit } from '../../network/addresses/addresses.js'
+import { askForInvitation, type Network, NetworkError, parseAddress, toPublicKey } from '../../network/index.js'
+import type { AskOptions } from '../../network/protocols/invitation.js'
+import { askForGuests } from '../guests.js'
+import { type Claim, encodeClaim, encodeIntroduction } from './claims.js'
+
+export interface FirstHop {
+  /** The encoded message `Invitation`, which is not checked yet. */
+  invitation: Uint8Array
+  /** The node that the address names. */
+  peer: PublicKey
+  relay?: PublicKey
+  /** Absent behind a relay, which cannot speak for the peer. */
+  isClosed?: boolean
+}
+
+/** @throws NetworkError 'bad-address', 'refused' or 'unreachable' */
+export async function askFirstHop(address: string, held: Claim | undefined, options: AskOptions): Promise<FirstHop> {
+  const claim = held && encodeClaim(held, 'check')
+  if (!needsRelay(address)) return await askForInvitation(address, { ...options, claim })
+  const peer = keyIn(address)
+  if (peer === null) throw new NetworkError('bad-address', `${address} does not end with the peer id of a node`)
+  const introduction = claim && encodeIntroduction(peer, claim)
+  const { invitation, peer: relay } = await askForInvitation(withoutCircuit(address), { ...options, introduction })
+  return { invitation, peer, relay }
+}
+
+function keyIn(address: string): PublicKey | null {
+  const { peerId } = parseAddress(address)
+  try {
+    return toPublicKey(peerIdFromString(peerId ?? ''))
+  } catch {
+    return null
+  }
+}
+
+/** Asks a connected peer whether it admits only validators and their guests. */
+export async function isPeerClosed(network: Network, peer: PublicKey, signal: AbortSignal): Promise<boolean> {
+  const { wireVersion } = network.peer(peer)
+  if (wireVersion !== null && wireVersion < WIRE.guests) return false
+  return (await askForGuests(network, peer, signal)).isClosed
+}

@@ -1,0 +1,34 @@
+/**
+ * Names the cause of a failed dial. libp2p wraps the errors of sockets and relays in new ones, and keeps only their
+ * messages, so the cause is read from the text.
+ */
+
+const CAUSES = [
+  ['self', /can not dial self|tried to dial self/i],
+  ['wrong-node', /UnexpectedPeerError|peer id|Payload identity key/i],
+  ['no-reservation', /NO_RESERVATION/],
+  ['relay-refused', /via relay with status|could not negotiate \/libp2p\/circuit/],
+  ['unknown-name', /ENOTFOUND|EAI_|ENODATA|ESERVFAIL/],
+  // A name with several addresses fails in several ways. The one that got furthest counts.
+  ['port-closed', /ECONNREFUSED/],
+  ['no-answer', /ETIMEDOUT|EHOSTUNREACH|no answer|timed? ?out|Could not connect to/i],
+  ['no-route', /ENETUNREACH|EADDRNOTAVAIL|EAFNOSUPPORT/],
+  ['certificate', /certificate/i],
+  ['not-a-node', /Unexpected server response|Parse Error|EPROTO/]
+] as const
+
+/** `broken-off`: something answered, and the connection ended before hello was complete. */
+export type DialOutcome = (typeof CAUSES)[number][0] | 'broken-off'
+
+/** The last failed dial of one address. */
+export interface FailedDial {
+  /** A multiaddr without the node's own /p2p part. */
+  address: string
+  outcome: DialOutcome
+  /** ms since the epoch. */
+  atMs: number
+}
+
+export function classifyDialError(message: string): DialOutcome {
+  return CAUSES.find(([, pattern]) => pattern.test(message))?.[0] ?? 'broken-off'
+}

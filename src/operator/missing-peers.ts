@@ -1,0 +1,70 @@
+/**
+ * Explains why a peer is not connected, for `peers` and `doctor`: each address that was dialled, what came of it, and
+ * the remedy. Apart from addresses no text comes from a peer, so a hostile peer cannot give the operator instructions.
+ */
+
+import type { PeerDiagnosis } from '../admin/index.js'
+import { needsRelay } from '../network/addresses/addresses.js'
+import { realmOf } from '../network/addresses/realms.js'
+import type { DialOutcome, FailedDial, PeerInfo } from '../network/index.js'
+
+const FOUND: Record<Exclude<DialOutcome, 'no-route'>, string> = {
+  self: 'the address leads to this node itself',
+  'wrong-node': 'a node with another key answers',
+  'no-reservation': 'the relay runs, but that node is not using it',
+  'relay-refused': 'the relay does not pass the connection on',
+  'unknown-name': 'the name cannot be resolved',
+  'port-closed': 'refused: nothing listens on that port, or a firewall rejects it',
+  'no-answer': 'no answer: the machine is off, or a firewall or NAT is in the way',
+  certificate: 'its TLS certificate is not accepted',
+  'not-a-node': 'another service answers on that port',
+  'broken-off': 'the connection ended during the handshake'
+}
+
+const CONNECT = '`hp-p2p peers connect <dir> <host:port>`'
+const MAKE_PATH = 'open the peer port of either node to the other, or run a node that both can dial, which then relays'
+
+/** Remedies for a single address, with the most telling outcome first. */
+const REMEDIES: [DialOutcome, string][] = [
+  ['certificate', 'renew the certificate of its proxy, and check that it covers that name'],
+  ['not-a-node', `its peer port is "peerport" in its hp.cfg: try that one with ${CONNECT}`],
+  ['unknown-name', `check the name and this machine's DNS, or try its IP address with ${CONNECT}`],
+  ['wrong-node', `it has moved or has a new key: compare \`hp-p2p id\` there, and give its address with ${CONNECT}`],
+  ['port-closed', `start it with \`hp-p2p run\`; if it runs, it has another port or a firewall: ${MAKE_PATH}`],
+  ['broken-off', 'read its log with `hp-p2p logs`: it may be overloaded, or have banned this node']
+]
+
+/** @param all the peers of this node, whose reports tell a stopped validator from one that only this node misses */
+export function diagnose(peer: PeerInfo, all: readonly PeerInfo[]): PeerDiagnosis {
+  const dials = peer.failedDials ?? []
+  return { tried: dials.map((dial) => ({ ...dial, found: describeDial(dial) })), remedy: advise(peer, dials, all) }
+}
+
+function describeDial({ address, outcome }: FailedDial): string {
+  if (outcome !== 'no-route') return FOUND[outcome]
+  const realm = realmOf(address)
+  if (realm === 'private') return 'the address is private, and this machine is not in that network'
+  return `this machine has no route to it${realm === 'IPv4' || realm === 'IPv6' ? ` over ${realm}` : ''}`
+}
+
+function advise(peer: PeerInfo, dials: FailedDial[], all: readonly PeerInfo[]): string {
+  if (peer.bannedUntil !== null) return '`hp-p2p peers unban` lets it in again'
+  if (peer.refusal !== undefined) {
+    if (peer.refusal.code !== 'restricted')
+      return 'it runs and can be reached: remove the cause of the refusal, and the nodes connect within a minute'
+    const who = peer.refusal.by === 'us' ? 'that' : 'this'
+    return `the network is closed: a validator can let ${who} node in with \`hp-p2p peers admit\``
+  }
+  const isRunning = peer.inUnl && all.some((each) => each.connected && !each.unreached.includes(peer.publicKey))
+  if (isRunning) return `other nodes reach it, but no path leads there from this one: ${MAKE_PATH}`
+  if (dials.length === 0)
+    return peer.address === null
+      ? `start it; if it runs, give its address with ${CONNECT}, or in "peers" of hp.cfg`
+      : 'wait a moment: it is being dialled'
+  // Many homes use the same private addresses, so another node at one of those says nothing about the peer.
+  const telling = dials.filter(
+    ({ address, outcome }) => !needsRelay(address) && !(outcome === 'wrong-node' && realmOf(address) === 'private')
+  )
+  const remedy = REMEDIES.find(([outcome]) => telling.some((dial) => dial.outcome === outcome))
+  return remedy?.[1] ?? `check that it runs; if it does, no path leads there: ${MAKE_PATH}`
+}
