@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { waitUntil } from '../../test/helpers/wait.js'
 import { ownPrefix, removeNamespace, sweepDeadRuns } from './namespaces.js'
 import { type HomeOptions, type NatKind, natRules, PORT_MAPPING_RULES, portMappingConfig } from './nat.js'
-import { ip, nft, setKernel } from './system.js'
+import { ip, nft, run, setKernel } from './system.js'
 
 const DELAY_LINE = fileURLToPath(new URL('./delay-line.ts', import.meta.url))
 const DELAY_DEVICE = 'delay'
@@ -30,6 +30,19 @@ export interface Host {
   address: string
   /** The address by which the internet sees it. */
   publicAddress: string
+  /** Its public IPv6 address, after `addIpv6`. */
+  ip6?: string
+  /** Its address in the network of `addPrivateNetwork`. */
+  lan?: string
+}
+
+/** What a firewall does with a connection from outside. */
+export type Firewall = 'drop' | 'reject'
+
+/** Both hold in each direction. */
+export interface LinkQuality {
+  kbits: number
+  lossPercent: number
 }
 
 interface Site extends Host {
@@ -105,6 +118,74 @@ export class Internet {
     return this.#addSite({ name, namespace, nat, address, publicAddress: `${net}.2`, edge, net })
   }
 
+  /** Gives a machine a public IPv6 address. It has a link of its own, because no home translates IPv6. */
+  async addIpv6(name: string): Promise<void> {
+    const site = this.#site(name)
+    const net = `2001:db8:${site.net.split('.')[2]}:`
+    site.ip6 = `${net}:2`
+    // Detecting duplicates would keep the link silent for its first seconds.
+    await setKernel(this.#core, { 'ipv6/conf/all/forwarding': 1, 'ipv6/conf/default/accept_dad': 0 })
+    await ip([`link add v6-${name} netns ${this.#core} type veth peer name eth6 netns ${site.namespace}`])
+    await ip([`addr add ${net}:1/64 dev v6-${name} nodad`, `link set v6-${name} up`], this.#core)
+    await ip(
+      [`addr add ${site.ip6}/64 dev eth6 nodad`, 'link set eth6 up', `route add ::/0 via ${net}:1`],
+      site.namespace
+    )
+    if (this.#isDetoured) await this.#detourIpv6(name)
+  }
+
+  async removeIpv4(name: string): Promise<void> {
+    const { address, namespace } = this.#site(name)
+    await ip([`addr del ${address}/24 dev eth0`], namespace)
+  }
+
+  /** Links two machines by a network that nobody else can reach. */
+  async addPrivateNetwork(one: string, other: string): Promise<void> {
+    const sites = [this.#site(one), this.#site(other)] as const
+    await ip([`link add inner netns ${sites[0].namespace} type veth peer name inner netns ${sites[1].namespace}`])
+    for (const [index, site] of sites.entries()) {
+      site.lan = `10.0.0.${index + 1}`
+      await ip([`addr add ${site.lan}/24 dev inner`, 'link set inner up'], site.namespace)
+    }
+  }
+
+  /** Keeps TCP connections from the internet out of a machine. */
+  async setFirewall(name: string, firewall: Firewall): Promise<void> {
+    await nft(
+      this.#site(name).namespace,
+      `table inet firewall {
+        chain input {
+          type filter hook input priority filter; policy accept;
+          iifname "eth*" tcp flags & (syn | ack) == syn ${firewall === 'drop' ? 'drop' : 'reject with tcp reset'}
+        }
+      }`
+    )
+  }
+
+  /** Makes a machine's links slow and lossy. Call it after `addIpv6`. */
+  async setLinkQuality(name: string, { kbits, lossPercent }: LinkQuality): Promise<void> {
+    const { namespace, ip6 } = this.#site(name)
+    const links = ip6 === undefined ? 1 : 2
+    const ends = { [namespace]: ['eth0', 'eth6'], [this.#core]: [`to-${name}`, `v6-${name}`] }
+    for (const [where, all] of Object.entries(ends)) {
+      const devices = all.slice(0, links)
+      const lines = devices.map(
+        (device) => `qdisc add dev ${device} root tbf rate ${kbits}kbit burst 4kb latency 500ms\n`
+      )
+      await run('tc', ['-n', where, '-batch', '-'], { input: lines.join('') })
+      if (lossPercent === 0) continue
+      await nft(
+        where,
+        `table inet loss {
+          chain arrival {
+            type filter hook prerouting priority raw; policy accept;
+            iifname { ${devices.map((device) => `"${device}"`).join(', ')} } numgen random mod 100 < ${lossPercent} drop
+          }
+        }`
+      )
+    }
+  }
+
   /** Delays every packet from one site to another by this time each way; 0 for none. */
   async setDelay(delayMs: number): Promise<void> {
     if (!(delayMs >= 0 && delayMs <= DELAY_MAX_MS)) throw new Error(`a delay has 0 to ${DELAY_MAX_MS} ms`)
@@ -157,6 +238,15 @@ export class Internet {
     site.publicAddress = next
     if (site.nat === null) site.address = next
     return next
+  }
+
+  /** Gives a machine the next IPv6 address. */
+  async changeIpv6(name: string): Promise<void> {
+    const site = this.#site(name)
+    if (site.ip6 === undefined) throw new Error(`${name} has no IPv6`)
+    const next = site.ip6.replace(/\d+$/, (last) => String(Number(last) + 1))
+    await ip([`addr add ${next}/64 dev eth6 nodad`, `addr del ${site.ip6}/64 dev eth6`], site.namespace)
+    site.ip6 = next
   }
 
   /** Gives a machine behind NAT another address in its home. */
@@ -280,6 +370,13 @@ export class Internet {
     this.#isDetoured = true
     const detours = [...this.#sites.keys()].map((name) => this.#detour(name))
     await ip([`route add default dev ${DELAY_DEVICE} table ${DELAY_TABLE}`, ...detours], this.#core)
+    for (const { name, ip6 } of this.#sites.values()) if (ip6 !== undefined) await this.#detourIpv6(name)
+  }
+
+  async #detourIpv6(name: string): Promise<void> {
+    const route = `route replace default dev ${DELAY_DEVICE} table ${DELAY_TABLE}`
+    const rule = `rule add iif v6-${name} lookup ${DELAY_TABLE} pref ${DELAY_TABLE}`
+    await run('ip', ['-6', '-n', this.#core, '-batch', '-'], { input: `${route}\n${rule}\n` })
   }
 
   #startDelayLine(): void {

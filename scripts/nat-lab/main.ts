@@ -1,17 +1,20 @@
 /**
  * `npx tsx scripts/nat-lab/main.ts`: starts four validators in the NAT lab, two of them behind NAT, lets users talk to
- * each, and prints the layout, who is connected to whom and how, and the figures. Needs `npm run build` and root.
+ * each, and prints the layout, who is connected to whom and how, and the figures. With `--seed` it plays drawn topologies
+ * instead. Needs `npm run build` and root.
  */
 import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import Table from 'cli-table3'
-import { parseOptions } from '../options.js'
+import { parseOptions, readCount } from '../options.js'
 import { formatFigures, measureDirectness, measureLedgers, spreadOf } from './figures.js'
 import { Internet } from './internet.js'
 import { LabNetwork, type NodePlan } from './network.js'
+import { playTopology } from './story.js'
 import { findObstacle } from './system.js'
 import { talkAtAll } from './talk.js'
+import { describeTopology, drawTopology } from './topology.js'
 
 const NODES: NodePlan[] = [
   { name: 'relay' },
@@ -21,10 +24,17 @@ const NODES: NodePlan[] = [
 ]
 const LEDGERS = 100
 const USAGE = `usage: npx tsx scripts/nat-lab/main.ts [--delay MS] [--ledgers N] [--keep]
+       npx tsx scripts/nat-lab/main.ts --seed N [--seeds N] [--patience S] [--list]
 
   --delay MS   delay of the internet each way, default 0
   --ledgers N  ledgers to close with inputs from users at each node, default ${LEDGERS}
-  --keep       leave everything running until Ctrl-C, to look around in it`
+  --keep       leave everything running until Ctrl-C, to look around in it
+  --seed N     draw a topology from this seed, and check that the nodes use every path in it
+  --seeds N    how many seeds to play from there, one at a time, default 1
+  --patience S seconds that one step may take, default 120
+  --list       only describe the topologies
+
+HP_P2P_MAIN names another build's dist/cli/bin.cjs.`
 
 function readNumber(text: string | undefined, name: string, fallback: number): number {
   const value = text === undefined ? fallback : Number(text)
@@ -78,13 +88,24 @@ async function run(interrupted: Promise<void>): Promise<void> {
     options: {
       delay: { type: 'string' },
       ledgers: { type: 'string' },
+      seed: { type: 'string' },
+      seeds: { type: 'string', default: '1' },
+      patience: { type: 'string', default: '120' },
+      list: { type: 'boolean', default: false },
       keep: { type: 'boolean', default: false }
     }
   })
   const delayMs = readNumber(values.delay, 'delay', 0)
   const ledgerCount = readNumber(values.ledgers, 'ledgers', LEDGERS)
   const obstacle = findObstacle()
+  const first = readCount(values.seed ?? '1', 'seed')
+  const seeds = Array.from({ length: readCount(values.seeds, 'seeds', 1) }, (_, index) => first + index)
+  if (values.list) return console.log(seeds.map(describeSeed).join('\n'))
   if (obstacle !== null) throw new Error(obstacle)
+  if (values.seed !== undefined || seeds.length > 1) {
+    const playing = playSeeds(seeds, 1000 * readCount(values.patience, 'patience', 1))
+    return await Promise.race([playing, interrupted.then(() => Promise.reject(new Error('interrupted')))])
+  }
   const dir = await realpath(await mkdtemp(join(tmpdir(), 'hp-nat-lab-')))
   const internet = await Internet.create()
   let network: LabNetwork | undefined
@@ -101,6 +122,26 @@ async function run(interrupted: Promise<void>): Promise<void> {
     await internet.destroy()
     await rm(dir, { recursive: true, force: true, maxRetries: 3 })
   }
+}
+
+function describeSeed(seed: number): string {
+  return `seed ${seed}: ${describeTopology(drawTopology(seed))}`
+}
+
+async function playSeeds(seeds: number[], patienceMs: number): Promise<void> {
+  const failed: number[] = []
+  for (const seed of seeds) {
+    console.log(describeSeed(seed))
+    const startMs = performance.now()
+    try {
+      await playTopology(drawTopology(seed), { patienceMs })
+      console.log(`seed ${seed} passed in ${Math.round((performance.now() - startMs) / 1000)} s`)
+    } catch (error) {
+      failed.push(seed)
+      console.log(`seed ${seed} FAILED: ${(error as Error).message}`)
+    }
+  }
+  if (failed.length > 0) throw new Error(`${failed.length} of ${seeds.length} seeds failed: ${failed.join(', ')}`)
 }
 
 async function measure(network: LabNetwork, ledgerCount: number): Promise<void> {
