@@ -19,6 +19,13 @@ const COMMAND_TIMEOUT_MS = 180_000
 const EXIT_NOT_REACHABLE = 3
 /** `ip netns exec` gives each command its own mounts, so the machine's hosts file stays as it is. */
 const WITH_HOSTS = 'mount --bind hosts /etc/hosts && exec "$@"'
+const CONTRACT = `import { serve } from './hp-contract.mjs'
+
+serve((request, { state }) => {
+  state.set('guest', request.text)
+  return 'Welcome, ' + request.text
+})
+`
 
 interface Command {
   printed: string
@@ -69,6 +76,7 @@ export class Story {
     const [founder, ...newcomers] = machines as [Machine, ...Machine[]]
     await this.#build()
     await this.#succeed(founder, 'init', 'project')
+    await writeFile(join(this.dir, 'project/bin/contract.mjs'), CONTRACT)
     await this.#succeed(founder, 'new', founder.name, '--binary', 'project', ...(isClosed ? ['--closed'] : []))
     await this.#start(founder, 'run', founder.name)
     for (const machine of newcomers) await this.#join(machine)
@@ -223,12 +231,12 @@ export class Story {
   }
 
   async #checkAnswers(): Promise<void> {
-    const request = ['--data-binary', 'Hello', 'http://127.0.0.1:8080/v1/request']
+    const request = ['http://127.0.0.1:8080/v1/request', '--data-binary']
     const asking = this.#running.map(({ name }) =>
       this.#waitFor(`an answer at ${name}`, async () => {
-        const curl = this.#spawn(name, ['curl', '-sf', '--noproxy', '*', '-m', '30', ...request])
+        const curl = this.#spawn(name, ['curl', '-sf', '--noproxy', '*', '-m', '30', ...request, name])
         await curl.ended
-        return curl.code === 0 && curl.printed !== ''
+        return curl.code === 0 && curl.printed.trim() === `Welcome, ${name}`
       })
     )
     await Promise.all(asking)
