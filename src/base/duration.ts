@@ -46,6 +46,18 @@ export function spellOutM(value: string): string {
   return `write "${count}min" for minutes, or "${count}mo" for months`
 }
 
+/** True for a time such as `3.650 days`, whose point much of Europe reads as a separator of thousands. */
+export const hasThousandsPoint = (value: unknown): value is string =>
+  typeof value === 'string' && /^ *0*[1-9]\d{0,2}\.\d{3} *[a-z]+ *$/i.test(value)
+
+/** Offers both readings of a time that its author may have meant far longer than it is read. Otherwise returns null. */
+export function spellOutAmbiguous(value: unknown): string | null {
+  if (isBareM(value)) return spellOutM(value)
+  const ms = durationMs(value)
+  if (ms === null || !hasThousandsPoint(value)) return null
+  return `write "${value.trim().replace('.', '')}", or "${toDuration(ms) ?? describeSpan(ms)}" if the point marks a fraction`
+}
+
 /** The opposite of `durationMs`. Returns null if no duration has this length. */
 export function toDuration(ms: number): Duration | null {
   const unit = ['d', 'h', 'min'].find((name) => ms % (UNIT_MS.get(name) as number) === 0) ?? 's'

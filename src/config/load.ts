@@ -10,7 +10,7 @@ import { access, readFile, stat } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { basename, delimiter, isAbsolute, join, resolve } from 'node:path'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
-import { isBareM, spellOutM } from '../base/duration.js'
+import { describeSpan, durationMs, spellOutAmbiguous } from '../base/duration.js'
 import { adviseOnNotExecutable } from '../base/executable.js'
 import { isFile, isReachable, statOrNull } from '../base/files.js'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
@@ -194,11 +194,9 @@ function warningsOf(raw: RawConfig, path: string, mode: number): string[] {
   if (raw.peerport === null && raw.tcpport === null) {
     warnings.push('peerport and tcpport are off: no peer can dial this node')
   }
-  if (isBareM(raw.history)) {
-    warnings.push(
-      `history is "${raw.history}", which means ${Number.parseFloat(raw.history)} minutes: ${spellOutM(raw.history)}`
-    )
-  }
+  const readings = spellOutAmbiguous(raw.history)
+  if (readings !== null)
+    warnings.push(`history is "${raw.history}", which means ${describeSpan(durationMs(raw.history) ?? 0)}: ${readings}`)
   return warnings
 }
 

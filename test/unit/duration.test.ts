@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
 import { DAY_MS, durationMs, toDuration } from '../../src/base/duration.js'
+import { readHistory, readPlainHistory } from '../../src/cli/operator/history-option.js'
 
 it.each([
   [90_000, ['90s', '090s', '90 seconds', '1.5min']],
@@ -26,4 +27,10 @@ it('lets no span of months or years in the calendar be longer than its duration'
       expect(spanOf(12 * count)).toBeLessThanOrEqual(durationMs(`${count} years`) as number)
     }
   }
+})
+
+it.each([readHistory, readPlainHistory])('refuses a --history whose point may separate thousands', (read) => {
+  expect(() => read('3.650 days')).toThrow('write "3650 days", or "5256min" if')
+  for (const text of ['1.000d', ' 10.000 Hours ']) expect(() => read(text)).toThrow('two things')
+  for (const text of ['1.5y', '3.65 days', '0.125d', '3650 days']) expect(read(text)).toBe(text)
 })

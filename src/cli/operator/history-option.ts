@@ -1,6 +1,6 @@
 /** Reads the option `--history` of `new` and `join`, which becomes `history` in hp.cfg. */
 import { InvalidArgumentError } from 'commander'
-import { isBareM, isDuration, spellOutM } from '../../base/duration.js'
+import { hasThousandsPoint, isDuration, spellOutAmbiguous } from '../../base/duration.js'
 import { HISTORY_MIN } from '../../config/index.js'
 import type { History } from '../../model/history.js'
 
@@ -8,8 +8,9 @@ const HISTORY_MAX = 10_000_000
 
 /** Takes `6m` for minutes, as `join` always has. */
 export function readHistory(text: string): History {
+  if (hasThousandsPoint(text)) refuseAmbiguous(text)
   if (text === 'full' || isDuration(text)) return text
-  refuseBareM(text)
+  refuseAmbiguous(text)
   const count = /^\d{1,9}$/.test(text) ? Number(text) : 0
   if (count < HISTORY_MIN || count > HISTORY_MAX) {
     throw new InvalidArgumentError(
@@ -20,10 +21,11 @@ export function readHistory(text: string): History {
 }
 
 export function readPlainHistory(text: string): History {
-  refuseBareM(text)
+  refuseAmbiguous(text)
   return readHistory(text)
 }
 
-function refuseBareM(text: string): void {
-  if (isBareM(text)) throw new InvalidArgumentError(`That may mean two things: ${spellOutM(text)}.`)
+function refuseAmbiguous(text: string): void {
+  const readings = spellOutAmbiguous(text)
+  if (readings !== null) throw new InvalidArgumentError(`That may mean two things: ${readings}.`)
 }

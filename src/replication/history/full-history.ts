@@ -1,5 +1,5 @@
 import type { Logger } from 'pino'
-import { spellOutM } from '../../base/duration.js'
+import { spellOutAmbiguous } from '../../base/duration.js'
 import type { NodeConfig } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 
@@ -19,7 +19,7 @@ export function withHistoryInForce(
 ): NodeConfig {
   if (history === config.history) return config
   const given = String(config.history)
-  const warning = `"history": "${given}" would delete days of ledgers, so the node keeps all for now: ${spellOutM(given)} in hp.cfg, and restart the node`
+  const warning = `"history": "${given}" would delete days of ledgers, so the node keeps all for now: ${spellOutAmbiguous(given)} in hp.cfg, and restart the node`
   log.warn(warning)
   return { ...config, history, warnings: [...config.warnings, warning] }
 }

@@ -284,10 +284,16 @@ describe('LedgerStore', () => {
     it.each([
       ['full', '6m', 1],
       ['12d', '6m', 32],
+      ['full', '3.650 days', 1],
       ['full', '6min', 330 - KEPT_FOR_OTHERS + 1]
     ] as const)('that replaces %s by %s keeps ledgers of an hour each from %i on', async (before, next, first) => {
       const store = await change(every(HOUR_MS, 330, Date.now() + HOUR_MS / 2), before, next)
-      expect([store.first(), store.history]).toEqual([first, next === '6m' ? 'full' : next])
+      expect([store.first(), store.history]).toEqual([first, next === '6min' ? next : 'full'])
+    })
+
+    it('goes on with a stored time that has a point', async () => {
+      const store = await change(every(HOUR_MS, 330), '3.650 days', '3.650 days')
+      expect([store.first() > 1, store.history]).toEqual([true, '3.650 days'])
     })
 
     it.each([
