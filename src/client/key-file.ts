@@ -4,6 +4,7 @@ import { link, open, readFile, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { syncUpwards } from '../base/durable-file.js'
 import { withOpen } from '../base/files.js'
+import { decodeSavedText } from '../base/saved-text.js'
 import { errorCodeOf } from '../base/thrown.js'
 import { createKeyPair, isKeyPair } from '../crypto/keys.js'
 import { HotPocketClientError } from './errors.js'
@@ -42,7 +43,7 @@ export async function readKeyFile(path: string): Promise<KeyPair | null> {
     const stat = await file.stat()
     if (!stat.isFile() || stat.size > KEY_FILE_BYTES_MAX) throw badKey(path, 'is not a key file')
     if ((stat.mode & 0o077) !== 0) throw badKey(path, `can be used by others: run chmod 600 ${path}`)
-    return parseKeyFile(path, await readFile(file, 'utf8'))
+    return parseKeyFile(path, decodeSavedText(await readFile(file)))
   } finally {
     await file.close()
   }

@@ -32,9 +32,10 @@ class Key:
         try:
             if not os.path.exists(path):
                 cls()._save(path)
-            with open(path, encoding="utf-8") as file:
+            with open(path, "rb") as file:
                 if os.name == "posix" and os.fstat(file.fileno()).st_mode & 0o077:
                     raise ValueError(f"others can read it: run chmod 600 {path}")
+                # Given bytes, `json` also reads UTF-16 and a byte order mark, as editors on Windows save them.
                 fields = json.loads(file.read(4096))
             key = cls(bytes.fromhex(fields["seckey"])[:32])
             if fields["keytype"] != "ed25519" or fields["pubkey"].lower() != key.public_key:

@@ -31,6 +31,12 @@ describe('a key file', () => {
     expect(Buffer.from(read.secretKey).equals(made.secretKey)).toBe(true)
   })
 
+  it.each(['utf8', 'utf16le'] as const)('is read with a byte order mark in %s', async (encoding) => {
+    const { publicKey } = await loadOrCreateKeyFile(path)
+    writeFileSync(path, `\ufeff${readFileSync(path, 'utf8').replaceAll('\n', '\r\n')}`, encoding)
+    expect((await loadOrCreateKeyFile(path)).publicKey).toBe(publicKey)
+  })
+
   it('is the same for all who make it at once', async () => {
     const pairs = await Promise.all(Array.from({ length: 10 }, () => loadOrCreateKeyFile(path)))
     expect(new Set(pairs.map(({ publicKey }) => publicKey)).size).toBe(1)
