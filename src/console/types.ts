@@ -2,6 +2,7 @@
  * The data that the node supplies to the web console, and that the page renders. `Overview` is public, and `Details`
  * needs a session.
  */
+
 import type {
   Absentee,
   AdminSource,
@@ -12,6 +13,7 @@ import type {
   PeerRow,
   PendingChangeView
 } from '../admin/index.js'
+import type { ShownChange } from '../base/data-change-words.js'
 import type { LogEntry, LogSource } from '../logs/index.js'
 import type { ConfigNumber, Hash, PublicKey } from '../model/index.js'
 
@@ -104,11 +106,7 @@ export interface DryRun {
   verdict: 'passed' | 'failed' | 'differs' | 'unknown'
   durationMs: number
   reason: string | null
-  changes?: ({ of: string } & Partial<
-    Record<'table' | 'name' | 'schema' | 'reason', string> &
-      Record<'added' | 'changed' | 'deleted', number> &
-      Record<'changedColumns' | 'droppedColumns' | 'addedColumns' | 'examples', string[]>
-  >)[]
+  changes?: ShownChange[]
 }
 
 /** The examination of a proposed program, which fills up as it goes on. */
@@ -122,6 +120,8 @@ export interface DeployReview {
   /** Why the console will not approve it. */
   refusal: string | null
   isDone: boolean
+  /** When the review began. It knows nothing of later data. */
+  startMs: number
 }
 
 /** Each call throws `AdminError` 'refused' with the reason. */

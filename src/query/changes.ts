@@ -12,9 +12,11 @@ import type { Cell } from '../admin/query.js'
 import { messageOf } from '../base/thrown.js'
 import { listKeys } from './lists.js'
 import { closeDatabaseFiles, type DatabaseFiles, installVfs, openDatabaseFiles } from './read-only-vfs.js'
+import { compareSchemas, type SchemaChange } from './schema-changes.js'
 import { connect, explaining } from './sql.js'
 import type { Rows } from './state-paths.js'
-import { type Counts, compareTables, type TableChange } from './table-changes.js'
+import { compareTables, type TableChange } from './table-changes.js'
+import type { Counts } from './table-pair.js'
 
 export interface FileChange {
   path: string
@@ -24,6 +26,7 @@ export interface FileChange {
 /** `files` stands for all that is neither a database nor the store of keys. */
 export type DataChange =
   | ({ of: 'table'; database: string } & TableChange)
+  | ({ of: 'schema'; database: string } & SchemaChange)
   | ({ of: 'keys' | 'files' /** The first of those that are changed or deleted. */; examples: string[] } & Counts)
   | { of: 'unknown'; name: string; reason: string }
 
@@ -88,11 +91,18 @@ function compareDatabase(sqlite: Sqlite3Static, sides: string[], database: strin
   const db = connect(sqlite, ':memory:', SIDES.length)
   try {
     for (const side of SIDES) db.exec(`attach '${sides.includes(side) ? side : ':memory:'}' as ${side}`)
-    return compareTables(db).map((change) =>
-      'reason' in change
-        ? { of: 'unknown', name: `table ${change.table} of ${database}`, reason: change.reason }
-        : { of: 'table', database, ...change }
+    const tables = compareTables(db)
+    const ofRows = tables.map(
+      (change): DataChange =>
+        'reason' in change
+          ? { of: 'unknown', name: `table ${change.table} of ${database}`, reason: change.reason }
+          : { of: 'table', database, ...change }
     )
+    const counted = tables.flatMap((change) => ('reason' in change ? [] : change))
+    const ofSchema = attempt(`the schema of ${database}`, () =>
+      compareSchemas(db, counted).map((change) => ({ of: 'schema', database, ...change }))
+    )
+    return [...ofRows, ...ofSchema]
   } finally {
     db.close()
   }

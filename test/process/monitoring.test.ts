@@ -336,7 +336,9 @@ it('operators watch and steer their network in a browser', needs('Chromium', HAS
   await page.goto(base)
   expect(await callCli(['deploy', plain.dir, await writeShop()])).toMatchObject({ code: 0 })
   await see('is proposed by lisbon')
+  const reviewed = page.waitForRequest(/deploys\/review/)
   await press('Review deploy')
+  expect((await reviewed).postDataJSON(), 'an earlier review is never shown').toMatchObject({ again: true })
   await page
     .getByRole('region', { name: 'What differs' })
     .getByText("console.log('looking up', request.text)")

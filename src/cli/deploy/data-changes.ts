@@ -1,6 +1,6 @@
 /** Prints what the program of a dry run has done to the rows, keys and files of the state. */
 import { DEFAULT_DATABASE } from '../../admin/query.js'
-import { formatCount } from '../../base/format.js'
+import { describeDataChange } from '../../base/data-change-words.js'
 import type { DataChange } from '../../debug/count-changes.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
 import { formatTable } from '../terminal/table.js'
@@ -8,22 +8,9 @@ import { formatTable } from '../terminal/table.js'
 type Counted = Exclude<DataChange, { of: 'unknown' }>
 
 function nameOf(change: Counted): string {
-  if (change.of !== 'table') return change.of === 'keys' ? 'keys' : 'other files'
-  return `table ${change.table}${change.database === DEFAULT_DATABASE ? '' : ` of ${change.database}`}`
-}
-
-function detailsOf(change: Counted): string {
-  const list = (title: string, names: string[]) => (names.length === 0 ? [] : `${title} ${names.join(', ')}`)
-  if (change.of !== 'table') return [list('such as', change.examples)].flat().join()
-  if (change.schema !== 'kept') return `the table is ${change.schema}`
-  return [
-    `had ${formatCount(change.rows, 'row')}`,
-    list('changes', change.changedColumns),
-    list('drops', change.droppedColumns),
-    list('adds', change.addedColumns)
-  ]
-    .flat()
-    .join('; ')
+  if (!('database' in change)) return change.of === 'keys' ? 'keys' : 'other files'
+  const name = change.of === 'table' ? `table ${change.table}` : change.name
+  return `${name}${change.database === DEFAULT_DATABASE ? '' : ` of ${change.database}`}`
 }
 
 export function printDataChanges(changes: DataChange[]): void {
@@ -34,7 +21,11 @@ export function printDataChanges(changes: DataChange[]): void {
       title,
       value: (change: Counted) => String(change[title])
     }))
-    const columns = [{ title: 'data', value: nameOf }, ...counts, { title: 'details', value: detailsOf, wraps: true }]
+    const columns = [
+      { title: 'data', value: nameOf },
+      ...counts,
+      { title: 'details', value: describeDataChange, wraps: true }
+    ]
     printLine(`\n${formatTable(counted, columns)}\n`)
   }
   for (const change of changes)

@@ -1,6 +1,7 @@
 /** Announces a deploy that waits for this validator, and shows its dry run and its differences before the approval. */
 import { useEffect, useState } from 'preact/hooks'
 import type { ApprovalResult, PendingChangeView } from '../../admin/index.js'
+import { describeDataChange } from '../../base/data-change-words.js'
 import { formatCount } from '../../base/format.js'
 import type { DeployReview, DryRun, Snapshot } from '../types.js'
 import { BackupButton } from './backup.js'
@@ -55,18 +56,6 @@ function verdictOf(dryRun: DryRun | null): { tone: Tone; text: string } {
 }
 
 function DataChanges({ changes }: { changes: NonNullable<DryRun['changes']> }) {
-  const list = (title: string, names: string[] = []) => (names.length > 0 ? `${title} ${names.join(', ')}` : [])
-  const detailsOf = (change: (typeof changes)[number]): string =>
-    [
-      change.reason === undefined ? [] : `not counted: ${change.reason}`,
-      change.schema === undefined || change.schema === 'kept' ? [] : `the table is ${change.schema}`,
-      list('changes', change.changedColumns),
-      list('drops', change.droppedColumns),
-      list('adds', change.addedColumns),
-      list('such as', change.examples)
-    ]
-      .flat()
-      .join('; ')
   const isLossy = changes.some(
     ({ of, changed = 0, deleted = 0, droppedColumns = [] }) =>
       of !== 'files' && changed + deleted + droppedColumns.length > 0
@@ -82,7 +71,7 @@ function DataChanges({ changes }: { changes: NonNullable<DryRun['changes']> }) {
           ['Added', ({ added }) => added ?? '?', 'number'],
           ['Changed', ({ changed }) => changed ?? '?', 'number'],
           ['Deleted', ({ deleted }) => deleted ?? '?', 'number'],
-          ['Details', (change) => visible(detailsOf(change)), 'text']
+          ['Details', (change) => visible(describeDataChange(change)), 'text']
         ]}
       />
       {isLossy && (
@@ -101,7 +90,8 @@ function useReview(hash: string, turn: number): DeployReview | Error | null {
   useEffect(() => {
     let isActive = true
     const poll = async (): Promise<void> => {
-      for (let again = turn > 0; isActive; again = false) {
+      // An earlier review knows nothing of the data that has come since.
+      for (let again = true; isActive; again = false) {
         const next = await request<DeployReview>('deploys/review', { body: { hash, again } })
         if (isActive) setReview(next)
         if (next.isDone) return
@@ -135,13 +125,14 @@ function Review({ hash, mayApprove }: { hash: string; mayApprove: boolean }) {
       </>
     )
   }
-  const { differences, dryRun, notes, refusal, isDone } = review
+  const { differences, dryRun, notes, refusal, isDone, startMs } = review
   const approve = async () => describeApproval(await request<ApprovalResult>('deploys/approve', { body: { hash } }))
   const progress = differences === null ? 'Fetching and comparing the program…' : 'The dry run is under way…'
   return (
     <>
       {!isDone && <Notice tone="plain" text={progress} />}
       {isDone && differences !== null && <Notice {...verdictOf(dryRun)} />}
+      {dryRun?.changes && <p>It used the data of {new Date(startMs).toLocaleString()}.</p>}
       {dryRun?.changes && <DataChanges changes={dryRun.changes} />}
       <Printed title="Notes" text={notes} />
       <Printed title="What differs" text={differences ?? ''} isDiff />

@@ -21,6 +21,15 @@ import type { NodeView } from '../node-view.js'
 const PROGRAM = join(PACKAGE_DIR, 'dist', 'cli', 'bin.cjs')
 const COMMAND_LIMITS = { timeout: 30 * 60_000, maxBuffer: 64 * 1024 * 1024 }
 const REVIEWS_KEPT = 8
+/** A busy network changes its data all the time, so a review must hold for as long as it takes to read. */
+const VALID_MS = 5 * 60_000
+const OUTDATED = 'the data has changed since this dry run: run it again'
+
+interface KeptReview {
+  review: DeployReview
+  stateRoot: Hash
+  validUntilMs: number
+}
 
 export interface CommandResult {
   isOk: boolean
@@ -47,12 +56,12 @@ export function dryRunCommand(dir: string, signal: AbortSignal): DryRunCommand {
 }
 
 export class Reviews implements DeployReviews {
-  readonly #admin: Pick<AdminSource, 'config' | 'deployments' | 'describeProgram' | 'wish'>
+  readonly #admin: Pick<AdminSource, 'config' | 'deployments' | 'describeProgram' | 'state' | 'wish'>
   readonly #self: PublicKey
   readonly #signal: AbortSignal
   readonly #command: DryRunCommand
   readonly #canConfine: () => boolean
-  readonly #reviews = new BoundedMap<string, DeployReview>(REVIEWS_KEPT)
+  readonly #reviews = new BoundedMap<string, KeptReview>(REVIEWS_KEPT)
   #isBusy = false
 
   constructor(
@@ -70,18 +79,27 @@ export class Reviews implements DeployReviews {
   review(hash: Hash, again: boolean): DeployReview {
     this.#requireProposed(hash)
     const known = this.#reviews.get(this.#keyOf(hash))
-    if (known !== undefined && !(again && known.isDone)) return known
+    if (known !== undefined && !(again && known.review.isDone) && !this.#isOutdated(known)) return known.review
     // Each dry run costs a copy of the state.
     if (this.#isBusy) throw new AdminError('refused', 'another dry run is under way: try again when it has ended')
     this.#isBusy = true
-    const review: DeployReview = { differences: null, dryRun: null, notes: '', refusal: null, isDone: false }
-    this.#reviews.set(this.#keyOf(hash), review)
+    const review: DeployReview = {
+      differences: null,
+      dryRun: null,
+      notes: '',
+      refusal: null,
+      isDone: false,
+      startMs: Date.now()
+    }
+    const kept = { review, stateRoot: this.#admin.state().root, validUntilMs: Number.POSITIVE_INFINITY }
+    this.#reviews.set(this.#keyOf(hash), kept)
     void this.#examine(hash, review)
       .catch((error: Error) => {
         review.refusal = `the review has failed: ${error.message}`
       })
       .finally(() => {
         review.isDone = true
+        kept.validUntilMs = Date.now() + VALID_MS
         this.#isBusy = false
       })
     return review
@@ -89,9 +107,10 @@ export class Reviews implements DeployReviews {
 
   async approve(hash: Hash): Promise<ApprovalResult> {
     this.#requireProposed(hash)
-    const review = this.#reviews.get(this.#keyOf(hash))
-    if (!review?.isDone) throw new AdminError('refused', 'this deploy has not been reviewed: wait for its dry run')
-    if (review.refusal !== null) throw new AdminError('refused', review.refusal)
+    const kept = this.#reviews.get(this.#keyOf(hash))
+    if (!kept?.review.isDone) throw new AdminError('refused', 'this deploy has not been reviewed: wait for its dry run')
+    if (kept.review.refusal !== null) throw new AdminError('refused', kept.review.refusal)
+    if (this.#isOutdated(kept)) throw new AdminError('refused', OUTDATED)
     return await this.#admin.wish({ wish: { kind: 'program', hash } })
   }
 
@@ -99,6 +118,10 @@ export class Reviews implements DeployReviews {
   async withdraw(hash: Hash): Promise<ApprovalResult> {
     if (!this.#find(hash)?.own) throw new AdminError('refused', 'this node has no pending approval of that program')
     return await this.#admin.wish({ wish: { kind: 'program', hash: this.#inForce } })
+  }
+
+  #isOutdated({ stateRoot, validUntilMs }: KeptReview): boolean {
+    return Date.now() > validUntilMs && stateRoot !== this.#admin.state().root
   }
 
   get #inForce(): Hash {

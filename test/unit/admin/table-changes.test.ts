@@ -1,7 +1,9 @@
 import initSqlite from '@sqlite.org/sqlite-wasm'
 import { expect, it } from 'vitest'
+import { describeDataChange } from '../../../src/base/data-change-words.js'
 import { readFromProcess } from '../../../src/operator/query-process.js'
-import { compareTables } from '../../../src/query/table-changes.js'
+import { compareSchemas } from '../../../src/query/schema-changes.js'
+import { compareTables, type TableChange } from '../../../src/query/table-changes.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { writeTree } from '../../helpers/trees.js'
 
@@ -42,6 +44,104 @@ it('finds nothing in a table that was only rebuilt, and skips the index of a ful
   expect(compare('(id, name)', ROWS, rebuild('(id, name)'))).toEqual([])
   const search = "create virtual table after.s using fts5(a); insert into s values ('x')"
   expect(compare('(id, name)', ROWS, search)).toMatchObject([{ table: 's', schema: 'created', added: 1 }])
+})
+
+const refill = (columns: string, select: string) =>
+  `create table after.u ${columns}; insert into after.u ${select}; drop table after.t; alter table after.u rename to t`
+
+it.each(['id integer primary key', 'id'])('tells a renamed column from one whose values are gone, with `%s`', (id) => {
+  const describe = (migration: string) =>
+    (compare(`(${id}, name)`, ROWS, migration) as TableChange[]).map(
+      (change) => `${change.changed + change.deleted} ${describeDataChange({ of: 'table', ...change })}`
+    )
+  const filled = (value: string) => describe(refill(`(title, ${id})`, `select ${value}, id from after.t`))
+  expect(describe('alter table after.t rename name to title')).toEqual(['0 had 3 rows; renames name to title'])
+  expect(describe('alter table after.t rename id to nr')).toEqual(['0 had 3 rows; renames id to nr'])
+  expect(describe('alter table after.t rename to people')).toEqual(['0 had 3 rows; is renamed to people'])
+  expect(filled('name')).toEqual(['0 had 3 rows; renames name to title'])
+  for (const value of ["'title'", 'null', 'upper(name)'])
+    expect(filled(value)).toEqual(['2 had 3 rows; drops name with 2 values; adds title'])
+  expect(filled("case id when 1 then '007' when 2 then 'Ann' end")).toEqual([expect.stringMatching(/^2 /)])
+})
+
+it('counts a row as deleted whose key a new collation has merged with another', () => {
+  const merge = refill('(id primary key collate nocase)', "values ('a')")
+  expect(compare('(id primary key)', "('a'), ('A')", merge)).toMatchObject([{ added: 0, changed: 0, deleted: 1 }])
+})
+
+const KEYS = [
+  '(id integer primary key, name)',
+  '(id text primary key, name)',
+  '(id primary key, name) without rowid',
+  '(id text, name, primary key (id collate nocase))',
+  '(nr text collate rtrim primary key, title)',
+  '(id real, name, primary key (name, id))',
+  '(_rowid_, name)'
+]
+
+it.each(KEYS)('takes steps in proportion to the rows, whatever %s is rebuilt as', (old) => {
+  const rows = 400
+  for (const now of KEYS) {
+    const db = new sqlite.oo1.DB(':memory:')
+    for (const [side, columns] of Object.entries({ before: old, after: now }))
+      db.exec(`attach ':memory:' as ${side}; create table ${side}.t ${columns};
+        with n(i) as (select 1 union all select i + 1 from n where i < ${rows}) insert into ${side}.t select i, 'x' from n`)
+    let steps = 0
+    const count = () => {
+      steps += 1000
+      return 0
+    }
+    sqlite.capi.sqlite3_progress_handler(db, 1000, count, 0)
+    expect(compareTables(db).filter((change) => 'reason' in change)).toEqual([])
+    expect(steps / rows, now).toBeLessThan(400)
+    db.close()
+  }
+})
+
+const COLUMNS = `(id integer primary key autoincrement, name text not null default 'check (' check (name != ''),
+  mail unique, boss references t on delete cascade)`
+const RULES = `create unique index SIDE.one_name on t(name); create index SIDE.by_mail on t(lower(mail)) where name > 'a';
+  create trigger SIDE.keep before delete on t begin select raise(abort, 'no') where old.name = 'Ann'; end;`
+
+it.each([
+  ['renames', 'alter table after.t rename name to "The title"; alter table after.t rename to people', []],
+  ['a complete rebuild', `${rebuild(COLUMNS.replace('unique', 'UNIQUE -- one each\n'))}; ${RULES}`, []],
+  ['a new name for an index', 'drop index after.one_name; create unique index after.other on t(name)', []],
+  [
+    'a weaker index',
+    'drop index after.one_name; create unique index after.one_name on t(id, name)',
+    ['changed unique index one_name of t']
+  ],
+  [
+    'another trigger',
+    'drop trigger after.keep; create trigger after.keep before delete on t begin select 1; end',
+    ['changed trigger keep']
+  ],
+  [
+    'a bare rebuild',
+    rebuild('(id, name, mail, boss)'),
+    [
+      'autoincrement of t',
+      "check (name != '') of t",
+      'default (name) of t',
+      'foreign key (boss) of t',
+      'index by_mail of t',
+      'not null (name) of t',
+      'primary key (id) of t',
+      'trigger keep',
+      'unique (mail) of t',
+      'unique index one_name of t'
+    ]
+  ]
+])('names what the schema loses by %s', (_, migration, lost) => {
+  const db = new sqlite.oo1.DB(':memory:')
+  for (const side of ['before', 'after'])
+    db.exec(`attach ':memory:' as ${side}; create table ${side}.t ${COLUMNS};
+      insert into ${side}.t values (1, 'Ann', 'a@b', null); ${RULES.replaceAll('SIDE', side)}`)
+  db.exec(migration.replaceAll('SIDE', 'after'))
+  const changes = compareSchemas(db, compareTables(db) as TableChange[])
+  db.close()
+  expect(changes.map(({ name, changed }) => (changed ? `changed ${name}` : name)).sort()).toEqual(lost)
 })
 
 it('agrees with a plain comparison of random tables', () => {

@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { AdminSource } from '../../../src/admin/index.js'
 import { Reviews } from '../../../src/operator/monitoring/deploy-reviews.js'
 import type { NodeView } from '../../../src/operator/node-view.js'
@@ -22,7 +22,9 @@ function setUp({
     pending: [{ wish: { kind: 'program', hash: NEW }, supporters, own: supporters.includes(SELF) }]
   }
   const wish = vi.fn(async () => ({ outcome: 'pending' }))
+  const state = { root: OLD }
   const admin = {
+    state: () => state,
     config: () => config,
     wish,
     describeProgram: async () => ({ settings }),
@@ -41,7 +43,7 @@ function setUp({
   }
   const reviews = new Reviews(admin as unknown as AdminSource, node as unknown as NodeView, command)
   const review = () => expect.poll(() => reviews.review(NEW, false).isDone).toBe(true)
-  return { reviews, review, config, wish, command }
+  return { reviews, review, config, state, wish, command }
 }
 
 describe('a deploy in the console', () => {
@@ -90,6 +92,22 @@ describe('a deploy in the console', () => {
     await expect(reviews.approve(NEW)).rejects.toThrow('has not been reviewed')
     config.pending = []
     await expect(reviews.approve(NEW)).rejects.toThrow('no other validator')
+  })
+
+  it('is neither shown nor approved by an old review once the data has changed', async () => {
+    const { reviews, review, state, command } = setUp()
+    await review()
+    const laterMs = Date.now() + 301_000
+    const clock = vi.spyOn(Date, 'now').mockReturnValue(laterMs)
+    onTestFinished(() => clock.mockRestore())
+    await reviews.approve(NEW)
+    state.root = NEW
+    await expect(reviews.approve(NEW)).rejects.toThrow('the data has changed')
+    await review()
+    expect(command).toHaveBeenCalledTimes(4)
+    // Users go on writing while the operator reads.
+    state.root = OTHER
+    expect(await reviews.approve(NEW)).toEqual({ outcome: 'pending' })
   })
 
   it('is withdrawn only while it is pending', async () => {

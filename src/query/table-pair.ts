@@ -1,0 +1,216 @@
+/**
+ * Compares the rows of one table in two versions of a database, which are attached as `before` and `after`.
+ *
+ * - A row is known by its table's primary key. A migration that rebuilds a table gives its rows new rowids, so without a
+ *   key that both versions share, the rows are compared by content. One that has gone and one that has come then count as
+ *   one changed row.
+ * - A row has changed if one of its old values is no longer there. That includes a value in a dropped column. A new
+ *   column alone changes no row.
+ * - A column is renamed if a new column holds exactly its values, by whatever statements they came there.
+ * - Each query is a scan, a sort, or a scan with one lookup in the new key's index for each row. None leaves a choice to
+ *   SQLite's planner, which compares all rows with all others once a key has another type or collation.
+ * - SQLite does the work, so a table with a key need not fit into memory.
+ */
+import type { Database } from '@sqlite.org/sqlite-wasm'
+import { fold, has, quote } from './sql-names.js'
+
+export interface Counts {
+  added: number
+  changed: number
+  deleted: number
+}
+
+export interface RowChanges extends Counts {
+  /** The columns whose values have changed. A table without a key names none. */
+  changedColumns: string[]
+  addedColumns: string[]
+  droppedColumns: string[]
+  /** For each dropped column, the number of its values that were not null. */
+  droppedValues: number[]
+  renamedColumns: ColumnPair[]
+}
+
+/** The names of a column before and after. */
+export interface ColumnPair {
+  from: string
+  to: string
+}
+
+export interface Table {
+  /** Its name in SQL, with the side. */
+  sql: string
+  rows: number
+  columns: string[]
+  key: { name: string; type: string; collation: string }[]
+}
+
+/** The plus sign keeps SQLite from converting 7 and '007' to one type, and the collation from ignoring case. */
+const exactly = (column: string): string => `+${column} collate binary`
+const differs = ({ from, to }: ColumnPair): string =>
+  `${exactly(`a.${quote(from)}`)} is not ${exactly(`b.${quote(to)}`)}`
+/** A chain of ORs would exceed SQLite's depth of expressions for a wide table. */
+const anyOf = (tests: string[]): string =>
+  `case when 0 then 0 ${tests.map((test) => `when ${test} then 1`).join(' ')} else 0 end`
+
+export function readTable(db: Database, side: 'before' | 'after', name: string): Table {
+  const sql = `${side}.${quote(name)}`
+  const columns = db.selectValues('select name from pragma_table_info(?, ?) order by cid', [name, side]).map(String)
+  const key = db.selectArrays(
+    `select c.name, upper(c.type), coalesce((select x.coll from pragma_index_list(?1, ?2) i, pragma_index_xinfo(i.name, ?2) x
+       where i.origin = 'pk' and x.key and x.name = c.name), 'BINARY')
+     from pragma_table_info(?1, ?2) c where pk > 0 order by pk`,
+    [name, side]
+  )
+  return {
+    sql,
+    rows: Number(db.selectValue(`select count(*) from ${sql}`)),
+    columns,
+    key: key.map(([name, type, collation]) => ({ name: `${name}`, type: `${type}`, collation: `${collation}` }))
+  }
+}
+
+export class TablePair {
+  readonly #shared: ColumnPair[]
+  #dropped: string[]
+  #added: string[]
+
+  constructor(
+    private readonly db: Database,
+    private readonly old: Table,
+    private readonly now: Table
+  ) {
+    this.#shared = old.columns.filter((name) => has(now.columns, name)).map((name) => ({ from: name, to: name }))
+    this.#dropped = old.columns.filter((name) => !has(now.columns, name))
+    this.#added = now.columns.filter((name) => !has(old.columns, name))
+  }
+
+  compare(): RowChanges {
+    const { old, now } = this
+    const isOfKey = ({ from, to }: ColumnPair) =>
+      old.key.some(({ name }, at) => name === from && now.key[at]?.name === to)
+    this.#findRenames((pair) => isOfKey(pair) && Math.min(...this.#surplus([pair])) === 0)
+    const join = this.#joinByKey()
+    if (join === null) this.#findRenamesByContent()
+    else
+      this.#findRenames(
+        (pair) => !this.#exists(join, differs(pair)) && this.#exists(join, `a.${quote(pair.from)} is not null`)
+      )
+    const values = this.#dropped.map((name) => `count(${quote(name)})`)
+    return {
+      ...(join === null ? this.#byContent() : this.#byKey(join)),
+      addedColumns: this.#added,
+      droppedColumns: this.#dropped,
+      droppedValues: values.length === 0 ? [] : this.#numbers(`select ${values.join()} from ${old.sql}`),
+      renamedColumns: this.#shared.filter(({ from, to }) => from !== to)
+    }
+  }
+
+  #numbers(sql: string): number[] {
+    return (this.db.selectArray(sql) ?? []).map(Number)
+  }
+
+  #exists(source: string, test: string): boolean {
+    return this.db.selectValue(`select 1 from ${source} where ${test} limit 1`) !== undefined
+  }
+
+  #findRenames(hasSameValues: (pair: ColumnPair) => boolean): void {
+    for (const from of this.#dropped) {
+      // A column without values loses none, so its place in the table may decide.
+      const isEmpty = !this.#exists(this.old.sql, `${quote(from)} is not null`)
+      const inPlace = this.now.columns[this.old.columns.indexOf(from)]
+      const to = this.#added.find((to) =>
+        isEmpty
+          ? to === inPlace && !this.#exists(this.now.sql, `${quote(to)} is not null`)
+          : hasSameValues({ from, to })
+      )
+      if (to === undefined) continue
+      this.#shared.push({ from, to })
+      this.#dropped = this.#dropped.filter((name) => name !== from)
+      this.#added = this.#added.filter((name) => name !== to)
+    }
+  }
+
+  /** A summary of each column spares the sort of most pairs. */
+  #findRenamesByContent(): void {
+    if (this.#dropped.length === 0 || this.#added.length === 0) return
+    const summarize = ({ sql }: Table, names: string[]) =>
+      new Map(
+        names.map((name) => {
+          const value = exactly(quote(name))
+          const parts = `count(${value}), total(length(${value})), quote(min(${value})), quote(max(${value}))`
+          return [name, this.db.selectArray(`select ${parts} from ${sql}`)?.join()]
+        })
+      )
+    const old = summarize(this.old, this.#dropped)
+    const now = summarize(this.now, this.#added)
+    this.#findRenames((pair) => old.get(pair.from) === now.get(pair.to) && this.#surplus([pair])[0] === 0)
+  }
+
+  /** Pairs each old row `a` with its new row `b`. Returns null unless both versions have the same key. */
+  #joinByKey(): string | null {
+    const { old, now } = this
+    if (old.key.length === 0 || old.key.length !== now.key.length) return null
+    const tests: string[] = []
+    for (const { name, collation } of now.key) {
+      const from = this.#shared.find(({ to }) => fold(to) === fold(name))?.from
+      if (from === undefined || !old.key.some((each) => each.name === from)) return null
+      // SQLite lets most primary keys be null, and such rows cannot be told apart.
+      if (this.#exists(old.sql, `${quote(from)} is null`) || this.#exists(now.sql, `${quote(name)} is null`))
+        return null
+      // The old value takes the type and the collation of the new index, so that the index can find it.
+      tests.push(`b.${quote(name)} = +a.${quote(from)} collate ${quote(collation)}`)
+    }
+    return `${old.sql} a cross join ${now.sql} b on ${tests.join(' and ')}`
+  }
+
+  get #changeTests(): string[] {
+    return [...this.#shared.map(differs), ...this.#dropped.map((name) => `a.${quote(name)} is not null`)]
+  }
+
+  #byKey(join: string): Counts & { changedColumns: string[] } {
+    const { old, now } = this
+    const isChanged = anyOf(this.#changeTests)
+    const ofColumns = this.#numbers(`select ${this.#shared.map((pair) => `max(${differs(pair)})`).join()} from ${join}`)
+    // Under another type or collation, several old keys may be one new key. All but one of those rows are then deleted.
+    const mayMerge = JSON.stringify(old.key) !== JSON.stringify(now.key)
+    const pairs = mayMerge
+      ? `select min(${isChanged}) as changed from ${join} group by ${now.key.map(({ name }) => exactly(`b.${quote(name)}`)).join()}`
+      : `select ${isChanged} as changed from ${join}`
+    const [kept = 0, changed = 0] = this.#numbers(`select count(*), total(changed) from (${pairs})`)
+    const changedColumns = this.#shared.filter((_, index) => changed > 0 && ofColumns[index]).map(({ from }) => from)
+    return { added: now.rows - kept, changed, deleted: old.rows - kept, changedColumns }
+  }
+
+  #byContent(): Counts & { changedColumns: string[] } {
+    const [gone, come] = this.#isUntouched() ? [0, 0] : this.#surplus(this.#shared, this.#dropped)
+    const changed = Math.min(gone, come)
+    return { added: come - changed, changed, deleted: gone - changed, changedColumns: [] }
+  }
+
+  /** Whether both versions have the same rows under the same rowids, which is found without memory. */
+  #isUntouched(): boolean {
+    const { old, now } = this
+    if (old.rows !== now.rows || has([...old.columns, ...now.columns], '_rowid_')) return false
+    try {
+      const join = `${old.sql} a left join ${now.sql} b on b._rowid_ = a._rowid_`
+      return !this.#exists(join, anyOf(['b._rowid_ is null', ...this.#changeTests]))
+    } catch {
+      // One of them is a table WITHOUT ROWID.
+      return false
+    }
+  }
+
+  /** Counts the rows that only the old version has, and only the new one, if rows consist of these columns. */
+  #surplus(columns: ColumnPair[], dropped: string[] = []): [gone: number, come: number] {
+    const select = (side: keyof ColumnPair) =>
+      columns.map((pair, index) => `${exactly(quote(pair[side]))} as c${index}`)
+    const lost = anyOf(dropped.map((name) => `${quote(name)} is not null`))
+    const groups = ['lost', ...columns.map((_, index) => `c${index}`)].join()
+    const [gone = 0, come = 0] = this.#numbers(
+      `select total(max(surplus, 0)), total(max(-surplus, 0)) from (select sum(n) as surplus from (
+         select ${['1 as n', `${lost} as lost`, ...select('from')].join()} from ${this.old.sql} union all
+         select ${['-1', '0', ...select('to')].join()} from ${this.now.sql}) group by ${groups})`
+    )
+    return [gone, come]
+  }
+}
