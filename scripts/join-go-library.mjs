@@ -15,6 +15,7 @@ const PARTS = [
   'frames',
   'ledger',
   'jobs',
+  'job_pace',
   'execution',
   'interfaces'
 ]

@@ -49,7 +49,7 @@ export interface ClientOptions {
   maxDelayMs?: number
   /** `send` throws while more bytes than this wait to be sent. The default is 64 MiB. */
   maxUnsentBytes?: number
-  /** Further notices to ask for: `inputs_settled`, `input_rate`, `standstill`. The default is none. */
+  /** Further notices to ask for: `inputs_settled`, `input_rate`, `standstill`, `jobs_running`. The default is none. */
   notices?: readonly string[]
   /** Opens the sockets, for example with your own TLS options. See `wsOpener`. */
   openWebSocket?: OpenWebSocket

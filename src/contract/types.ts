@@ -92,6 +92,8 @@ export interface Execution {
   stopped?: StoppedRequests[] | undefined
   /** This ledger and the last one have no inputs, and the last one's execution was discarded. */
   idleFailed?: true | undefined
+  /** No tick will follow, so the library should not leave due jobs for one. It is never set for a ledger of a network. */
+  allJobs?: 1
   undone?: UndoneRequest[]
   /** Requests may exceed their budget, because the network has already kept this execution. */
   isUntimed?: boolean

@@ -86,10 +86,12 @@ async function runTwice(
       await scratch.state.rollback()
       // SQLite's 'now' counts whole seconds, and two runs within one would hide a migration that stores it.
       if (runs.length > 0) await delay(1001 - (Date.now() % 1000), undefined, { signal })
-      const run = await scratch.execute({ ...ledger, secret, continues: false }, signal).catch((error: unknown) => {
-        if (error instanceof ContractError) return error
-        throw error
-      })
+      const run = await scratch
+        .execute({ ...ledger, secret, continues: false, allJobs: 1 }, signal)
+        .catch((error: unknown) => {
+          if (error instanceof ContractError) return error
+          throw error
+        })
       if (run instanceof ContractError) return { ...facts, verdict: 'failed', reason: run.message }
       facts.durationMs = run.outcome.durationMs
       printed = await scratch.takePrinted()

@@ -286,6 +286,11 @@ export class PendingInputs {
     for (const entry of waiting) if (!entry.isHeld) this.#dropIfTooLarge(entry)
   }
 
+  /** All users with inputs or batches waiting. */
+  senders(): Iterable<PublicKey> {
+    return this.#queues.keys()
+  }
+
   /** Users with inputs waiting, connected or not, ascending by key, each with the proof of their oldest input. */
   usersWithPending(): ProposalUser[] {
     return this.#withProofs(this.#queues.keys()).sort(compareKeys)

@@ -63,6 +63,7 @@ import { withHistoryInForce } from '../replication/history/full-history.js'
 import { createCatchUp, createScrub } from '../replication/history/index.js'
 import { drainInputs } from '../replication/inputs/drain.js'
 import { JobClock } from '../replication/inputs/job-clock.js'
+import { JobNotices } from '../replication/inputs/job-notices.js'
 import { LeftOutListeners } from '../replication/inputs/left-out-listeners.js'
 import { ProposalSource } from '../replication/inputs/proposal-source.js'
 import { ProposalTime } from '../replication/inputs/proposal-time.js'
@@ -189,14 +190,14 @@ async function assemble(
   users.pending.time.limitRequests(() => requestsPerLedger(programs.installedOr(config.contract)))
   const forwarding = new Forwarding({ ...baseFor('forwarding'), forwards: pool.forwardBook, driver, closes, knownFrom })
   const hasSchedule = () => existsSync(join(contractPaths(config.dir).state, SCHEDULE_FOLDER))
-  const jobClock = new JobClock({ driver, hasSchedule, takesBatches: () => knowsLiveBatches(driver.tip), signal })
+  const jobClock = new JobClock({ ...base, driver, hasSchedule, takesBatches: () => knowsLiveBatches(driver.tip) })
   const source = new ProposalSource({ ...base, forwarding, driver, jobClock })
 
   // Execution
   const proofs = new OutputProofs(baseFor('proofs'))
   const events = await Events.open(baseFor('events'))
   const backlog = new Backlog(catchUp, signal)
-  const signed = createSignedRequests({ ...baseFor('requests'), driver, backlog, wire })
+  const signed = createSignedRequests({ ...baseFor('requests'), driver, backlog, wire, jobClock })
   const { requests, results } = signed
   const answers = new Answers({ users, proofs, events, requests: results, chain }, ledgers.executions, delivered)
   const fastForward = new FastForward({ ...baseFor('execution'), answers })
@@ -254,6 +255,7 @@ async function assemble(
     executor,
     signed,
     events,
+    new JobNotices({ ...base, jobClock }),
     new LeftOutListeners(baseFor('users')),
     approvals,
     invitations,

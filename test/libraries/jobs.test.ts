@@ -17,8 +17,11 @@ const schedule = (name: string, at: number | null, every: number | null = null, 
   [at, every, thenRefuses]
 ]
 
-/** The number of the run `ring/a 1100`, as protocols/jobs.md defines it. */
-const RUN = Number([...Buffer.from('ring/a 1100')].reduce((sum, byte) => 257n * sum + BigInt(byte), 0n) % 134_217_689n)
+/** The number of a run or function, as protocols/jobs.md defines it. */
+const numberOf = (text: string) =>
+  Number([...Buffer.from(text)].reduce((sum, byte) => 257n * sum + BigInt(byte), 0n) % 134_217_689n)
+const RUN = numberOf('ring/a 1100')
+const RING = numberOf('ring')
 const stopOf = (user: string, index: number, reason = STOP_REASONS.time) => ({
   user,
   first: index,
@@ -55,7 +58,15 @@ function start({ interpreter, program }: (typeof LIBRARIES)[number], dir: string
     await contract.run(requests)
     return contract.events.match(/(?<=^rung ").*(?=")/gm) ?? []
   }
-  return { contract, runAt }
+  /** Runs a ledger whose only input is this text of the clock, and returns the ids of its jobs. */
+  const tick = async (time: number, text: string): Promise<string> => {
+    const { user } = contract
+    Object.assign(contract, { user: CLOCK_KEY, time })
+    await contract.output(Buffer.from(text), false)
+    contract.user = user
+    return contract.events.match(/(?<=^rung ")\S*/gm)?.join('') ?? ''
+  }
+  return { contract, runAt, tick }
 }
 
 for (const library of LIBRARIES) {
@@ -131,8 +142,9 @@ for (const library of LIBRARIES) {
       contract.signal('SIGKILL')
       expect([await ticked.run([['keys', '']]), ticked.events]).toEqual([[], 'rung "a 1100"\n'])
       const marks = readFileSync(join(dir, 'said'))
-      const all = [0, 12, 24].map((at) => [marks.readUInt16BE(at), marks.readUInt32BE(at + 4)])
+      const all = [0, 12, 24, 36].map((at) => [marks.readUInt16BE(at), marks.readUInt32BE(at + 4)])
       expect(all).toEqual([
+        [6, JOB_INDEXES.function + RING],
         [1, JOB_INDEXES.run + RUN],
         [3, JOB_INDEXES.run + RUN],
         [5, 50]
@@ -165,6 +177,49 @@ for (const library of LIBRARIES) {
           `rung "${id} 1100"\n`
         ])
       expect(await contract.run([['keys', '']])).toEqual([[]])
+    })
+
+    it('fill a ledger by the lowest estimate of its ticks', async () => {
+      const { runAt, tick } = start(library, await makeProject())
+      await runAt(1000, ...[...'abcdefghijklmnopqrstuv'].map((id) => schedule(`ring/${id}`, 1100)))
+      expect(await tick(1100, '\npace\n')).toBe('abcd')
+      expect(await tick(1100, `\npace 7:1:0 ${RING}:99999:0\n`)).toBe('e')
+      expect(await tick(1100, `pace ${RING}:9999:0\n\npace ${RING}:2000:0\n`)).toBe('fghij')
+      expect(await tick(1100, `pace ${RING}:-1:x ${RING}:٣:0 ${RING}:1234567:0`)).toBe('klmn')
+      // This is the tick of release 0.6.
+      expect(await tick(1100, '\n')).toBe('opqrstuv')
+    })
+
+    it('pause their function for a minute after two stops, or errors that have taken a budget', async () => {
+      const dir = await makeProject()
+      const { contract, runAt, tick } = start(library, dir)
+      const notes = () => readFileSync(join(dir, 'state/hp-jobs/root'), 'utf8').match(/^(faults|paused|skipped).*/gm)
+      const plans = [...'abcde'].map((id) => schedule(`ring/${id}`, 1100))
+      await runAt(1000, ['set', 'broken', 'd'], ...plans, schedule('ring', 1101), schedule('ring/f', 1101))
+      const stopped = [...'ab'].map((id) => stopOf(contract.user, JOB_INDEXES.run + numberOf(`ring/${id} 1100`)))
+      Object.assign(contract, { facts: { stopped }, time: 1105 })
+      expect([await contract.run([['keys', 'x']]), contract.events]).toEqual([[[]], ''])
+      contract.facts = {}
+      expect(await runAt(1164)).toEqual([])
+      expect(notes()).toEqual(['faults/ring\t[1165,1,0]', 'paused/ring\t1165', 'skipped\t[1165,1101]'])
+      expect(await tick(1300, `pace ${RING}:1:2000`)).toBe('c')
+      expect(await runAt(1359, ['set', 'broken', 'none'])).toEqual([])
+      expect(await runAt(1360)).toEqual(['e 1100', ' 1101', 'f 1101', 'd 1100'])
+      expect(notes()).toEqual(['faults/ring\t[1360,0,0]', 'paused/ring\t1360'])
+    })
+
+    it('of edition 0.5 may have a time that looks like a delay', async () => {
+      const dir = await makeProject()
+      for (const name of ['suite.mjs', 'suite.py', 'suite', 'hp-contract.mjs', 'hp_contract.py']) {
+        if (!existsSync(join(programs, name))) continue
+        const text = readFileSync(join(programs, name), 'latin1').replace(/(?<=hp-p2p edition )0\.\d/g, '0.5')
+        writeFileSync(join(dir, name), text, { encoding: 'latin1', mode: 0o755 })
+      }
+      const contract = new ContractDriver(dir, [...library.interpreter, join(dir, library.program)], true)
+      contract.time = 2_000_000_000
+      await contract.run([schedule('ring/a', 3600)])
+      await contract.run([])
+      expect(contract.events).toBe('rung "a 3600"\n')
     })
 
     it('that release 0.5 has stored go on', async () => {

@@ -18,7 +18,7 @@ import { isWellFormed, toJson } from '../../sdk/node/exact-json.js'
 import { CliError } from '../errors.js'
 
 /** The notices that a session's client must request. */
-export const SESSION_NOTICES = ['inputs_settled', 'input_rate', 'standstill']
+export const SESSION_NOTICES = ['inputs_settled', 'input_rate', 'standstill', 'jobs_running']
 
 /** A node announces its input rate immediately, but older versions never do. */
 const RATE_WAIT_MS = 1000

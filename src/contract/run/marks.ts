@@ -20,10 +20,11 @@ import { fstatSync, readSync } from 'node:fs'
 import { RETRY_LIMITS } from '../../codec/limits.js'
 import type { Edition } from '../../compat/edition.js'
 import type { ConsensusConfig, PublicKey } from '../../model/index.js'
-import { isInJobRange, type JobReport, standsForJobs } from '../../model/jobs.js'
+import { isInJobRange, JOB_INDEXES, type JobReport, standsForJobs } from '../../model/jobs.js'
 import type { RequestReport, StopCause } from '../../model/retry.js'
 import { WIRE, wireOf } from '../../model/wire.js'
 import type { Execution } from '../types.js'
+import { JobMeter } from './job-meter.js'
 import { suspectAmongJobs } from './job-suspect.js'
 
 /** Release 0.4 stops every program's request after this time, and release 0.5 none. All nodes must do the same. */
@@ -37,7 +38,7 @@ const UNDO_BUDGETS = 2
 const GAP_MS_MAX = 250
 const MARK_BYTES = 12
 const FILE_BYTES_MAX = 16 * 1024 * 1024
-const KINDS = { request: 1, wait: 2, end: 3, leftover: 4, nextJob: 5 }
+const KINDS = { request: 1, wait: 2, end: 3, leftover: 4, nextJob: 5, jobFunction: 6, jobError: 7 }
 
 interface Mark {
   kind: number
@@ -99,6 +100,7 @@ export class RequestClock {
   #jobsBegun = 0
   #lastJob: Mark | null = null
   #jobsMs = 0
+  readonly #meter = new JobMeter()
   #nextJobMs: number | undefined
   /** The time since `follow`, and the part of it before the request of the last sample began. */
   #elapsedMs = 0
@@ -120,8 +122,9 @@ export class RequestClock {
   }
 
   /** The fields that are added to the execution's JSON object. @param marks the descriptor's number in the program */
-  facts(marks: number): { budget: number; marks: number; stopped: Execution['stopped'] } {
-    return { budget: this.#budget.ms, marks, stopped: this.#execution.stopped }
+  facts(marks: number): { budget: number; marks: number } & Pick<Execution, 'stopped' | 'allJobs'> {
+    const { stopped, allJobs } = this.#execution
+    return { budget: this.#budget.ms, marks, stopped, ...(allJobs && { allJobs }) }
   }
 
   /**
@@ -157,7 +160,10 @@ export class RequestClock {
       this.#totalMs += passedMs
       this.costs.set(mark.user, (this.costs.get(mark.user) ?? 0) + passedMs)
     }
-    if (isCost && standsForJobs(mark)) this.#jobsMs += passedMs
+    if (isCost && standsForJobs(mark)) {
+      this.#jobsMs += passedMs
+      this.#meter.sample(passedMs)
+    }
     if (!isRunning || this.#requestMs < this.#budgetMs) return null
     const running = standsForJobs(mark) ? 'the work of scheduled jobs' : 'a request'
     const what = mark.kind === KINDS.leftover ? 'a timer or other work that was left running' : running
@@ -202,8 +208,10 @@ export class RequestClock {
 
   get jobs(): JobReport | undefined {
     const nextMs = this.#nextJobMs
-    if (nextMs !== undefined) return { ran: this.#jobsBegun, nextMs }
-    return this.#jobsBegun > 0 ? { ran: this.#jobsBegun } : undefined
+    const { costs } = this.#meter
+    const report = { ran: this.#jobsBegun, ...(costs.size > 0 && { costs }) }
+    if (nextMs !== undefined) return { ...report, nextMs }
+    return this.#jobsBegun > 0 ? report : undefined
   }
 
   /**
@@ -264,6 +272,9 @@ export class RequestClock {
         this.#nextJobMs = (Math.floor(this.#execution.timeMs / 1000) + index) * 1000
         continue
       }
+      if (kind === KINDS.jobFunction && isInJobRange('function', index))
+        this.#meter.select(index - JOB_INDEXES.function)
+      if (kind === KINDS.jobError) this.#meter.fail()
       // A request is marked again when it goes on after a wait.
       const isNew = user !== this.#last?.user || index !== this.#last?.index
       this.#last = { kind, user, index, budgetMs: bytes.readUInt32BE(at + 8) }
@@ -271,6 +282,7 @@ export class RequestClock {
       if (!standsForJobs({ index })) this.#begun++
       else if (isInJobRange('run', index)) {
         this.#jobsBegun++
+        this.#meter.begin()
         this.#lastJob = this.#last
       }
     }

@@ -82,9 +82,10 @@ export function idleStepAfter(last: Step, timeMs: number): Step {
 }
 
 /** @param variant gives the ledger another secret, and so an adapted program other random bytes */
-export function numberLedger(seq: number, variant = ''): Pick<Step, 'seq' | 'lcl' | 'secret'> {
+export function numberLedger(seq: number, variant = ''): Pick<Step, 'seq' | 'lcl' | 'secret' | 'allJobs'> {
   return {
     seq,
+    allJobs: 1,
     lcl: blake3Hex(Buffer.from(`ledger ${seq}${variant}`)),
     secret: blake3Hex(Buffer.from(`secret ${seq}${variant}`))
   }

@@ -1,7 +1,8 @@
 /**
  * Starts a ledger when a scheduled job is due. Each execution says when that is. The validator then proposes a "tick",
- * which is an input of the clock, a user whose key everybody knows. The tick means nothing to the contract, which runs due
- * jobs in any execution. But it makes that ledger one with an input, so a job that spoils it gets a request's retries.
+ * which is an input of the clock, a user whose key everybody knows. The contract runs due jobs in any execution. But
+ * the tick makes that ledger one with an input, so a job that spoils it gets a request's retries. It also tells the library
+ * how many jobs fit into the ledger (job-estimates.ts).
  *
  * The users' inputs stay out of the proposal with a tick. A bad job then discards none of them, and after a halt they wait
  * here until the missed jobs have run.
@@ -22,6 +23,7 @@ import type { ExecutionResult, Ledger, LedgerInput } from '../../model/index.js'
 import { CLOCK_KEY, type JobReport } from '../../model/jobs.js'
 import { carriedIn, hasEffect, workOf } from '../../model/retry.js'
 import type { ProposalContent } from '../driver/proposal-content.js'
+import { JobEstimates, type PaceConfig } from './job-estimates.js'
 
 const CLOCK_SEED = 'hp-p2p/clock/1'
 /** The burst serves the runs that a halt has missed, at a thousand for each tick. */
@@ -38,6 +40,7 @@ const NEVER = Number.POSITIVE_INFINITY
 
 export interface JobClockOptions {
   driver: { readonly mayVote: boolean; inputsWaiting(): void }
+  chain: { readonly agreed: PaceConfig }
   /** Whether the state has a schedule. Only an execution can tell what is due in it. */
   hasSchedule(): boolean
   /** False while this node lacks the deduplication log, as after a restore. It then rejects any proposal with a batch. */
@@ -63,6 +66,9 @@ const isTick = ({ user }: LedgerInput): boolean => user === CLOCK_KEY
 export class JobClock {
   readonly #options: JobClockOptions
   readonly #ticks = new TokenBucket(TICKS.perSecond, TICKS.burst)
+  readonly #estimates = new JobEstimates()
+  /** The last ledger whose execution has left jobs due. */
+  #behindSeq = Number.NEGATIVE_INFINITY
   #signer: Signer | undefined
   #last: Executed | null = null
   #isHeldForHalt = false
@@ -85,6 +91,11 @@ export class JobClock {
     this.#wake()
   }
 
+  /** True while requests wait for a backlog of jobs, and until the ledger after it, in which they may turn out to have expired. */
+  get hasBacklog(): boolean {
+    return this.#last !== null && this.#last.ledger.header.seq <= this.#behindSeq + 1
+  }
+
   /** Call this for each ledger that this process executes or skips, before consensus gets the result. */
   executed(run: Executed): void {
     const { header } = run.ledger
@@ -93,9 +104,15 @@ export class JobClock {
       this.#isUnknown = this.#options.hasSchedule()
       this.#agreedMs = NEVER
     } else if (this.#isChanged && hasEffect(header.result.status)) {
-      if (this.#last?.jobs?.ran || this.#dueMs !== this.#agreedMs) this.#fruitless = this.#notBeforeMs = 0
+      const { ran, costs } = this.#last?.jobs ?? {}
+      // To stop a job, or to pass over paused ones, is progress too.
+      if (ran || costs || this.#dueMs !== this.#agreedMs) this.#fruitless = this.#notBeforeMs = 0
       this.#agreedMs = this.#dueMs
     }
+    if (!hasEffect(header.result.status)) this.#estimates.discarded(this.#last?.jobs)
+    this.#estimates.measured(run.jobs)
+    const leavesDue = run.result.status !== 'ok' || (run.jobs?.nextMs ?? NEVER) <= header.timeMs
+    if (leavesDue && (run.jobs?.ran || run.jobs?.costs)) this.#behindSeq = header.seq
     // If the first execution is discarded, its time is still the best guess.
     if (this.#isUnknown) this.#agreedMs = run.jobs?.nextMs ?? NEVER
     if (run.jobs?.ran) this.#agreedMs = Math.min(this.#agreedMs, header.timeMs)
@@ -150,7 +167,7 @@ export class JobClock {
     this.#timer = setTimeout(() => this.#wake(), waitMs > 0 ? Math.min(waitMs, WAIT_MS_MAX) : WAIT_MS_MAX)
   }
 
-  /** Validators mostly sign the same bytes, which a ledger takes once. Several ticks in a ledger do no harm. */
+  /** Validators with equal estimates sign the same bytes, which a ledger takes once. Several ticks in a ledger do no harm. */
   #signTick({ header, hash }: Ledger): JobTurn['ticks'][number] {
     this.#signer ??= new Signer(createKeyPair(Buffer.from(CLOCK_SEED.padEnd(32, '\0'))))
     const content = encodeRequestBatch({
@@ -158,7 +175,7 @@ export class JobClock {
       expiryMs: (Math.floor(Date.now() / MINUTE_MS) + 3) * MINUTE_MS,
       nonce: Buffer.from(hash, 'hex').subarray(0, REQUEST_BATCH.nonceBytes),
       isRaw: true,
-      messages: [Buffer.from('\n')]
+      messages: [Buffer.from(this.#estimates.toTick(this.#options.chain.agreed))]
     })
     const { kind, id, batch } = openBatch(CLOCK_KEY, content, this.#signer.sign(content))
     return { kind, user: CLOCK_KEY, ordinal: 0, id, content, batch }

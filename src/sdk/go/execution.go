@@ -127,6 +127,7 @@ type facts struct {
 type marks struct {
 	Marks   int // The descriptor, or 0 where requests have no budget.
 	Budget  int // In milliseconds.
+	AllJobs int // 1 in a check or a dry run, where no later ledger would run the due jobs that this one leaves.
 	Stopped []struct {
 		User, Reason string
 		First, Last  int64
@@ -134,7 +135,7 @@ type marks struct {
 	last []byte // Nil outside of the requests.
 }
 
-const markRequest, markWait, markEnd, markNextJob = 1, 2, 3, 5
+const markRequest, markWait, markEnd, markNextJob, markJobFunction, markJobError = 1, 2, 3, 5, 6, 7
 
 // request marks a message, and returns the reason if the nodes have agreed that it must not run.
 func (m *marks) request(user string, place, index int) string {
@@ -152,14 +153,16 @@ func (m *marks) request(user string, place, index int) string {
 
 // Where the indexes for scheduled jobs begin, which no real message has. protocols/jobs.md of hp-p2p has their meaning.
 const jobRange = 1 << 27
-const jobRun, jobDiffered, jobLimit = 9 * jobRange, 10 * jobRange, 11 * jobRange
+const jobRun, jobDiffered, jobLimit, jobFunctions = 9 * jobRange, 10 * jobRange, 11 * jobRange, 12 * jobRange
 
 // The largest prime below jobRange.
 const jobNumbers = 134_217_689
 
-// numberOf is the same in each ledger that tries the run, so a stop that comes late hits no other job.
-func numberOf(job scheduled) (number int64) {
-	for _, each := range []byte(fmt.Sprint(job.name, " ", job.time)) {
+// number is the same in each ledger that tries the run, so a stop that comes late hits no other job.
+func (job scheduled) number() int64 { return numberOf(fmt.Sprint(job.name, " ", job.time)) }
+
+func numberOf(text string) (number int64) {
+	for _, each := range []byte(text) {
 		number = (257*number + int64(each)) % jobNumbers
 	}
 	return number
@@ -167,13 +170,13 @@ func numberOf(job scheduled) (number int64) {
 
 // job marks a job's run as a message of the user at that place. The nodes retry a ledger only for a user with input.
 func (m *marks) job(place int, job scheduled) {
-	m.request("", place, int(jobRun+numberOf(job)))
+	m.request("", place, int(jobRun+job.number()))
 }
 
 // stopOfJob returns the job's new status if the nodes have agreed that this run must not happen, and otherwise 0.
 func (m *marks) stopOfJob(job scheduled) (status int) {
 	for _, each := range m.Stopped {
-		switch number := numberOf(job); {
+		switch number := job.number(); {
 		case each.Last == jobDiffered+number:
 			return statusDiffered
 		case each.Last == jobRun+number && strings.Contains(each.Reason, "budget"):
@@ -197,14 +200,15 @@ func (m *marks) jobLimit() (least int64) {
 }
 
 // nextJob tells the node how long after this ledger's time the next job is due.
-func (m *marks) nextJob(seconds int64) {
-	if seconds >= 1<<32 {
-		seconds = 1<<32 - 1
+func (m *marks) nextJob(seconds int64) { m.tell(markNextJob, lesser(seconds, 1<<32-1)) }
+
+// tell writes a mark that belongs to no request.
+func (m *marks) tell(kind byte, value int64) {
+	if m.Marks != 0 {
+		mark := [12]byte{1: kind}
+		binary.BigEndian.PutUint32(mark[4:], uint32(value))
+		must(syscall.Write(m.Marks, mark[:]))
 	}
-	m.last = make([]byte, 12)
-	binary.BigEndian.PutUint32(m.last[4:], uint32(seconds))
-	m.write(markNextJob)
-	m.last = nil
 }
 
 // endRequests writes a mark even if no request has run, because the node waits for one if there are inputs.
@@ -316,12 +320,18 @@ func (l *Ledger) execute(inputOf func(user string) string, handle Handler, optio
 	users := l.allUsers
 	var senders []int
 	var inputs []string
+	ticks, hasRequests := "", false
 	for _, place := range l.order {
 		if input := inputOf(users[place]); input != "" || l.State.readOnly {
 			senders, inputs = append(senders, place), append(inputs, input)
+			if users[place] == clock {
+				ticks = input
+			} else {
+				hasRequests = true
+			}
 		}
 	}
-	mayServe := l.State.readOnly || l.jobs.runDue(l, append(senders, 0)[0])
+	mayServe := l.State.readOnly || l.jobs.runDue(l, append(senders, 0)[0], ticks, hasRequests)
 	for index, place := range senders {
 		if users[place] != clock {
 			l.serveUser(users[place], place, inputs[index], handle, mayServe)

@@ -16,6 +16,7 @@ import (
 var edition = "hp-p2p edition 0.6"
 
 var isEdition03 = edition[len(edition)-3:] == "0.3"
+var isBeforeEdition06 = edition[len(edition)-3:] < "0.6"
 
 // The library keeps a ledger within these limits, so that only the request that would exceed one fails, and not the whole
 // ledger. They are a network's defaults. If your network has other limits, set the variables before you call Serve.

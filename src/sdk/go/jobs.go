@@ -22,6 +22,9 @@ const jobsDir, minute, maxSeconds = "state/hp-jobs/", 60, 100_000_000_000
 // The pause of a job that the nodes have stopped, and the most such jobs in one execution.
 const stoppedPause, maxStops = 10 * minute, 2
 
+// The most steps with which one execution passes over paused jobs.
+const maxSkips = 5000
+
 // A time within the first ten years of the epoch was meant as a delay, unless a test has set the clock that far back.
 const maxDelay = 3650 * 86400
 
@@ -49,6 +52,11 @@ type scheduled struct {
 	status           int
 }
 
+func (job scheduled) kind() string {
+	kind, _, _ := strings.Cut(job.name, "/")
+	return kind
+}
+
 // jobs is the schedule as one execution sees it.
 type jobs struct {
 	now            int64
@@ -58,6 +66,8 @@ type jobs struct {
 	functions      map[string]func(Job, *Ledger) error
 	opened         *State
 	from           string // No key "due/" lies before this one, so a scan need not pass the deleted ones again.
+	// All jobs that are due before skippedDue are paused, at least until resume. Both are 0 if none is.
+	resume, skippedDue int64
 }
 
 // Schedule makes a job run once at a time, or repeatedly if every is not 0. The name, up to its first slash, chooses the
@@ -82,7 +92,7 @@ func (l *Ledger) Schedule(name string, at time.Time, every time.Duration) {
 	if every != 0 && (interval < minute || every%time.Second != 0) {
 		panic(Refusal("a job's interval must be whole seconds, and at least 60"))
 	}
-	if every == 0 && first > 0 && first < maxDelay && j.now >= 2*maxDelay {
+	if every == 0 && first > 0 && first < maxDelay && j.now >= 2*maxDelay && !isBeforeEdition06 {
 		panic(Refusal("a job's time counts from 1970, and is no delay: add the ledger's time to it"))
 	}
 	if every != 0 && first <= j.now {
@@ -178,28 +188,65 @@ func (j *jobs) first() (scheduled, bool) {
 }
 
 // runDue runs the jobs that are due, and returns whether the ledger's requests may run after them. The sender is the
-// place of the user under whom the jobs are marked.
-func (j *jobs) runDue(l *Ledger, sender int) bool {
-	limit, most, stops := l.Party.marks.jobLimit(), int64(MaxJobs), 0
-	if limit > 0 {
-		most = limit
+// place of the user under whom the jobs are marked, and ticks is the input of the clock.
+func (j *jobs) runDue(l *Ledger, sender int, ticks string, hasRequests bool) bool {
+	if _, isFound := j.first(); !isFound {
+		return true
 	}
-	for count := int64(0); ; count++ {
-		job, isFound := j.first()
-		if !isFound || job.due > j.now {
-			j.isDone = j.hasRun
-			// The nodes set a limit to learn whether jobs have spoilt an execution, which a request beside them would obscure.
-			return limit == 0 || !j.hasRun
+	var stored [2]int64
+	if j.store().Get("skipped", &stored) && stored[0] > j.now {
+		j.resume, j.skippedDue, j.from = stored[0], stored[1], dueKeyOf(stored[1], "")
+	}
+	isThrough := j.runInOrder(l, sender, newJobPace(l.Party.marks, ticks), hasRequests)
+	if skipped := [2]int64{j.resume, j.skippedDue}; skipped != stored {
+		if j.resume == 0 {
+			j.store().Delete("skipped")
+		} else {
+			j.store().Set("skipped", skipped)
+		}
+		j.endRequest(true)
+	}
+	j.isDone = isThrough && j.hasRun
+	// The nodes set a limit to learn whether jobs have spoilt an execution, which a request beside them would obscure.
+	return isThrough && (l.Party.marks.jobLimit() == 0 || !j.hasRun)
+}
+
+// runInOrder returns false if due jobs are left for a later ledger.
+func (j *jobs) runInOrder(l *Ledger, sender int, pace *jobPace, hasRequests bool) bool {
+	most, count, stops, skips := int(MaxJobs), 0, 0, 0
+	if limit := l.Party.marks.jobLimit(); limit > 0 {
+		most = int(limit)
+	}
+	for job, isFound := j.first(); isFound && job.due <= j.now; job, isFound = j.first() {
+		l.Party.marks.tell(markJobFunction, jobFunctions+numberOf(job.kind()))
+		var until int64
+		if j.store().Get("paused/"+job.kind(), &until) && until > j.now {
+			if skips++; skips > maxSkips && job.due != j.skippedDue {
+				return false
+			}
+			j.skip(job, until)
+			continue
 		}
 		// In outputs that are this full, a healthy job might fail for lack of room.
 		isHalfFull := 2*l.eventCount > MaxEvents || 2*len(l.events) > MaxAllEventBytes || 2*l.outputBytes > MaxOutputBytes
 		if count >= most || stops >= maxStops || isHalfFull {
 			return false
 		}
+		if pace.isOn && pace.used >= wholeLedger {
+			// A mere estimate is no reason to refuse requests.
+			if !hasRequests || j.hasMoreDueThan(most-count) {
+				return false
+			}
+			pace.isOn = false
+		}
+		count++
 		j.from = dueKeyOf(job.due, job.name)
 		var lastStop int64
 		if status := l.Party.marks.stopOfJob(job); status != 0 {
 			stops++
+			// The next job may be bad too, and would get the work before this one discarded once more.
+			pace.used = wholeLedger
+			j.countFault(job, true, pace)
 			j.store().Set("stopped", j.now)
 			j.fail(job, status, stoppedPause)
 			fmt.Fprintf(os.Stderr, "job %s is undone: %s\n", job.name, jobFailures[status])
@@ -208,13 +255,33 @@ func (j *jobs) runDue(l *Ledger, sender int) bool {
 			j.fail(job, job.status, minute)
 		} else {
 			l.Party.marks.job(sender, job)
-			j.run(l, job)
+			j.run(l, job, pace)
 			j.hasRun = true
 		}
 	}
+	return true
 }
 
-func (j *jobs) run(l *Ledger, job scheduled) {
+// skip passes over all jobs of a paused function that are due in the same second as this one.
+func (j *jobs) skip(job scheduled, until int64) {
+	// "0" follows the slash, and "-" is the first character that a name may have.
+	if j.from = dueKeyOf(job.due, job.kind()+"0"); job.name == job.kind() {
+		j.from = dueKeyOf(job.due, job.name+"-")
+	}
+	if j.resume == 0 || until < j.resume {
+		j.resume = until
+	}
+	j.skippedDue = job.due
+}
+
+func (j *jobs) hasMoreDueThan(limit int) bool {
+	_, next := j.store().Range(Range{Prefix: "due/", From: j.from, To: dueKeyOf(j.now+1, ""), Limit: limit})
+	return next != ""
+}
+
+func (j *jobs) run(l *Ledger, job scheduled, pace *jobPace) {
+	estimate := pace.estimateOf(job.kind())
+	pace.used += estimate.share
 	j.running = &job
 	failure := l.transact("job "+job.name, func() {
 		// The schedule moves on first, so that the job can replace or remove itself.
@@ -228,6 +295,11 @@ func (j *jobs) run(l *Ledger, job scheduled) {
 	})
 	j.running = nil
 	if failure != nil {
+		l.Party.marks.tell(markJobError, jobFunctions)
+		if estimate.errorMs == 0 {
+			pace.used = wholeLedger // The next tick will say what this error has cost.
+		}
+		j.countFault(job, false, pace)
 		j.fail(job, statusError, minute)
 		fmt.Fprintf(os.Stderr, "job %s is undone: %v\n", job.name, failure)
 	}
@@ -252,7 +324,11 @@ func (j *jobs) endRequest(isKept bool) {
 // finish saves the schedule, tells the node when it needs the next ledger, and warns of a failed job. `status` shows only
 // what the last execution has printed, so each one repeats the warning until the job has succeeded.
 func (j *jobs) finish(l *Ledger) {
-	if job, isFound := j.first(); isFound && j.isDone {
+	job, isFound := j.first()
+	if j.resume != 0 && (!isFound || j.resume < job.due) {
+		job.due, isFound = j.resume, true
+	}
+	if isFound && j.isDone {
 		// An OnLedger that always schedules a job for now must not ask for ledgers without a pause.
 		l.Party.marks.nextJob(later(1, job.due-j.now))
 	} else if isFound {

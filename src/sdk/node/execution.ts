@@ -202,7 +202,7 @@ export class Execution {
     const senders = [...(facts.order ?? users.keys())]
       .map((place) => ({ place, input: this.#job.inputOf(users[place] as string) }))
       .filter(({ input }) => input !== '' || this.#readOnly)
-    const mayServe = this.#readOnly || (await this.#runJobs(senders[0]?.place ?? 0))
+    const mayServe = this.#readOnly || (await this.#runJobs(senders))
     const unmigrated = isMigrated ? undefined : 'the state is not migrated yet: read again after the next ledger'
     for (const { place, input } of senders) {
       const user = users[place] as string
@@ -250,9 +250,12 @@ export class Execution {
     return true
   }
 
-  #runJobs(sender: number): Promise<boolean> {
+  #runJobs(senders: { place: number; input: string }[]): Promise<boolean> {
+    const clock = senders.find(({ place }) => this.#job.users[place] === CLOCK)
     return this.#jobs.runDue({
-      sender,
+      sender: senders[0]?.place ?? 0,
+      ticks: clock?.input ?? '',
+      hasRequests: senders.some((sender) => sender !== clock),
       transact: (name, work) => this.#transact(`job ${name}`, () => work(this.#ledger)),
       hasRoom: () => !this.#outputs.isHalfFull,
       onFailure: (name, refusal) => {

@@ -11,11 +11,15 @@
  *
  * Invariants:
  * - Each `job/` key has exactly one `due/` key, and a `failed/` key only while its last try has failed.
- * - Jobs run in the order of their `due/` keys, and no request runs while one of them is due.
+ * - Jobs run in the order of their `due/` keys, and no request runs while one of them is due. The jobs of a paused
+ *   function (job-breaker.ts) do not count as due.
  * - Jobs cannot keep each other due for ever, so requests get their turn.
  * - The libraries for Python and Go write the same bytes.
  */
 import { type Job, type Ledger, limits, Refusal, type Schedule, type ServeOptions } from './api.js'
+import { IS_BEFORE_EDITION_0_6 } from './edition.js'
+import { countFault, pausedUntil } from './job-breaker.js'
+import { JobPace } from './job-pace.js'
 import { KeyFiles } from './key-files.js'
 import { marks } from './marks.js'
 import { Store } from './state.js'
@@ -29,6 +33,8 @@ const MINUTE = 60
 const STOPPED_PAUSE = 10 * MINUTE
 /** Each stop has cost a discarded execution, and the nodes repeat a ledger only for a limited time. */
 const STOPS_MAX = 2
+/** The most steps with which one execution passes over paused jobs. */
+const SKIPS_MAX = 5000
 /** A time in milliseconds, given by mistake, lies beyond this. */
 const SECONDS_MAX = 1e11
 /** A time within the first ten years of the epoch was meant as a delay, unless a test has set the clock that far back. */
@@ -43,6 +49,7 @@ const FAILURES: Record<number, string> = {
   [STATUS.crash]: 'it crashed the program or broke a limit',
   [STATUS.differed]: 'it is not deterministic'
 }
+const PAUSED = 'it waits, because other runs of its function have failed'
 
 /** `time` is what the job is told, and `due` when it runs next, which is later after a failure. `every` is 0 for none. */
 type Entry = [time: number, every: number, due: number]
@@ -61,6 +68,9 @@ type Functions = NonNullable<ServeOptions['jobs']>
 export interface JobHost {
   /** The place of the user under whom the jobs are marked. */
   sender: number
+  /** The input of the clock. */
+  ticks: string
+  hasRequests: boolean
   /** Runs `work` as a request of its own, and undoes its changes if it fails. */
   transact(name: string, work: (ledger: Ledger) => unknown): Promise<Refusal | null>
   /** False once the outputs are so full that a healthy job might fail for lack of room. */
@@ -76,7 +86,8 @@ const isSeconds = (value: number, least: number): boolean =>
 function checkKeys(when: unknown): Schedule {
   if (typeof when !== 'object' || when === null) throw new Refusal("give a job's time as { at }, { every } or both")
   const unknown = Object.keys(when).find((key) => key !== 'at' && key !== 'every')
-  if (unknown !== undefined) throw new Refusal(`a job's schedule has no key "${unknown}": it takes "at" and "every"`)
+  if (unknown !== undefined && !IS_BEFORE_EDITION_0_6)
+    throw new Refusal(`a job's schedule has no key "${unknown}": it takes "at" and "every"`)
   return when
 }
 
@@ -94,6 +105,8 @@ export class Jobs {
   #running: ScheduledJob | undefined
   /** No `due/` key lies before this one, so a scan need not pass the deleted ones again. */
   #from = ''
+  /** All jobs that are due before `due` are paused, at least `until` that time. Later executions begin their scan there. */
+  #skipped: [until: number, due: number] | undefined
 
   constructor(now: number, readOnly: boolean, functions: Functions = {}, stateDir = 'state') {
     this.#dir = `${stateDir}/hp-jobs`
@@ -112,7 +125,8 @@ export class Jobs {
     if (every !== undefined && !isSeconds(every, MINUTE))
       throw new Refusal("a job's interval must be whole seconds, and at least 60")
     let time = at ?? 0
-    if (every === undefined && time > 0 && time < DELAY_MAX && this.#now >= 2 * DELAY_MAX)
+    const isDelay = every === undefined && time > 0 && time < DELAY_MAX && this.#now >= 2 * DELAY_MAX
+    if (isDelay && !IS_BEFORE_EDITION_0_6)
       throw new Refusal("a job's time counts from 1970, and is no delay: add the ledger's time to it")
     if (every !== undefined && time <= this.#now) time += (Math.floor((this.#now - time) / every) + 1) * every
     this.#put({ name, time, every: every ?? 0, ...this.#placeOf(name, time) })
@@ -150,40 +164,92 @@ export class Jobs {
     return found && this.#jobOf(found)
   }
 
-  /** Yields all jobs in the order in which they run, each with the cause if its last try has failed. */
+  /** Yields all jobs in their order, each with the cause if its last try has failed or its function is paused. */
   *list(): Generator<ScheduledJob & { failure: string | null }> {
     for (let from: string | null = isThere(this.#dir) ? '' : null; from !== null; ) {
       const page: { entries: [string, number][]; next: string | null } = this.#store.range({ prefix: 'due/', from })
-      for (const job of page.entries.map((entry) => this.#jobOf(entry))) yield { ...job, failure: this.#failureOf(job) }
+      for (const job of page.entries.map((entry) => this.#jobOf(entry))) {
+        const until = pausedUntil(this.#store, kindOf(job.name))
+        const failure = this.#failureOf(job) ?? (until > job.due ? PAUSED : null)
+        yield { ...job, due: Math.max(job.due, until), failure }
+      }
       from = page.next
     }
   }
 
   /** Runs the jobs that are due. Returns whether the ledger's requests may run after them. */
   async runDue(host: JobHost): Promise<boolean> {
-    const limit = marks.jobLimit
-    let stops = 0
-    for (let count = 0, job = this.first; job !== undefined && job.due <= this.#now; count++, job = this.first) {
-      this.isBehind = count >= (limit ?? limits.jobs) || stops >= STOPS_MAX || !host.hasRoom()
-      if (this.isBehind) return false
-      this.#from = dueKeyOf(job.due, job.name)
-      const stop = marks.stopOfJob(job)
-      if (stop !== undefined) {
-        stops++
-        this.#store.set('stopped', this.#now)
-        this.#fail(job, STATUS[stop], STOPPED_PAUSE)
-        host.onFailure(job.name, new Refusal(FAILURES[STATUS[stop]] as string))
-      } else if (job.status > STATUS.error && this.#now < this.#store.get('stopped', 0) + MINUTE) {
-        // Many such jobs would otherwise leave no time for anything else.
-        this.#fail(job, job.status, MINUTE)
-      } else await this.#run(job, host)
+    if (this.first === undefined) return true
+    const stored = this.#store.get<[number, number] | undefined>('skipped')
+    if (stored !== undefined && stored[0] > this.#now) {
+      this.#skipped = stored
+      this.#from = dueKeyOf(stored[1], '')
+    }
+    this.isBehind = !(await this.#runInOrder(host))
+    if (`${this.#skipped}` !== `${stored}`) {
+      if (this.#skipped === undefined) this.#store.delete('skipped')
+      else this.#store.set('skipped', this.#skipped)
+      this.endRequest(true)
     }
     // The nodes set a limit to learn whether jobs have spoilt an execution, which a request beside them would obscure.
-    return limit === undefined || this.ran.length === 0
+    return !this.isBehind && (marks.jobLimit === undefined || this.ran.length === 0)
   }
 
-  async #run(job: ScheduledJob, host: JobHost): Promise<void> {
+  /** Returns false if due jobs are left for a later ledger. */
+  async #runInOrder(host: JobHost): Promise<boolean> {
+    const most = marks.jobLimit ?? limits.jobs
+    const pace = new JobPace(host.ticks)
+    let [count, stops, skips] = [0, 0, 0]
+    for (let job = this.first; job !== undefined && job.due <= this.#now; job = this.first) {
+      const kind = kindOf(job.name)
+      marks.jobFunction(kind)
+      const until = pausedUntil(this.#store, kind)
+      if (until > this.#now) {
+        if (++skips > SKIPS_MAX && job.due !== this.#skipped?.[1]) return false
+        this.#skip(job, until)
+        continue
+      }
+      if (count >= most || stops >= STOPS_MAX || !host.hasRoom()) return false
+      if (pace.isFull) {
+        // A mere estimate is no reason to refuse requests.
+        if (!host.hasRequests || this.#hasMoreDueThan(most - count)) return false
+        pace.turnOff()
+      }
+      count++
+      this.#from = dueKeyOf(job.due, job.name)
+      const stop = marks.stopOfJob(job)
+      const wasStopped = job.status > STATUS.error
+      if (stop !== undefined) {
+        stops++
+        // The next job may be bad too, and would get the work before this one discarded once more.
+        pace.fill()
+        this.#store.set('stopped', this.#now)
+        countFault(this.#store, kind, this.#now, wasStopped ? 'repeated stop' : 'stop', pace.estimateOf(kind).errorMs)
+        this.#fail(job, STATUS[stop], STOPPED_PAUSE)
+        host.onFailure(job.name, new Refusal(FAILURES[STATUS[stop]] as string))
+      } else if (wasStopped && this.#now < this.#store.get('stopped', 0) + MINUTE) {
+        // Many such jobs would otherwise leave no time for anything else.
+        this.#fail(job, job.status, MINUTE)
+      } else await this.#run(job, host, pace)
+    }
+    return true
+  }
+
+  /** Passes over all jobs of a paused function that are due in the same second as this one. */
+  #skip({ name, due }: ScheduledJob, until: number): void {
+    // "0" follows the slash, and "-" is the first character that a name may have.
+    this.#from = dueKeyOf(due, name.includes('/') ? `${kindOf(name)}0` : `${name}-`)
+    this.#skipped = [Math.min(until, this.#skipped?.[0] ?? until), due]
+  }
+
+  #hasMoreDueThan(limit: number): boolean {
+    return this.#store.range({ prefix: 'due/', from: this.#from, to: dueKeyOf(this.#now + 1, ''), limit }).next !== null
+  }
+
+  async #run(job: ScheduledJob, host: JobHost, pace: JobPace): Promise<void> {
     const { name, time, every, due } = job
+    const kind = kindOf(name)
+    pace.count(kind)
     marks.job(host.sender, job)
     this.ran.push(name)
     this.#running = job
@@ -191,12 +257,17 @@ export class Jobs {
       // The schedule moves on first, so that the job can replace or remove itself.
       if (every === 0) this.unschedule(name)
       else this.#put({ name, time: time + every, every, due: Math.max(time + every, due), status: STATUS.waiting })
-      const result = await this.#functionOf(name)({ id: name.slice(kindOf(name).length + 1), time }, ledger)
+      const result = await this.#functionOf(name)({ id: name.slice(kind.length + 1), time }, ledger)
       // A returned error fails, as it does from a handler.
       if (result instanceof Error) throw result
     })
     this.#running = undefined
     if (refusal === null) return
+    marks.jobError()
+    const { errorMs } = pace.estimateOf(kind)
+    // The next tick will say what this error has cost.
+    if (errorMs === 0) pace.fill()
+    countFault(this.#store, kind, this.#now, 'error', errorMs)
     this.#fail(job, STATUS.error, MINUTE)
     host.onFailure(name, refusal)
   }
@@ -239,10 +310,10 @@ export class Jobs {
 
   /** Saves the schedule, and tells the node when it needs the next ledger. */
   save(): void {
-    const due = this.first?.due
+    const due = Math.min(this.first?.due ?? Infinity, this.#skipped?.[0] ?? Infinity)
     // An `onLedger` that always schedules a job for now must not ask for ledgers without a pause.
     const least = this.ran.length > 0 && !this.isBehind ? 1 : 0
-    if (due !== undefined) marks.nextJob(Math.max(least, due - this.#now))
+    if (due !== Infinity) marks.nextJob(Math.max(least, due - this.#now))
     this.#opened?.save(this.#now)
   }
 

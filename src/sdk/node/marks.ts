@@ -18,16 +18,19 @@ export interface BudgetFacts {
   marks?: number
   /** The messages from `first` to `last` of these users must be refused. */
   stopped?: { user: string; first: number; last: number; reason: string }[]
+  /** Present in a check or a dry run, where no later ledger would run the due jobs that this one leaves. */
+  allJobs?: 1 | undefined
   /** Present if the node takes the frame `undo`: the notes of this execution's earlier runs, in base64. */
   undone?: { user: string; index: number; note: string }[]
 }
 
-const KINDS = { request: 1, wait: 2, end: 3, leftover: 4, nextJob: 5 }
+const KINDS = { request: 1, wait: 2, end: 3, leftover: 4, nextJob: 5, jobFunction: 6, jobError: 7 }
 const JOB_RANGE = 2 ** 27
 /** Where the indexes for scheduled jobs begin, which no real message has. */
-const JOB_INDEXES = { run: 9 * JOB_RANGE, differed: 10 * JOB_RANGE, limit: 11 * JOB_RANGE }
+const JOB_INDEXES = { run: 9 * JOB_RANGE, differed: 10 * JOB_RANGE, limit: 11 * JOB_RANGE, function: 12 * JOB_RANGE }
 /** The largest prime below JOB_RANGE. */
 const JOB_NUMBERS = 134_217_689
+const USUAL_BUDGET_MS = 2000
 /** Without a budget, an execution logs where it is after this long. */
 export const STUCK_MS = 5000
 
@@ -36,10 +39,11 @@ interface JobRun {
   time: number
 }
 
+export const numberOf = (text: string): number =>
+  Buffer.from(text).reduce((number, byte) => (257 * number + byte) % JOB_NUMBERS, 0)
+
 /** A run has the same number in each ledger that tries it, so a stop that comes late hits no other job. */
-function numberOf({ name, time }: JobRun): number {
-  return Buffer.from(`${name} ${time}`).reduce((number, byte) => (257 * number + byte) % JOB_NUMBERS, 0)
-}
+const numberOfRun = ({ name, time }: JobRun): number => numberOf(`${name} ${time}`)
 
 class Marks {
   /** An adapter proposes the budget that suits its own timeout. */
@@ -57,6 +61,11 @@ class Marks {
   get stuckMs(): number {
     const { budget } = this.#facts
     return budget === undefined ? STUCK_MS : Math.min(STUCK_MS, 0.5 * (this.proposedMs || budget))
+  }
+
+  /** The budget of a job. */
+  get budgetMs(): number {
+    return this.#facts.budget ?? USUAL_BUDGET_MS
   }
 
   get facts(): BudgetFacts {
@@ -86,14 +95,14 @@ class Marks {
   /** Marks a job's run as a message of the user at `place`. The nodes retry a ledger only for a user with input. */
   job(place: number, run: JobRun): void {
     this.#mark.writeUInt16BE(place, 2)
-    this.#mark.writeUInt32BE(JOB_INDEXES.run + numberOf(run), 4)
+    this.#mark.writeUInt32BE(JOB_INDEXES.run + numberOfRun(run), 4)
     this.#mark.writeUInt32BE(0, 8)
     this.#write(KINDS.request)
   }
 
   /** Returns the cause if the nodes have agreed that this run must not happen. */
   stopOfJob(run: JobRun): 'time' | 'crash' | 'differed' | undefined {
-    const find = (start: number) => this.#facts.stopped?.find(({ last }) => last === start + numberOf(run))
+    const find = (start: number) => this.#facts.stopped?.find(({ last }) => last === start + numberOfRun(run))
     if (find(JOB_INDEXES.differed) !== undefined) return 'differed'
     const stop = find(JOB_INDEXES.run)
     return stop && (stop.reason.includes('budget') ? 'time' : 'crash')
@@ -108,10 +117,25 @@ class Marks {
 
   /** Tells the node how long after this ledger's time the next job is due. */
   nextJob(seconds: number): void {
+    this.#tell(KINDS.nextJob, Math.min(seconds, 2 ** 32 - 1))
+  }
+
+  /** Names the function whose job is next, so that the node can measure each function. */
+  jobFunction(kind: string): void {
+    this.#tell(KINDS.jobFunction, JOB_INDEXES.function + numberOf(kind))
+  }
+
+  /** Says that the last job has ended with an error. */
+  jobError(): void {
+    this.#tell(KINDS.jobError, JOB_INDEXES.function)
+  }
+
+  /** Writes a mark that belongs to no request. */
+  #tell(kind: number, value: number): void {
     if (this.#facts.marks === undefined) return
     const mark = Buffer.alloc(this.#mark.length)
-    mark.writeUInt16BE(KINDS.nextJob, 0)
-    mark.writeUInt32BE(Math.min(seconds, 2 ** 32 - 1), 4)
+    mark.writeUInt16BE(kind, 0)
+    mark.writeUInt32BE(value, 4)
     fs.writeSync(this.#facts.marks, mark)
   }
 

@@ -6,3 +6,4 @@ from __future__ import annotations
 # Nodes look for the text in a program.
 _EDITION = "hp-p2p edition 0.6"
 _IS_EDITION_0_3 = _EDITION.endswith(" 0.3")
+_IS_BEFORE_EDITION_0_6 = _EDITION.endswith((" 0.3", " 0.4", " 0.5"))

@@ -6,9 +6,12 @@ This module must write the same bytes as ../node/jobs.ts, which explains the des
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Callable
 
 from .cache import _Cache
+from .edition import _IS_BEFORE_EDITION_0_6
+from .job_pace import _JobPace
 from .key_files import _KeyFiles
 from .limits import Limits, Refusal
 from .marks import _Marks
@@ -30,6 +33,7 @@ class _Scheduled:
 
     def __init__(self, name: str, time: int, every: int, due: int, status: int) -> None:
         self.name, self.time, self.every, self.due, self.status = name, time, every, due, status
+        self.kind = name.partition("/")[0]
 
 
 class _Jobs:
@@ -40,6 +44,8 @@ class _Jobs:
     MINUTE, SECONDS_MAX = 60, 10**11
     # The pause of a job that the nodes have stopped, and the most such jobs in one execution.
     STOPPED_PAUSE, STOPS_MAX = 600, 2
+    # The most steps with which one execution passes over paused jobs.
+    SKIPS_MAX = 5000
     # A time within the first ten years of the epoch was meant as a delay, unless a test has set the clock that far back.
     DELAY_MAX = 3650 * 86400
     # The values of a `due/` key. A follow-up is a job that another job has scheduled for its own time.
@@ -62,6 +68,8 @@ class _Jobs:
         self._opened: State | None = None
         # No `due/` key lies before this one, so a scan need not pass the deleted ones again.
         self._start = ""
+        # Empty, or [until, due]: all jobs that are due before `due` are paused, at least until that time.
+        self._skipped: list[int] = []
 
     def schedule(self, name: str, at: int | None, every: int | None) -> None:
         if not self._is_name(name):
@@ -72,7 +80,7 @@ class _Jobs:
         if every is not None and not self._is_seconds(every, self.MINUTE):
             raise Refusal("a job's interval must be whole seconds, and at least 60")
         time, every = int(at or 0), int(every or 0)
-        if not every and 0 < time < self.DELAY_MAX and self._now >= 2 * self.DELAY_MAX:
+        if not every and 0 < time < self.DELAY_MAX and self._now >= 2 * self.DELAY_MAX and not _IS_BEFORE_EDITION_0_6:
             raise Refusal("a job's time counts from 1970, and is no delay: add the ledger's time to it")
         if every and time <= self._now:
             time += ((self._now - time) // every + 1) * every
@@ -97,8 +105,7 @@ class _Jobs:
 
     def entry_of(self, name: str) -> list[int]:
         """Returns an empty list for a job that is not scheduled."""
-        entry = self._store().get(f"job/{name}") if self._is_name(name) else None
-        return entry if isinstance(entry, list) else []
+        return self._list_at(f"job/{name}") if self._is_name(name) else []
 
     def first(self) -> _Scheduled | None:
         """Returns the job that runs next."""
@@ -111,36 +118,98 @@ class _Jobs:
             return _Scheduled(name, time, every, due, status if isinstance(status, int) else self.WAITING)
         return None
 
-    def run_due(self, marks: _Marks, sender: int, run: Callable, has_room: Callable[[], bool], log: Callable[[str], None]) -> bool:
+    def run_due(self, marks: _Marks, sender: int, ticks: bytes, has_requests: bool, run: Callable, has_room: Callable[[], bool]) -> bool:
         """Runs the jobs that are due, and returns whether the ledger's requests may run after them.
 
-        `sender` is the place of the user under whom the jobs are marked. `run(prepare, job)` runs one as a request of its own.
+        `sender` is the place of the user under whom the jobs are marked, and `ticks` the input of the clock.
+        `run(prepare, job)` runs one as a request of its own.
         """
-        limit, count, stops = marks.job_limit(), 0, 0
+        if not self.first():
+            return True
+        stored = self._list_at("skipped")
+        if stored and stored[0] > self._now:
+            self._skipped, self._start = stored, self._due_key(stored[1], "")
+        self.is_behind = not self._run_in_order(marks, sender, _JobPace(marks, ticks), has_requests, run, has_room)
+        if self._skipped != stored:
+            if self._skipped:
+                self._store().set("skipped", self._skipped)
+            else:
+                self._store().delete("skipped")
+            self.end_request(True)
+        # The nodes set a limit to learn whether jobs have spoilt an execution, which a request beside them would obscure.
+        return not self.is_behind and (marks.job_limit() is None or not self.ran)
+
+    def _run_in_order(self, marks: _Marks, sender: int, pace: _JobPace, has_requests: bool, run: Callable, has_room: Callable) -> bool:
+        """Returns False if due jobs are left for a later ledger."""
+        most, count, stops, skips = marks.job_limit() or Limits.jobs, 0, 0, 0
         while (job := self.first()) and job.due <= self._now:
-            if count >= (limit or Limits.jobs) or stops >= self.STOPS_MAX or not has_room():
-                self.is_behind = True
+            marks.job_function(job.kind)
+            if (until := self._number_at(f"paused/{job.kind}")) > self._now:
+                skips += 1
+                if skips > self.SKIPS_MAX and job.due != self._skipped[1]:
+                    return False
+                self._skip(job, until)
+                continue
+            if count >= most or stops >= self.STOPS_MAX or not has_room():
                 return False
+            if pace.is_full():
+                # A mere estimate is no reason to refuse requests.
+                if not has_requests or self._has_more_due_than(most - count):
+                    return False
+                pace.is_on = False
             count, self._start = count + 1, self._due_key(job.due, job.name)
             if stop := marks.stop_of_job(job.name, job.time):
                 stops += 1
+                # The next job may be bad too, and would get the work before this one discarded once more.
+                pace.fill()
                 self._store().set("stopped", self._now)
+                self._count_fault(job, True, marks.job_budget_ms, pace.estimate_of(job.kind)[1])
                 self._fail(job, self.STOPPED[stop], self.STOPPED_PAUSE)
-                log(f"job {job.name} is undone: {self.FAILURES[self.STOPPED[stop]]}")
+                print(f"job {job.name} is undone: {self.FAILURES[self.STOPPED[stop]]}", file=sys.stderr, flush=True)
             elif job.status > self.ERROR and self._now < self._number_at("stopped") + self.MINUTE:
                 # Many such jobs would otherwise leave no time for anything else.
                 self._fail(job, job.status, self.MINUTE)
             else:
                 marks.job(sender, job.name, job.time)
-                self.ran.append(job.name)
-                self._running = job
-                refusal = run(self._begin, job)
-                self._running = None
-                if refusal:
-                    self._fail(job, self.ERROR, self.MINUTE)
-                    log(f"job {job.name} is undone: {refusal}")
-        # The nodes set a limit to learn whether jobs have spoilt an execution, which a request beside them would obscure.
-        return limit is None or not self.ran
+                self._run(job, marks, pace, run)
+        return True
+
+    def _skip(self, job: _Scheduled, until: int) -> None:
+        """Passes over all jobs of a paused function that are due in the same second as this one."""
+        # "0" follows the slash, and "-" is the first character that a name may have.
+        self._start = self._due_key(job.due, job.kind + ("0" if "/" in job.name else "-"))
+        self._skipped = [min([until, *self._skipped[:1]]), job.due]
+
+    def _has_more_due_than(self, limit: int) -> bool:
+        return self._store().range("due/", start=self._start, end=self._due_key(self._now + 1, ""), limit=limit)[1] is not None
+
+    def _run(self, job: _Scheduled, marks: _Marks, pace: _JobPace, run: Callable) -> None:
+        share, error_ms = pace.estimate_of(job.kind)
+        pace.used += share
+        self.ran.append(job.name)
+        self._running = job
+        refusal = run(self._begin, job)
+        self._running = None
+        if not refusal:
+            return
+        marks.job_error()
+        if not error_ms:
+            pace.fill()  # The next tick will say what this error has cost.
+        self._count_fault(job, False, marks.job_budget_ms, error_ms)
+        self._fail(job, self.ERROR, self.MINUTE)
+        print(f"job {job.name} is undone: {refusal}", file=sys.stderr, flush=True)
+
+    def _count_fault(self, job: _Scheduled, is_stop: bool, budget_ms: int, error_ms: int) -> None:
+        """Pauses a function whose failures have cost two budgets. ../node/job-breaker.ts explains the rules."""
+        since, stops, errors = self._list_at(f"faults/{job.kind}") or [0, 0, 0]
+        if self._now >= since + max(self.MINUTE, 2 * budget_ms // 1000):
+            since, stops, errors = self._now, 0, 0
+        stops, errors = stops + is_stop, errors + (not is_stop)
+        is_repeated = is_stop and job.status > self.ERROR
+        if stops * budget_ms + 2 * errors * error_ms >= 2 * budget_ms and not is_repeated:
+            since, stops, errors = self._now + self.MINUTE, min(stops, 1), 0
+            self._store().set(f"paused/{job.kind}", since)
+        self._store().set(f"faults/{job.kind}", [since, stops, errors])
 
     def _begin(self, job: _Scheduled) -> Callable:
         """Returns the job's function. The schedule moves on first, so that the job can replace or remove itself."""
@@ -161,6 +230,10 @@ class _Jobs:
         value = self._store().get(key)
         return value if isinstance(value, int) else 0
 
+    def _list_at(self, key: str) -> list[int]:
+        value = self._store().get(key)
+        return value if isinstance(value, list) else []
+
     def warnings(self) -> list[str]:
         """`status` shows only what the last execution has printed, so each one repeats this until the job has succeeded."""
         entries, more = self._opened.range("failed/", limit=1) if self._opened else ([], None)
@@ -179,9 +252,10 @@ class _Jobs:
 
     def save(self, marks: _Marks) -> None:
         """Saves the schedule, and tells the node when it needs the next ledger."""
-        if job := self.first():
+        job = self.first()
+        if times := self._skipped[:1] + ([job.due] if job else []):
             # An `on_ledger` that always schedules a job for now must not ask for ledgers without a pause.
-            marks.next_job(max(1 if self.ran and not self.is_behind else 0, job.due - self._now))
+            marks.next_job(max(1 if self.ran and not self.is_behind else 0, min(times) - self._now))
         if self._opened:
             self._opened._save(self._now)
 

@@ -10,15 +10,18 @@ import os
 
 
 class _Marks:
-    REQUEST, WAIT, END, NEXT_JOB = 1, 2, 3, 5
+    REQUEST, WAIT, END, NEXT_JOB, JOB_FUNCTION, JOB_ERROR = 1, 2, 3, 5, 6, 7
     # Where the indexes for scheduled jobs begin, which no real message has. protocols/jobs.md has their meaning.
     JOB_RANGE = 2**27
-    JOB_RUN, JOB_DIFFERED, JOB_LIMIT = 9 * JOB_RANGE, 10 * JOB_RANGE, 11 * JOB_RANGE
+    JOB_RUN, JOB_DIFFERED, JOB_LIMIT, JOB_FUNCTIONS = 9 * JOB_RANGE, 10 * JOB_RANGE, 11 * JOB_RANGE, 12 * JOB_RANGE
     JOB_NUMBERS = 134_217_689  # The largest prime below JOB_RANGE.
 
     def __init__(self, facts: dict) -> None:
         self._fd, self._stopped = facts.get("marks"), facts.get("stopped", ())
         self.budget_seconds: float = facts.get("budget", 0) / 1000
+        self.job_budget_ms: int = facts.get("budget", 2000)
+        # In a test, a check or a dry run, no later ledger would run the due jobs that this one leaves.
+        self.expects_ticks = self._fd is not None and not facts.get("allJobs")
         self._request: bytes | None = None
 
     def request(self, user: str, place: int, index: int) -> str | None:
@@ -32,23 +35,27 @@ class _Marks:
                 return each["reason"]
         return None
 
-    def _number_of(self, name: str, time: int) -> int:
-        """A run has the same number in each ledger that tries it, so a stop that comes late hits no other job."""
+    @classmethod
+    def number_of(cls, text: str) -> int:
         number = 0
-        for byte in f"{name} {time}".encode():
-            number = (257 * number + byte) % self.JOB_NUMBERS
+        for byte in text.encode():
+            number = (257 * number + byte) % cls.JOB_NUMBERS
         return number
+
+    def _number_of_run(self, name: str, time: int) -> int:
+        """A run has the same number in each ledger that tries it, so a stop that comes late hits no other job."""
+        return self.number_of(f"{name} {time}")
 
     def job(self, place: int, name: str, time: int) -> None:
         """Marks a job's run as a message of the user at `place`. The nodes retry a ledger only for a user with input."""
-        self._request = ((place << 32 | self.JOB_RUN + self._number_of(name, time)) << 32).to_bytes(10, "big")
+        self._request = ((place << 32 | self.JOB_RUN + self._number_of_run(name, time)) << 32).to_bytes(10, "big")
         self.write(self.REQUEST)
 
     def stop_of_job(self, name: str, time: int) -> str | None:
         """Returns the cause if the nodes have agreed that this run must not happen."""
         if not self._stopped:
             return None
-        reasons, number = {each["last"]: each["reason"] for each in self._stopped}, self._number_of(name, time)
+        reasons, number = {each["last"]: each["reason"] for each in self._stopped}, self._number_of_run(name, time)
         if self.JOB_DIFFERED + number in reasons:
             return "differed"
         reason = reasons.get(self.JOB_RUN + number)
@@ -61,8 +68,20 @@ class _Marks:
 
     def next_job(self, seconds: int) -> None:
         """Tells the node how long after this ledger's time the next job is due."""
+        self._tell(self.NEXT_JOB, min(seconds, 2**32 - 1))
+
+    def job_function(self, kind: str) -> None:
+        """Names the function whose job is next, so that the node can measure each function."""
+        self._tell(self.JOB_FUNCTION, self.JOB_FUNCTIONS + self.number_of(kind))
+
+    def job_error(self) -> None:
+        """Says that the last job has ended with an error."""
+        self._tell(self.JOB_ERROR, self.JOB_FUNCTIONS)
+
+    def _tell(self, kind: int, value: int) -> None:
+        """Writes a mark that belongs to no request."""
         if self._fd is not None:
-            os.write(self._fd, (self.NEXT_JOB << 80 | min(seconds, 2**32 - 1) << 32).to_bytes(12, "big"))
+            os.write(self._fd, (kind << 80 | value << 32).to_bytes(12, "big"))
 
     def end_requests(self, has_inputs: bool) -> None:
         """With inputs, the node waits for a mark, even if no request has run."""

@@ -21,12 +21,13 @@ import { NextLedger, type NextLedgerOptions } from './next-ledger.js'
 import { NoEffectProofs, type NoEffectProofsOptions } from './no-effect-proofs.js'
 import { OldBatches, type SearchedLedgers } from './old-batches.js'
 import { Outcomes } from './outcomes.js'
-import { RequestService } from './request-service.js'
+import { RequestService, type RequestServiceOptions } from './request-service.js'
 import { VerifyAhead } from './verify-ahead.js'
 import { YoungNetwork, type YoungNetworkOptions } from './young-network.js'
 
 export type SignedRequestsParts = LedgerResultsOptions &
   NextLedgerOptions &
+  Pick<RequestServiceOptions, 'jobClock'> &
   Omit<NoEffectProofsOptions, 'outcomes' | 'proofs'> &
   Omit<YoungNetworkOptions, 'requests'> & { users: Pick<UserInputs, 'batches'>; ledgers: SearchedLedgers }
 

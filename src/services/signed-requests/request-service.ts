@@ -27,6 +27,7 @@ import { toHex } from '../../crypto/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
 import { OriginShares } from '../../mempool/origin-shares.js'
 import type { AnswerPath, Hash, LedgerProof, PublicKey } from '../../model/index.js'
+import { JOBS_RUNNING } from '../../model/jobs.js'
 import type { LedgerListener } from '../../replication/driver/chain.js'
 import type { BatchPlace, RecordedAnswers } from '../../replication/execution/ledger-requests.js'
 import type { BatchIntake, IdempotentBatch, OfferResult } from '../../replication/inputs/batch-intake.js'
@@ -54,6 +55,7 @@ export interface RequestServiceOptions {
   proofs: Pick<LedgerProofs, 'prove'>
   nextLedger: Pick<NextLedger, 'want'>
   ledgers: Pick<LedgerStore, 'tip'>
+  jobClock?: { readonly hasBacklog: boolean }
   signal: AbortSignal
   log: Logger
 }
@@ -84,6 +86,7 @@ interface Waiter {
 }
 
 const EXPIRED: Outcome = { status: 'not_executed', code: 'expired', reason: 'no ledger took it before it expired' }
+const EXPIRED_BEHIND_JOBS: Outcome = { ...EXPIRED, reason: `${EXPIRED.reason}, because ${JOBS_RUNNING}` }
 const FORGOTTEN: Outcome = {
   status: 'unknown',
   code: 'forgotten',
@@ -109,7 +112,8 @@ export class RequestService implements Requests, LedgerListener {
       for (const waiter of this.#takeQueued(id)) this.#awaitResult(waiter, seq)
     })
     events.on('expired', ({ id }) => {
-      for (const waiter of this.#takeQueued(id)) waiter.end(EXPIRED)
+      const outcome = options.jobClock?.hasBacklog ? EXPIRED_BEHIND_JOBS : EXPIRED
+      for (const waiter of this.#takeQueued(id)) waiter.end(outcome)
     })
     events.on('dropped', ({ id, reason }) => {
       for (const waiter of this.#takeQueued(id)) waiter.end({ status: 'unknown', code: 'dropped', reason })
@@ -168,7 +172,8 @@ export class RequestService implements Requests, LedgerListener {
     const outcome = new Promise<Outcome>((resolver) => {
       resolve = resolver
     })
-    const cancel = (): void => interrupt(waiter, 'cancelled', CANCELLED)
+    const cancel = (): void =>
+      interrupt(waiter, 'cancelled', this.#options.jobClock?.hasBacklog ? JOBS_RUNNING : CANCELLED)
     const waiter: Waiter = {
       id,
       idempotent,

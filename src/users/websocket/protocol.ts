@@ -27,6 +27,7 @@ const NOTICES_ON_REQUEST = new Set([
   'inputs_unread',
   'input_rate',
   'standstill',
+  'jobs_running',
   'requests_settled',
   'not_listening',
   'listening'

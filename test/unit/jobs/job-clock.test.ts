@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { AgreedResult, Ledger } from '../../../src/model/index.js'
 import { CLOCK_KEY } from '../../../src/model/jobs.js'
 import { JobClock } from '../../../src/replication/inputs/job-clock.js'
-import { hashOf, RESULT, TIP } from '../consensus/helpers.js'
+import { hashOf, makeConfig, RESULT, TIP } from '../consensus/helpers.js'
 
 const DUE_MS = Date.now() - 1000
 let stop: AbortController
@@ -12,6 +12,7 @@ function start(hasSchedule: () => boolean, takesBatches = () => true) {
   stop = new AbortController()
   const clock = new JobClock({
     driver: { mayVote: true, inputsWaiting() {} },
+    chain: { agreed: makeConfig(1) },
     hasSchedule,
     takesBatches,
     signal: stop.signal

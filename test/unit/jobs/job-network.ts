@@ -27,7 +27,7 @@ export const START = 2_000_000_000
 export type Harm = 'hangs' | 'crashes' | 'differs'
 
 const BUDGET_MS = 2000
-const LEDGER_MS = 5
+const POLL_MS = 50
 const CONFIG = { ...makeConfig(2), wireVersion: WIRE.newest, execTimeoutMs: 30_000, ledgerInputBytes: 1_000_000 }
 const PLACE = { path: tmpdir(), bin: tmpdir() }
 
@@ -41,6 +41,9 @@ interface Unsettled {
 
 export class JobNetwork {
   ledgers = 0
+  /** The time that consensus takes for a ledger. */
+  ledgerMs = 5
+  discarded = 0
   /** The values of the agreed events. */
   readonly events: string[] = []
   /** The requests that were told to wait for jobs, and those whose execution was discarded for good. */
@@ -58,6 +61,8 @@ export class JobNetwork {
   #sent = 0
   #isWanted = false
   #onHarm = (_harm: Harm): void => {}
+  /** The program calls this to take time. */
+  work = (_ms: number): void => {}
 
   constructor(contractOf: (harm: (harm: Harm) => void) => Omit<Contract, 'tree'>) {
     vi.setSystemTime(START * 1000)
@@ -110,13 +115,19 @@ export class JobNetwork {
   #startClock(): JobClock {
     const driver = { mayVote: true, inputsWaiting: () => (this.#isWanted = true) }
     const hasSchedule = () => (this.#last?.state ?? this.#state).has('hp-jobs')
-    const clock = new JobClock({ driver, hasSchedule, takesBatches: () => true, signal: this.#stop.signal })
+    const clock = new JobClock({
+      driver,
+      chain: { agreed: CONFIG },
+      hasSchedule,
+      takesBatches: () => true,
+      signal: this.#stop.signal
+    })
     clock.start()
     return clock
   }
 
   async #closeLedger(): Promise<void> {
-    vi.advanceTimersByTime(LEDGER_MS)
+    vi.advanceTimersByTime(this.ledgerMs)
     this.#isWanted = false
     this.ledgers++
     const { ticks, holdsInputs } = this.#clock.takeTurn()
@@ -143,6 +154,7 @@ export class JobNetwork {
   #conclude({ ledger, state, outputs }: Unsettled, { header }: Ledger): void {
     const isKept = header.result.status === 'ok'
     if (isKept) this.#state = state
+    else this.discarded++
     if (isKept) this.events.push(...(outputs.get(EVENTS)?.match(/(?<=").*(?=")/g) ?? []))
     for (const { user, content, kind } of header.retry?.repeats ? [] : workOf(ledger)) {
       const text = Buffer.from(content).toString().trim()
@@ -168,6 +180,17 @@ export class JobNetwork {
       while (harm === 'hangs' && clock.poll() === null) vi.advanceTimersByTime(250)
       clock.finish()
       failure = clock.report(harm === 'hangs' ? 'limit' : 'crash')
+    }
+    let spentMs = 0
+    this.work = (ms) => {
+      const polls = Math.floor((spentMs + ms) / POLL_MS) - Math.floor(spentMs / POLL_MS)
+      spentMs += ms
+      for (let count = 0; count < polls && failure === undefined; count++) {
+        vi.advanceTimersByTime(POLL_MS)
+        if (clock.poll() === null && spentMs <= CONFIG.execTimeoutMs) continue
+        clock.finish()
+        failure = clock.report('limit')
+      }
     }
     clock.follow(fd)
     const time = `${Math.floor(execution.timeMs / 1000)}`

@@ -11,6 +11,7 @@ const FAILURES = {
   crashes: 'it crashed the program or broke a limit',
   differs: 'it is not deterministic'
 }
+const PAUSED = 'it waits, because other runs of its function have failed'
 const usualLimit = limits.jobs
 
 beforeEach(() => {
@@ -129,7 +130,7 @@ describe('jobs and requests', () => {
       expect(network.events.slice(0, log.length)).toEqual(log)
       const due = [...bad].filter(([, time]) => time <= Number.parseInt(requests.at(-1) as string, 10))
       const failures = await network.failures()
-      for (const [each] of due) expect(failures[each]).toBe(FAILURES[each.split('/')[0] as Harm])
+      for (const [each] of due) expect([FAILURES[each.split('/')[0] as Harm], PAUSED]).toContain(failures[each])
       expect(Object.keys(failures).filter((each) => !bad.has(each))).toEqual([])
       seen.runs += runsIn(network).length
       seen.refusals += network.refused.length

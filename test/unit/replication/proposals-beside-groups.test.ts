@@ -46,6 +46,7 @@ class Validator {
   })
   readonly jobClock = new JobClock({
     driver: { mayVote: true, inputsWaiting() {} },
+    chain: { agreed: { execTimeoutMs: 30_000, minRoundtimeMs: 0, ledgerInputBytes: LEDGER_BYTES } },
     hasSchedule: () => false,
     takesBatches: () => true,
     signal: AbortSignal.abort()

@@ -12,6 +12,7 @@ import { CodecError } from '../../../codec/error.js'
 import { decodeRequestBatch, REQUEST_BATCH, type RequestBatch } from '../../../codec/request-batch.js'
 import { createKeyPair, type Signer, toHex } from '../../../crypto/index.js'
 import type { PublicKey } from '../../../model/index.js'
+import { JOBS_RUNNING } from '../../../model/jobs.js'
 import { ReadError } from '../../reads.js'
 import type { Answered } from '../../requests/types.js'
 import { badRequest, HttpError } from '../errors.js'
@@ -224,7 +225,10 @@ export class HttpCalls {
       return { user, content, signature, ...outcome }
     }
     if (outcome.status !== 'unknown' || outcome.code !== 'cancelled') throw errorOfOutcome(outcome, repeat)
-    const reason = exchange.ending.aborted ? 'the node stops' : `no answer came within ${ANSWER_WAIT_MS / 1000} s`
+    const cause = outcome.reason === JOBS_RUNNING ? `, because ${JOBS_RUNNING}` : ''
+    const reason = exchange.ending.aborted
+      ? 'the node stops'
+      : `no answer came within ${ANSWER_WAIT_MS / 1000} s${cause}`
     throw errorOfOutcome({ ...outcome, reason }, repeat)
   }
 }

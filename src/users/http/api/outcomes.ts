@@ -2,6 +2,7 @@
  * Maps the failures of requests and reads to HTTP errors. The status tells the caller whether a retry is safe: after a
  * 4xx or 503 this attempt had no effect, while after a 500 or 504 the request may have run.
  */
+import { JOBS_RUNNING } from '../../../model/jobs.js'
 import type { ReadError } from '../../reads.js'
 import type { Answered, Outcome } from '../../requests/types.js'
 import { HttpError } from '../errors.js'
@@ -32,7 +33,7 @@ export function errorOfOutcome(outcome: Exclude<Outcome, Answered>, repeat: stri
   }
   const headers = outcome.seq === undefined ? {} : { 'HP-Ledger': outcome.seq }
   if (outcome.status === 'not_executed') {
-    const check = code === 'expired' ? 'check your clock, and ' : ''
+    const check = code === 'expired' && !reason.endsWith(JOBS_RUNNING) ? 'check your clock, and ' : ''
     const remedy = `It had no effect: ${check}send it as a new request`
     return new HttpError(code === 'expired' ? 410 : 409, code, `${reason}. ${remedy}`, { effect: 'none', headers })
   }

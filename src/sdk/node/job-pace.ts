@@ -1,0 +1,67 @@
+/**
+ * Says when a ledger has run enough jobs. A program may not read a clock, so the validators measure its job functions,
+ * and put their estimates into the ticks. Those are agreed inputs, so every node stops at the same job.
+ *
+ * Anybody can send a tick. Of several estimates the lowest counts, so a false one beside an honest one cannot slow the
+ * jobs down. See "Pace" in protocols/jobs.md.
+ */
+import { marks, numberOf } from './marks.js'
+
+/** A run's share of a ledger counts in these parts. */
+const WHOLE = 10_000
+/** Four runs with this budget fit into the default limit of an execution. */
+const SHORT_BUDGET_MS = 7500
+
+interface Estimate {
+  share: number
+  /** The time of a run that ends with an error, or 0 if none was measured. */
+  errorMs: number
+}
+
+export class JobPace {
+  readonly #ticks: string[]
+  readonly #estimates = new Map<string, Estimate>()
+  #isOn: boolean
+  #used = 0
+
+  /** @param input what the clock has sent in this ledger */
+  constructor(input: string) {
+    this.#ticks = input.split('\n').filter((line) => line.startsWith('pace'))
+    // Nodes of release 0.6 measure nothing, so their ticks would never allow more than the first few runs.
+    this.#isOn = input === '' ? marks.facts.marks !== undefined && !marks.facts.allJobs : this.#ticks.length > 0
+  }
+
+  get isFull(): boolean {
+    return this.#isOn && this.#used >= WHOLE
+  }
+
+  estimateOf(kind: string): Estimate {
+    const known = this.#estimates.get(kind)
+    if (known !== undefined) return known
+    const unmeasured = { share: marks.budgetMs > SHORT_BUDGET_MS ? WHOLE : WHOLE / 4, errorMs: 0 }
+    const pattern = new RegExp(` ${numberOf(kind)}:([0-9]{1,5}):([0-9]{1,6})`)
+    const all = this.#ticks.map((tick) => {
+      const found = pattern.exec(tick)
+      return found === null ? unmeasured : { share: Number(found[1]), errorMs: Number(found[2]) }
+    })
+    const lowest = all.reduce(
+      (a, b) => ({ share: Math.min(a.share, b.share), errorMs: Math.min(a.errorMs, b.errorMs) }),
+      all[0] ?? unmeasured
+    )
+    this.#estimates.set(kind, lowest)
+    return lowest
+  }
+
+  count(kind: string): void {
+    this.#used += this.estimateOf(kind).share
+  }
+
+  /** Leaves all further jobs to the next ledger. */
+  fill(): void {
+    this.#used = WHOLE
+  }
+
+  turnOff(): void {
+    this.#isOn = false
+  }
+}

@@ -1,0 +1,36 @@
+"""Says when a ledger has run enough jobs, by the validators' estimates. ../node/job-pace.ts explains the design."""
+
+from __future__ import annotations
+
+import re
+
+from .marks import _Marks
+
+
+class _JobPace:
+    WHOLE = 10_000  # A run's share of a ledger counts in these parts.
+    SHORT_BUDGET_MS = 7500  # Four runs with this budget fit into the default limit of an execution.
+
+    def __init__(self, marks: _Marks, ticks: bytes) -> None:
+        self._ticks = [line for line in bytes(ticks).split(b"\n") if line.startswith(b"pace")]
+        self._unmeasured = self.WHOLE if marks.job_budget_ms > self.SHORT_BUDGET_MS else self.WHOLE // 4, 0
+        self._estimates: dict[str, tuple[int, int]] = {}
+        # Nodes of release 0.6 measure nothing, so their ticks would never allow more than the first few runs.
+        self.is_on = bool(self._ticks) if ticks else marks.expects_ticks
+        self.used = 0
+
+    def is_full(self) -> bool:
+        return self.is_on and self.used >= self.WHOLE
+
+    def estimate_of(self, kind: str) -> tuple[int, int]:
+        """Returns a run's share, and the time in ms of one that ends with an error, which is 0 if none was measured."""
+        if kind not in self._estimates:
+            pattern = re.compile(b" %d:([0-9]{1,5}):([0-9]{1,6})" % _Marks.number_of(kind))
+            given = [(int(found[1]), int(found[2])) if found else self._unmeasured for found in map(pattern.search, self._ticks)]
+            shares, times = zip(*given or [self._unmeasured])
+            self._estimates[kind] = min(shares), min(times)
+        return self._estimates[kind]
+
+    def fill(self) -> None:
+        """Leaves all further jobs to the next ledger."""
+        self.used = self.WHOLE
