@@ -1,7 +1,7 @@
 /** Checks the register's log of events against a plain queue of jobs, which is sorted by their times. */
 import type { History } from './history.js'
 import type { Finding, Rule } from './model.js'
-import { JOBS, type JobKind, type Write } from './register.js'
+import { BURST, JOBS, type JobKind, type Write } from './register.js'
 
 export function checkJobs({ calls, events, order }: History): Finding[] {
   if (events === undefined) return []
@@ -11,7 +11,9 @@ export function checkJobs({ calls, events, order }: History): Finding[] {
   /** The healthy jobs, the earliest first. A job that fails holds nothing up, and must leave no trace. */
   let queue: { id: string; kind: JobKind; due: number }[] = []
   const schedule = (id: string, kind: JobKind, due: number | null): void => {
-    if (due !== null && kind !== 'throw') queue = [...queue, { id, kind, due }].sort((a, b) => a.due - b.due)
+    if (due === null || kind === 'throw' || kind === 'badburst') return
+    const ids = kind === 'burst' ? Array.from({ length: BURST }, (_, index) => `${id}-${index}`) : [id]
+    queue = [...queue, ...ids.map((each) => ({ id: each, kind, due }))].sort((a, b) => a.due - b.due)
   }
   let position = 0
   for (const event of events) {

@@ -3,7 +3,8 @@
  * the ids of the writes that have taken effect. The length of that log is the register's position.
  *
  * - `write ID FIRST COUNT STEP SIZE ENDING JOB DELAY PADDING` fills COUNT cells with SIZE bytes each, or deletes them if SIZE is 0.
- *   Unless JOB is `-`, it schedules the job `JOB/ID` for DELAY seconds after the ledger's time.
+ *   Unless JOB is `-`, it schedules the job `JOB/ID` for DELAY seconds after the ledger's time. A burst is
+ *   BURST jobs for one time, from `JOB/ID-0` on.
  * - `look ID FIRST COUNT` lists a range of cells.
  * - `order ID FIRST COUNT` answers with that part of the log, or with `-` if it is empty.
  * - `events ID FIRST COUNT` does the same for the log of events. That has `write:ID:TIME` for each write, and
@@ -37,14 +38,20 @@ export const ENDINGS = {
   differ: { weight: 0.5, reply: 'none' }
 } as const satisfies Record<string, { weight: number; reply: ReplyKind }>
 
-/** For each kind of job, the time of its next run after the one that was due at `due`. A `throw` job never succeeds. */
+/** For each kind of job, the time of its next run after the one that was due at `due`. `throw` and `badburst` never succeed. */
 export const JOBS = {
   once: { weight: 10, next: () => null },
   /** It schedules itself, at most six times. */
   chain: { weight: 4, next: (due: number) => (due % 7 === 0 ? null : due + 2) },
   every: { weight: 0.5, next: (due: number) => due + 60 },
-  throw: { weight: 0.5, next: () => null }
+  throw: { weight: 0.5, next: () => null },
+  /** Each run sleeps for 10 ms. */
+  burst: { weight: 0.5, next: () => null },
+  /** Each run sleeps for 200 ms, and then throws, so that the function gets paused. */
+  badburst: { weight: 0.25, next: () => null }
 } as const satisfies Record<string, { weight: number; next: (due: number) => number | null }>
+
+export const BURST = 150
 
 export type JobKind = keyof typeof JOBS
 export type ReplyKind = 'answer' | 'refusal' | 'failure' | 'none'

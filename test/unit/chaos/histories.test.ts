@@ -3,6 +3,7 @@ import { STOP_REASONS } from '../../../src/model/stop.js'
 import type { Call, History, Outcome } from '../../chaos/histories/history.js'
 import { checkHistory, type Rule, survivingCalls } from '../../chaos/histories/model.js'
 import {
+  BURST,
   CELLS,
   type Command,
   type Ending,
@@ -236,6 +237,22 @@ describe('the model of jobs', () => {
   it('rejects a request before a job that is due, also if that has scheduled itself', () => {
     expect(rulesAfter('write:d:103')).toEqual(['late job'])
     expect(rulesAfter('job:a:103:200', 'job:b:104:200', 'write:d:200')).toEqual(['late job'])
+  })
+
+  it('demands every run of a burst before a request, and none of a bad burst', () => {
+    const bursts = [scheduling('a', 'burst', 1), scheduling('b', 'badburst', 1), write('c')]
+    const history = historyOf(
+      bursts.map((each) => request(each, [0, 1], 'unknown')),
+      bursts
+    )
+    const runs = Array.from({ length: BURST }, (_, index) => `job:a-${index}:101:101`)
+    const rulesWith = (jobs: string[]) =>
+      rulesOf({ ...history, events: ['write:a:100', 'write:b:100', ...jobs, 'write:c:102'] })
+    expect([runs, runs.slice(1), [...runs, 'job:b-0:101:101']].map(rulesWith)).toEqual([
+      [],
+      ['late job'],
+      ['wrong job']
+    ])
   })
 
   it('rejects runs out of their order', () => {
