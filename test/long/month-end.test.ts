@@ -39,7 +39,7 @@ it("the month's end discards no work, and a faulty function keeps nobody out", {
   async function plan(kind: string): Promise<number> {
     const at = Number(await client.request('time')) + 15
     await Promise.all(Array.from({ length: 10 }, (_, part) => client.request(`plan ${kind} ${500 * part} ${at}`)))
-    await waitUntil('the time of the jobs', () => Date.now() > 1000 * (at + 1), 60_000)
+    await waitUntil('the time of the jobs', () => Date.now() > 1000 * (at + 1))
     return 1000 * at
   }
 
