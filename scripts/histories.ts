@@ -95,10 +95,10 @@ do {
   runs++
   try {
     const outcome = await runHistory({ ...settings, seed, variant })
-    const { histories, findings, error, keptIn } = outcome
+    const { histories, visits, findings, error, keptIn } = outcome
     totals.add(variant.name, outcome)
-    const took = `${histories.flatMap(({ calls }) => calls).length} calls in ${((performance.now() - startMs) / 1000).toFixed(0)} s`
-    console.log(`${name}: ${took}, ${keptIn === null ? 'one order explains them' : 'FAILED'}`)
+    const took = `${histories.flatMap(({ calls }) => calls).length + visits.length} calls in ${((performance.now() - startMs) / 1000).toFixed(0)} s`
+    console.log(`${name}: ${took}, ${keptIn === null ? 'the model explains them' : 'FAILED'}`)
     if (keptIn === null) continue
     for (const line of [...describeFindings(findings), ...(error ? [error.message] : [])]) console.log(`  ${line}`)
     console.log(`  again: npm run histories -- --minutes 0 --seed ${seed} --variants ${variant.name} ${sameOptions}`)

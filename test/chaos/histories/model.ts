@@ -22,6 +22,10 @@ export type Rule =
   | 'job order'
   | 'wrong job'
   | 'lost history'
+  | 'lost booking'
+  | 'lost row'
+  | 'lost file'
+  | 'lost late save'
 
 export interface Finding {
   rule: Rule

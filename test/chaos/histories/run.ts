@@ -25,7 +25,8 @@ import {
   type Operation,
   type RoundOperations
 } from './scenario.js'
-import { type Variant, writeRegister } from './variants.js'
+import { type Variant, writeRegister, writeSite } from './variants.js'
+import { checkVisits, fetchOutcome, type Visit, Visitors, WRITING_PAGES } from './visitors.js'
 import { OVERLOAD, Workload } from './workload.js'
 
 /** `npm run chaos` judges how fast a network heals. Here only a network that stands still for good may fail. */
@@ -59,6 +60,8 @@ export interface HistoryOptions {
 export interface HistoryOutcome {
   /** The history up to the restore, and the one of the restored network. */
   histories: History[]
+  /** The variant `web-site` has these instead. */
+  visits: Visit[]
   findings: Finding[]
   /** Why the run has not reached its end: a node has crashed, the chain has forked, or the network has not healed. */
   error: Error | null
@@ -75,9 +78,10 @@ export async function runHistory(options: HistoryOptions): Promise<HistoryOutcom
   const workDir = await mkdtemp(join(tmpdir(), 'hp-register-'))
   try {
     const project = join(workDir, 'register')
-    await writeRegister(project, variant, build, options.packages)
+    if (variant.store === 'site') await writeSite(project, seed)
+    else await writeRegister(project, variant, build, options.packages)
     const manifest = drawNetwork(seed, {
-      ...(variant.store === 'server' && FOR_SERVERS),
+      ...(['server', 'site'].includes(variant.store) && FOR_SERVERS),
       ...(options.hasOverload && { execTimeoutMs: OVERLOAD.execTimeoutMs }),
       ...options.override
     })
@@ -86,17 +90,19 @@ export async function runHistory(options: HistoryOptions): Promise<HistoryOutcom
     let isKept = true
     try {
       const error = await run.play().catch((caught: Error) => caught)
-      const { histories, findings, faults, moves } = run
+      const { histories, visits, findings, faults, moves } = run
       isKept = error !== undefined || findings.length > 0
       if (isKept) {
         const keep = (name: string, text: string) => writeFile(join(network.dir, name), `${text}\n`)
         await keep('history.json', JSON.stringify(histories).replaceAll('{"user"', '\n{"user"'))
+        await keep('visits.jsonl', visits.map((visit) => JSON.stringify(visit)).join('\n'))
         await keep('findings.txt', findings.map(({ rule, words }) => `${rule}: ${words}`).join('\n'))
         await keep('timeline.txt', [...run.timeline.lines, error?.stack ?? ''].join('\n'))
         await cp(project, join(network.dir, 'project'), { recursive: true })
       }
       return {
         histories,
+        visits,
         findings,
         error: error ?? null,
         faults: faults.counts,
@@ -117,12 +123,13 @@ class HistoryRun {
   readonly faults: Faults
   readonly histories: History[] = []
   readonly findings: Finding[] = []
+  visits: Visit[] = []
   watch: Watch
   moves = 0
   readonly #operators: Operators
   readonly #indexes: number[]
   /** The calls of the users who work now. */
-  #calls: Call[] = []
+  #calls: Pick<Call, 'isRead' | 'outcome'>[] = []
   /** Calls are timed like the lines of the timeline. */
   readonly #startMs = performance.now()
   readonly #now = (): number => performance.now() - this.#startMs
@@ -149,6 +156,7 @@ class HistoryRun {
     for (const node of network.nodes) node.stopTimeoutMs = PATIENCE_MS
     await this.#startNodes()
     await this.watch.untilInStep(1, PATIENCE_MS)
+    if (options.variant.store === 'site') return void (await this.#serveVisitors())
     await this.#serve([], async () => {
       await this.#rounds()
       if (this.#does('restore')) await this.#backUpAll()
@@ -156,7 +164,7 @@ class HistoryRun {
     if (!this.#does('restore')) return
     // A node that was behind has said so, and its backup promises nothing about its answers.
     const backups = [...this.#operators.backups.values()].filter(({ seq, tip }) => seq === tip)
-    const held = survivingCalls(this.#calls, backups)
+    const held = survivingCalls(this.histories[0]?.calls ?? [], backups)
     await this.#restore()
     await this.#serve(held, () => this.#untilServed())
   }
@@ -210,6 +218,38 @@ class HistoryRun {
     this.findings.push(...checkHistory({ ...history, calls: [...before, ...history.calls] }))
     await watch.stopNodes()
     this.findings.push(...(await this.#operators.checkArchive()))
+  }
+
+  /** Each rush on a page ends with a kill, and so does the mixed work during the faults. */
+  async #serveVisitors(): Promise<void> {
+    const urls = this.network.nodes.map(httpUrlOf)
+    const visitors = new Visitors(urls, this.options)
+    this.#calls = this.visits = visitors.visits
+    for (const page of new Random(this.options.seed).shuffle([...WRITING_PAGES])) {
+      await visitors.rush(page)
+      await this.#killAll()
+    }
+    await visitors.during(() => this.#rounds())
+    await this.#killAll()
+    const askStored = async (): Promise<string[] | null> => {
+      this.watch.check()
+      const { kind, text } = await fetchOutcome(`${urls[0]}/api/stored`, 'POST')
+      return kind === 'answered' ? text.split(' ').filter(Boolean) : null
+    }
+    const stored = await waitUntil('the list of stored ids', askStored, { timeoutMs: PATIENCE_MS })
+    this.findings.push(...checkVisits(this.visits, stored))
+    await this.watch.stopNodes()
+  }
+
+  /** Whatever only the servers' memory holds is gone afterwards. */
+  async #killAll(): Promise<void> {
+    const { network, watch } = this
+    this.timeline.tell(`all nodes: kill -9, after ${this.#calls.length} calls`)
+    for (const index of this.#indexes) watch.expectDown(index)
+    await Promise.all(network.nodes.map((node) => node.kill()))
+    await Promise.all(network.nodes.map((node) => node.start()))
+    for (const index of this.#indexes) watch.expectBack(index, null)
+    await watch.untilInStep(watch.newest, PATIENCE_MS)
   }
 
   /** Some nodes keep an older backup, since operators do not all make theirs at once. */

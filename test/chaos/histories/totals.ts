@@ -14,7 +14,7 @@ const list = (counts: Map<string, number>): string =>
 
 const sum = (counts: Map<string, number>): number => [...counts.values()].reduce((a, b) => a + b, 0)
 
-function labelOf({ outcome: { kind, text } }: Call): string {
+function labelOf({ outcome: { kind, text } }: Pick<Call, 'outcome'>): string {
   return kind === 'answered' || kind === 'refused' ? kind : `${kind} (${text})`
 }
 
@@ -36,13 +36,14 @@ export class Totals {
   #jobs = 0
   #moves = 0
 
-  add(variant: string, { histories, faults, moves }: HistoryOutcome): void {
+  add(variant: string, { histories, visits, faults, moves }: HistoryOutcome): void {
     add(this.#runs, variant)
-    for (const call of histories.flatMap(({ calls }) => calls)) {
+    for (const call of [...histories.flatMap(({ calls }) => calls), ...visits]) {
       add(call.isRead ? this.#reads : this.#requests, labelOf(call))
     }
     for (const [kind, count] of faults) add(this.#faults, kind, count)
     this.#writes += histories[0]?.order.length ?? 0
+    this.#writes += visits.filter(({ page, outcome }) => page !== 'login' && outcome.kind === 'answered').length
     this.#jobs += histories[0]?.events?.filter((event) => event.startsWith('job:')).length ?? 0
     this.#moves += moves
   }

@@ -3,6 +3,7 @@ import { cp, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { Build } from '../build.js'
+import { drawNames } from './visitors.js'
 
 const LIBRARIES = {
   python: { source: 'register.py', target: 'bin/contract.py', tool: ['python3', '--version'] },
@@ -13,8 +14,8 @@ const LIBRARIES = {
 export interface Variant {
   name: string
   library: keyof typeof LIBRARIES
-  /** With `server`, the register is an unmodified web server, and uses no library. */
-  store: 'state' | 'db' | 'server'
+  /** With `server`, the register is an unmodified web server, and uses no library. `site` is that of visitors.ts. */
+  store: 'state' | 'db' | 'server' | 'site'
   isResident: boolean
 }
 
@@ -38,7 +39,8 @@ const ON_LIBRARIES: Variant[] = [true, false].flatMap((isResident) =>
 
 export const VARIANTS: Variant[] = [
   ...ON_LIBRARIES,
-  { name: 'web-server', library: 'python', store: 'server', isResident: true }
+  { name: 'web-server', library: 'python', store: 'server', isResident: true },
+  { name: 'web-site', library: 'python', store: 'site', isResident: true }
 ]
 
 const works = (program: string, ...args: string[]): boolean => spawnSync(program, args).status === 0
@@ -47,15 +49,20 @@ const works = (program: string, ...args: string[]): boolean => spawnSync(program
 export function lackOf({ library, store }: Variant, packages?: string): string | null {
   const [program, flag] = LIBRARIES[library].tool
   if (!works(program, flag)) return `needs ${program}`
-  if (store === 'server') return works('bwrap', '--version') ? null : 'needs bubblewrap'
+  if (store === 'server' || store === 'site') return works('bwrap', '--version') ? null : 'needs bubblewrap'
   if (library !== 'node' || store !== 'db' || packages !== undefined) return null
   return works('node', '-e', 'require("node:sqlite")') ? null : 'needs Node.js 22.15 or later, or better-sqlite3'
 }
 
-async function writeServer(project: string): Promise<void> {
-  await cp(new URL('../../fixtures/register/server.py', import.meta.url), join(project, 'bin/server.py'))
+async function writeServer(project: string, source = 'server.py'): Promise<void> {
+  await cp(new URL(`../../fixtures/register/${source}`, import.meta.url), join(project, 'bin/server.py'))
   const contract = { adapter: 'http', binary: 'python3', binargs: ['bin/server.py'] }
   await writeFile(join(project, 'contract.json'), JSON.stringify(contract))
+}
+
+export async function writeSite(project: string, seed: number): Promise<void> {
+  await writeServer(project, 'web_site.py')
+  await writeFile(join(project, 'bin/tables.txt'), drawNames(seed).join('\n'))
 }
 
 /**
