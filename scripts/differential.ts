@@ -68,7 +68,7 @@ for (let seed = firstSeed; seed < firstSeed + seeds && performance.now() < endMs
       ({ findings, responses, undone, pages, serversKilled }) => {
         const seconds = ((performance.now() - startMs) / 1000).toFixed(0)
         say(
-          `${responses} equal responses, ${undone} undone requests, ${pages.kept} pages kept and ${pages.missed} answered as reads, ${serversKilled} killed processes in ${seconds} s`
+          `${responses} equal responses, ${undone} undone requests, ${pages} pages that write, ${serversKilled} killed processes in ${seconds} s`
         )
         return findings
       },

@@ -155,10 +155,11 @@ export function listHeldPaths(pids: number[]): string[] | null {
 }
 
 /** Lists the files that these processes have in shared mappings. */
-export function listMappedPaths(pids: number[]): string[] {
+export function listMappedPaths(pids: number[], onlyWritable = false): string[] {
   return pids.flatMap((pid) => {
     const maps = orElse(() => fs.readFileSync(`/proc/${pid}/maps`, 'utf8'), '')
-    return Array.from(maps.matchAll(/^\S+ ...s \S+ \S+ \S+ +(\/.*)$/gm), ([, path = '']) => path)
+    const found = [...maps.matchAll(/^\S+ .(.).s \S+ \S+ \S+ +(\/.*)$/gm)]
+    return found.flatMap(([, right, path = '']) => (onlyWritable && right !== 'w' ? [] : path))
   })
 }
 

@@ -3,7 +3,9 @@
  * hp-p2p commands validate the options of contract.json here and encode them as arguments, and main.ts parses them
  * again.
  */
+import { unescape as decodeEscapes } from 'node:querystring'
 import { DATA_PATHS_MAX, isDataPath } from './data.js'
+import { DEFAULT_DISPOSABLE, DISPOSABLE_MAX, isDisposableEntry } from './http/disposable.js'
 import { PORT_RULES, type PortRule } from './http/port-choice.js'
 import {
   checkPatternIntent,
@@ -70,6 +72,13 @@ export interface AdapterOptions {
    * after a `!` never do, as in `["/*", "!/static/*"]`.
    */
   writes?: string[]
+  /**
+   * The files, folders and SQLite tables whose changes by a GET are thrown away, as in `["state/tmp/", "table:hits"]`. It
+   * replaces the default, which is `["cache/", ".cache/", "__pycache__/", "*.log"]`.
+   */
+  disposable?: string[]
+  /** `deploy` sets this in place of `disposable`, for a network whose earlier adapter threw more away. */
+  inherited?: string[]
   /** With `false`, the commands do not compile a Python server's modules, so the server does that at each start. */
   bytecode?: boolean
   /** The files and folders that are not replicated, as in `["bin/log/", "state/server.pid"]`. */
@@ -96,6 +105,16 @@ export const ANNOUNCEMENT = '[adapter] The server starts.'
 
 export const DEFAULT_OPTIONS: AdapterOptions = { timeout: 5, requests: 1024, stderr: false, restart: false }
 
+export const disposableOf = ({ disposable, inherited }: Partial<AdapterOptions>): string[] =>
+  disposable ?? inherited ?? DEFAULT_DISPOSABLE
+
+/**
+ * Nodes of release 0.6 parse the arguments too, and know no further key. So these lists are passed as patterns of `writes`
+ * that no request has: one that says that the list is given, and one for each entry.
+ */
+const LATER_LISTS = ['disposable', 'inherited'] as const
+const startOf = (list: string): string => `writes=/#${list}=`
+
 /** The budget that an adapter proposes to the node, for a `timeout` in seconds. */
 export const budgetMsOf = (timeout: number): number => 1500 * timeout + 500
 
@@ -114,7 +133,7 @@ export const OPTION_RANGES = new Map([
 ])
 const SWITCHES = ['stderr', 'restart', 'shutdown', 'world', 'bytecode', 'home', 'copypackages']
 /** The keys of `adapteroptions` in contract.json. */
-export const OPTION_NAMES = [...OPTION_RANGES.keys(), ...SWITCHES, 'writes', 'local']
+export const OPTION_NAMES = [...OPTION_RANGES.keys(), ...SWITCHES, 'writes', 'disposable', 'local']
 /** The options that only one adapter reads. */
 export const READ_ONLY_BY: Partial<Record<string, AdapterName>> = {
   stderr: 'stdio',
@@ -124,6 +143,7 @@ export const READ_ONLY_BY: Partial<Record<string, AdapterName>> = {
   port: 'http',
   bytecode: 'http',
   local: 'http',
+  disposable: 'http',
   writes: 'http'
 }
 
@@ -142,6 +162,12 @@ export function checkOption(key: string, value: unknown): string | null {
     return isList
       ? null
       : `writes must list up to ${WRITING_PATHS_MAX} paths as a URL spells them, such as ["/logout", "/confirm/*"]`
+  }
+  if (key === 'disposable') {
+    const isList = Array.isArray(value) && value.length <= DISPOSABLE_MAX && value.every(isDisposableEntry)
+    return isList
+      ? null
+      : `disposable must list up to ${DISPOSABLE_MAX} names, paths that begin with state/ or bin/, or tables, such as ["cache/", "*.log", "state/var/tmp/", "table:hits"]`
   }
   if (key === 'local') {
     const isList = Array.isArray(value) && value.length <= LOCAL_PATHS_MAX && value.every(isLocalPath)
@@ -177,13 +203,15 @@ export function describeIdleOptions(name: AdapterName | null, options: Partial<A
 
 export function toArguments({
   name,
-  options: { data = [], writes = [], local = [], ...options },
+  options: { data = [], writes = [], local = [], disposable, inherited, ...options },
   words
 }: AdaptedCommand): string[] {
   const pairs = Object.entries(options).map(([key, value]) => `${key}=${value}`)
   const lists = Object.entries({ data, writes: writes.map(encodePattern), local }).flatMap(([key, paths]) =>
     paths.map((path) => `${key}=${path}`)
   )
+  for (const [key, list] of Object.entries({ disposable, inherited }))
+    for (const entry of list ? ['', ...list] : []) lists.push(startOf(key) + encodeURI(entry))
   return [name, ...lists, ...pairs.sort(), '--', ...words]
 }
 
@@ -193,8 +221,15 @@ export function parseArguments([given, ...rest]: readonly string[]): AdaptedComm
   const end = rest.indexOf('--')
   if (name === undefined || end < 0 || end === rest.length - 1) return null
   const options: Record<string, unknown> = {}
-  const pairs = rest.slice(0, end)
+  let pairs = rest.slice(0, end)
   const listOf = (start: string) => pairs.flatMap((pair) => (pair.startsWith(start) ? pair.slice(start.length) : []))
+  for (const key of LATER_LISTS) {
+    const [head, ...entries] = listOf(startOf(key)).map((entry) => decodeEscapes(entry))
+    if (head === undefined) continue
+    if (head !== '' || checkOption('disposable', entries) !== null) return null
+    options[key] = entries
+    pairs = pairs.filter((pair) => !pair.startsWith(startOf(key)))
+  }
   const [data, writes] = [listOf('data='), listOf('writes=').map(decodePattern)]
   const local = listOf('local=')
   if (checkOption('writes', writes) !== null || checkOption('local', local) !== null) return null

@@ -9,18 +9,8 @@
  */
 import * as fs from 'node:fs'
 import type { Committed } from '../sdk/node/committed-pages.js'
+import { BLOCK_BYTES, withFile } from './file-blocks.js'
 import { readCommitted } from './wal.js'
-
-export type Value = null | number | bigint | Buffer
-/** Rows are equal if this gives them the same text, and ignored if it gives null. A table WITHOUT ROWID has no ids. */
-export type Spell = (table: string, id: bigint | null, values: Value[]) => string | null
-
-/** A row that was updated is among both lists, as `Spell` has spelled it. */
-export interface TableChange {
-  table: string
-  removed: string[]
-  added: string[]
-}
 
 const HEADER_BYTES = 100
 const AT = { pageSize: 16, reserved: 20, freeList: 32 }
@@ -28,11 +18,14 @@ const PAGE = { indexInterior: 2, tableInterior: 5, indexLeaf: 10, tableLeaf: 13 
 /** The bytes of a value, for the serial types below 12. */
 const SIZES = [0, 1, 2, 3, 4, 6, 8, 8, 0, 0]
 const SCHEMA = 'sqlite_schema'
-const CHUNK_BYTES = 256 * 1024
+/** Each row of this table holds the last id of the table that it names. */
+const SEQUENCES = 'sqlite_sequence'
+/** The header's fields that a program sets, from the page cache's size to the application's id. */
+const SETTINGS = [48, 72] as const
 
 interface Row {
   id: bigint | null
-  values: Value[]
+  record: Buffer
 }
 
 function readVarint(bytes: Buffer, start: number): [value: bigint, next: number] {
@@ -45,22 +38,15 @@ function readVarint(bytes: Buffer, start: number): [value: bigint, next: number]
   return [(value << 8n) | BigInt(bytes.readUInt8(start + 8)), start + 9]
 }
 
-function decodeValue(type: number, bytes: Buffer): Value {
-  if (type >= 12) return bytes
-  if (type === 0) return null
-  if (type >= 8) return type - 8
-  if (type === 7) return bytes.readDoubleBE()
-  return type === 6 ? bytes.readBigInt64BE() : bytes.readIntBE(0, bytes.length)
-}
-
-function decodeRecord(record: Buffer): Value[] {
+/** Returns the bytes of each value. */
+function splitRecord(record: Buffer): Buffer[] {
   const [headBytes, first] = readVarint(record, 0)
-  const values: Value[] = []
+  const values: Buffer[] = []
   for (let at = first, body = Number(headBytes); at < headBytes; ) {
     const [code, next] = readVarint(record, at)
     const type = Number(code)
     const size = SIZES[type] ?? Math.floor((type - 12) / 2)
-    values.push(decodeValue(type, record.subarray(body, body + size)))
+    values.push(record.subarray(body, body + size))
     body += size
     at = next
   }
@@ -68,6 +54,9 @@ function decodeRecord(record: Buffer): Value[] {
 }
 
 const readIfThere = (path: string): Buffer => (fs.existsSync(path) ? fs.readFileSync(path) : Buffer.alloc(0))
+
+export const readLog = (database: string): Committed | null =>
+  readCommitted(readIfThere(`${database}-wal`), readIfThere(`${database}-shm`))
 
 /** One version of a database, with the commits of its write-ahead log. A method throws if the format is broken. */
 class Database {
@@ -87,7 +76,7 @@ class Database {
     this.pageBytes = size === 1 ? 65_536 : size
     this.#usable = this.pageBytes - header.readUInt8(AT.reserved)
     if (this.#usable < 480) throw new RangeError('no database')
-    this.log = readCommitted(readIfThere(`${path}-wal`), readIfThere(`${path}-shm`))
+    this.log = readLog(path)
     this.pageCount = this.log?.pageCount ?? Math.ceil(fs.fstatSync(fd).size / this.pageBytes)
   }
 
@@ -106,9 +95,10 @@ class Database {
   findOwners(): Map<number, string | null> {
     const owners = new Map<number, string | null>()
     this.#walk(1, SCHEMA, owners)
-    for (const { values } of [...owners.keys()].flatMap((number) => this.rowsOf(number))) {
-      const [type, name, , root] = values
-      if (Number(root) > 0) this.#walk(Number(root), String(type) === 'index' ? null : String(name), owners)
+    for (const { record } of [...owners.keys()].flatMap((number) => this.rowsOf(number))) {
+      const [type, name, , root] = splitRecord(record)
+      const page = root?.length ? root.readUIntBE(0, root.length) : 0
+      if (page > 0) this.#walk(page, String(type) === 'index' ? null : String(name), owners)
     }
     this.overflow.clear()
     return owners
@@ -131,7 +121,7 @@ class Database {
     return cells.map((cell) => {
       const [size, next] = readVarint(page, type === PAGE.indexInterior ? cell + 4 : cell)
       const [id, at] = type === PAGE.tableLeaf ? readVarint(page, next) : [null, next]
-      return { id, values: decodeRecord(this.#readPayload(page.subarray(at), Number(size), id !== null)) }
+      return { id, record: this.#readPayload(page.subarray(at), Number(size), id !== null) }
     })
   }
 
@@ -176,22 +166,17 @@ class Database {
   }
 }
 
-function findChangedPages(before: Database, after: Database, isOnlyLog: boolean): Set<number> {
-  const { pageBytes } = after
+function findChangedPages(before: Database, after: Database, blocks: Iterable<number>): Set<number> {
+  const length = BLOCK_BYTES / after.pageBytes
   const suspects = [before, after].flatMap(({ log }) => [...(log?.pages.keys() ?? [])])
-  for (let at = 0; !isOnlyLog && at < after.pageCount * pageBytes; at += CHUNK_BYTES) {
-    const [old, now] = [before.readFile(at, CHUNK_BYTES), after.readFile(at, CHUNK_BYTES)]
-    for (let start = 0; start < CHUNK_BYTES; start += pageBytes) {
-      const end = start + pageBytes
-      if (old.compare(now, start, end, start, end) !== 0) suspects.push((at + end) / pageBytes)
-    }
-  }
+  for (const block of blocks) suspects.push(...Array.from({ length }, (_, at) => block * length + at + 1))
   return new Set(suspects.filter((each) => each <= after.pageCount && !before.page(each).equals(after.page(each))))
 }
 
-function compare(before: Database, after: Database, spell: Spell, isOnlyLog: boolean): TableChange[] | null {
-  if (before.pageBytes !== after.pageBytes) return null
-  const changed = findChangedPages(before, after, isOnlyLog)
+function compare(before: Database, after: Database, blocks: Iterable<number>): string[] | null {
+  if (before.pageBytes !== after.pageBytes || before.page(1).compare(after.page(1), ...SETTINGS, ...SETTINGS))
+    return null
+  const changed = findChangedPages(before, after, blocks)
   const [old, now] = [before.findOwners(), after.findOwners()]
   /** For each table and row, how many more of it there are now. */
   const surplus = new Map<string, Map<string, number>>()
@@ -201,10 +186,12 @@ function compare(before: Database, after: Database, spell: Spell, isOnlyLog: boo
       if (!changed.has(number) && others.get(number) === table) continue
       const rows = database.rowsOf(number)
       if (table === null) continue
-      const counts = surplus.get(table) ?? new Map<string, number>()
-      for (const text of rows.flatMap(({ id, values }) => spell(table, id, values) ?? []))
-        counts.set(text, (counts.get(text) ?? 0) + step)
-      surplus.set(table, counts)
+      for (const { id, record } of rows) {
+        const owner = table === SEQUENCES ? String(splitRecord(record)[0]) : table
+        const counts = surplus.get(owner) ?? new Map<string, number>()
+        const text = `${table} ${id} ${record.toString('latin1')}`
+        surplus.set(owner, counts.set(text, (counts.get(text) ?? 0) + step))
+      }
     }
   }
   count(before, old, now, -1)
@@ -212,35 +199,26 @@ function compare(before: Database, after: Database, spell: Spell, isOnlyLog: boo
   // A long row may change in its overflow alone, which does not lead back to its table.
   const known = [now, after.overflow, after.listFreePages()]
   if ([...changed].some((number) => !known.some((pages) => pages.has(number)))) return null
-  return [...surplus].flatMap(([table, counts]) => {
-    const listRows = (sign: number) => [...counts].flatMap(([text, each]) => (Math.sign(each) === sign ? text : []))
-    const [removed, added] = [listRows(-1), listRows(1)]
-    return removed.length + added.length > 0 ? { table, removed, added } : []
-  })
+  return [...surplus].flatMap(([table, counts]) => ([...counts.values()].some(Boolean) ? table : []))
 }
 
 /**
  * Lists the tables whose rows differ. Returns null if that is unknown.
  *
- * @param isOnlyLog the main files are known to be equal, and need not be compared
+ * @param blocks those in which the main files may differ
  */
-export function findChangedTables(
-  before: string,
-  after: string,
-  spell: Spell,
-  isOnlyLog = false
-): TableChange[] | null {
-  const descriptors: number[] = []
-  const open = (path: string): Database => {
-    const fd = fs.openSync(path, 'r')
-    descriptors.push(fd)
-    return new Database(fd, path)
-  }
+export function findChangedTables(before: string, after: string, blocks: Iterable<number>): string[] | null {
   try {
-    return compare(open(before), open(after), spell, isOnlyLog)
+    return withFile(before, 'r', (old) =>
+      withFile(after, 'r', (now) => compare(new Database(old, before), new Database(now, after), blocks))
+    )
   } catch {
     return null
-  } finally {
-    for (const fd of descriptors) fs.closeSync(fd)
   }
+}
+
+/** Throws if the file is no database. */
+export function listTables(path: string): string[] {
+  const owners = withFile(path, 'r', (fd) => new Database(fd, path).findOwners())
+  return [...new Set(owners.values())].filter((table) => table !== null)
 }

@@ -5,6 +5,7 @@
  * and rolling back the state are left to the caller.
  */
 
+import { rm } from 'node:fs/promises'
 import { BoundedMap } from '../base/collections/index.js'
 import { findEditionIn } from '../compat/edition.js'
 import type { Hash, PublicKey } from '../model/index.js'
@@ -24,6 +25,7 @@ import { RESIDENT_PARTY_LINE, ResidentInterface } from './resident/run.js'
 import { AgreedWorld, type WorldLack } from './run/agreed-world.js'
 import { findBudget, RequestClock } from './run/marks.js'
 import { pythonVariables } from './run/python.js'
+import { hasRoom } from './run/read-room.js'
 import { Supervisor } from './run/supervisor.js'
 import { createRunTools, type RunTools } from './run/tools.js'
 import { trialVariables } from './run/trial.js'
@@ -75,7 +77,7 @@ export class ContractRunner {
   readonly #hotpocket: HotPocketInterface
   readonly #resident = new ResidentInterface()
   readonly #world: AgreedWorld
-  readonly #disk: DiskUsage | null
+  readonly #disk: DiskUsage
   readonly #reaper: OrphanReaper
   readonly #devices: DeviceGuard
   readonly #env: Record<string, string>
@@ -103,7 +105,7 @@ export class ContractRunner {
       connected: () => this.#connected(),
       change: (changes) => this.onPeerChanges(changes)
     })
-    this.#disk = options.readOnly === undefined ? new DiskUsage(options.dir) : null
+    this.#disk = new DiskUsage(options.readOnly?.roomDir ?? options.dir)
     this.#env = buildEnvironment(options.dir, options.env)
     this.#earlyMessages = new EarlyPartyMessages({
       senderMessages: limits.nplMessages + 1,
@@ -314,6 +316,9 @@ export class ContractRunner {
     this.#devices.close()
     this.#tools.outputs.close()
     this.#tools.group?.remove()
+    const roomDir = this.#options.readOnly?.roomDir
+    // What a program has made hard to remove goes with the replicas, at the node's next start.
+    if (roomDir !== undefined) await rm(roomDir, { recursive: true, force: true }).catch(() => {})
   }
 
   #openLine(execution: Execution): PartyLine {
@@ -334,12 +339,14 @@ export class ContractRunner {
 
   #supervise(execution: Execution): Supervisor {
     const { dir, intercept, log } = this.#options
+    const isRead = this.#options.readOnly !== undefined
     return new Supervisor({
       lcl: execution.lcl,
       dir,
       intercept,
       tools: this.#tools,
-      disk: this.#disk,
+      isRead,
+      disk: !isRead || (this.sandbox.active && hasRoom(execution, this.#options)) ? this.#disk : null,
       devices: this.#devices,
       record: (pid) => this.#marker.set(pid),
       onLogCut: () => log.warn({ seq: execution.seq }, 'The contract writes its log too fast: a part was dropped.')

@@ -33,9 +33,10 @@ export interface RunnerOptions {
   contractId?: string
   /**
    * Runs the contract on a copy of the state, without a party line. Only the sandbox keeps it from writing. `stateDir` is
-   * `<folder>/state`, and the runner puts files of its own into that folder.
+   * `<folder>/state`, and the runner puts files of its own into that folder. In a sandbox, the http adapter gets room
+   * for its own copy of a large state in `roomDir`, which the runner makes and removes.
    */
-  readOnly?: { stateDir: string }
+  readOnly?: { stateDir: string; roomDir?: string }
   /** Where contract.stdout.log, contract.stderr.log and the run marker lie. Each runner needs its own. */
   logDir: string
   limits: ContractLimits
@@ -104,6 +105,8 @@ export interface Execution {
   renews?: boolean
   /** The root of the state that a read sees. */
   stateRoot?: Hash
+  /** For the http adapter: the blocks of large files in which that state differs from the one with the root `since`. */
+  changed?: { since: Hash; blocks: [path: string, blocks: number[]][] } | undefined
   /** Further reads of the same state, which a resident program gets along with this one. All succeed or fail together. */
   following?: ExecutionUser[]
   seq: number

@@ -39,8 +39,23 @@ const ENTRY_BYTES = 4096
 const WATCH_SHARE = 1 / 16
 /** After this many updates in a row that concurrent commits left incomplete, the next update blocks the store. */
 const OVERTAKEN_MAX = 3
+const LISTED = { bytesMin: 1024 * 1024, files: 64, blocks: 4096 }
 
 const replicasDir = (store: StateStore): string => path.join(store.metaDir, 'replicas')
+
+/** Names a folder for a reader's own files, which is removed along with the replicas of an earlier process. */
+export const roomOfReader = (store: StateStore, name: string): string => path.join(replicasDir(store), `reader-${name}`)
+
+/** Lists the changed blocks of large files. A file with very many is left out, and so is all beyond the first files. */
+export async function listChangedBlocks(before: DirNode, after: DirNode): Promise<[string, number[]][]> {
+  const files = (await planChanges(before, after)).flatMap((change) =>
+    change.kind === 'file' && change.base !== undefined && change.node.size >= LISTED.bytesMin ? change : []
+  )
+  return files
+    .slice(0, LISTED.files)
+    .map(({ path, node, base }): [string, number[]] => [path, [...changedBlocks(node, base)]])
+    .filter(([, blocks]) => blocks.length <= LISTED.blocks)
+}
 
 /** Removes the replicas that an earlier process has left. */
 export function removeReplicas(store: StateStore): Promise<void> {

@@ -3,7 +3,7 @@
  *
  * - Each response under the adapter equals that of the bare program.
  * - A request that the adapter must undo gets status 502, and the bare program never sees it.
- * - A page that writes on GET keeps its write without a setting, unless the node says that it could not get a ledger.
+ * - A page that writes on GET keeps its write without a setting.
  * - No node's result differs from the agreed one.
  * - In the end each node's files hold the data of the bare program, and a database passes integrity_check.
  */
@@ -11,7 +11,6 @@ import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { messageOf } from '../../src/base/thrown.js'
-import { PROMOTION_LIMITS } from '../../src/services/http/promotions.js'
 import type { GalleryNetwork } from '../gallery/network.js'
 import { MAIN } from '../helpers/node-process.js'
 import { dumpData, type Program, writeProject } from './programs.js'
@@ -34,15 +33,15 @@ export interface Outcome {
   findings: string[]
   responses: number
   undone: number
-  /** The pages whose writes a ledger has kept, and those that were answered as reads. */
-  pages: { kept: number; missed: number }
+  /** The pages whose writes a ledger has kept. */
+  pages: number
   serversKilled: number
 }
 
 const show = ({ status, body }: Reply): string => `${status} ${body.slice(0, 400)}`
 
 class Comparison {
-  readonly outcome: Outcome = { findings: [], responses: 0, undone: 0, pages: { kept: 0, missed: 0 }, serversKilled: 0 }
+  readonly outcome: Outcome = { findings: [], responses: 0, undone: 0, pages: 0, serversKilled: 0 }
   readonly #caller: Caller
 
   constructor(
@@ -105,7 +104,8 @@ class Comparison {
         this.outcome.undone++
         continue
       }
-      if (isPage(call) && !(await this.#wasKept(call, reply))) continue
+      if (isPage(call) && reply.wasRead) throw new Error(`${name} writes, but was answered as a read`)
+      if (isPage(call)) this.outcome.pages++
       const bare = await this.sendBare(call)
       // Otherwise a program that fails on both sides would pass.
       if (bare.status !== STATUS_OF[call.action]) throw new Error(`the bare program fails at ${name}: ${show(bare)}`)
@@ -113,20 +113,6 @@ class Comparison {
         throw new Error(`the responses to ${name} differ\n  bare:    ${show(bare)}\n  adapted: ${show(reply)}`)
       this.outcome.responses++
     }
-  }
-
-  /** A node that has waited too long for a ledger gives the read's answer. The request may still run until it expires. */
-  async #wasKept(call: Call, { wasRead }: Reply): Promise<boolean> {
-    const { nodes } = this.network
-    if (wasRead) {
-      const log = JSON.stringify(nodes[call.node % nodes.length]?.log())
-      if (!log.includes('that writes was answered as a read')) throw new Error(`nobody saw that ${call.target} writes`)
-      await delay(PROMOTION_LIMITS.lifeMs + 1000)
-    }
-    const list: Call = { method: 'POST', action: 'list', target: '/list', node: call.node }
-    const isKept = !wasRead || (await this.#caller.send(list)).body !== (await this.sendBare(list)).body
-    this.outcome.pages[wasRead ? 'missed' : 'kept']++
-    return isKept
   }
 }
 

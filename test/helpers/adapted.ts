@@ -13,7 +13,7 @@ import { keysOf } from '../../src/debug/check/scenario.js'
 import { ScratchNode } from '../../src/debug/scratch-node.js'
 import { WIRE } from '../../src/model/wire.js'
 import { createRunner } from '../../src/replication/runner.js'
-import { Replica } from '../../src/state/index.js'
+import { Replica, roomOfReader } from '../../src/state/index.js'
 import { makeTempDir } from './cluster.js'
 import { type Tree, writeTree } from './trees.js'
 
@@ -36,7 +36,10 @@ export async function openAdapted(json: object, files: Tree, keys: object = {}) 
   const node = await ScratchNode.open(config, { dir })
   const log = pino({ level: 'silent' })
   const replica = new Replica(node.state, { name: '1', isWritable: !node.runner.sandbox.active, log })
-  const reader = createRunner(config, log, { logDir: join(dir, 'log/reads'), readOnly: { stateDir: replica.stateDir } })
+  const reader = createRunner(config, log, {
+    logDir: join(dir, 'log/reads'),
+    readOnly: { stateDir: replica.stateDir, roomDir: roomOfReader(node.state, '1') }
+  })
   onTestFinished(() => reader.stop().then(() => node.close()))
   let seq = 0
   const executionOf = (inputs: Uint8Array[], minutes = 0): Execution => ({

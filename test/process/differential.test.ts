@@ -16,5 +16,5 @@ it('a pool in WAL mode answers and stores under the adapter as it does alone', N
     dir: await makeTempDir()
   })
   expect(outcome.findings).toEqual([])
-  expect([outcome.undone, outcome.pages.kept + outcome.pages.missed]).toEqual([2, 2])
+  expect([outcome.undone, outcome.pages]).toEqual([2, 2])
 })

@@ -12,6 +12,7 @@ import { makePrivateFolder } from '../machine.js'
 import type { AdapterOptions } from '../options.js'
 import { loadVisitor, type SurveyVisitor } from '../survey.js'
 import { callerHeaders } from './callers.js'
+import { READ_ROOM } from './copy-layout.js'
 import { headerOf, headersForServer } from './headers.js'
 import {
   type Header,
@@ -38,10 +39,11 @@ function readRequest(bytes: Buffer): HttpRequest {
 }
 
 /**
- * Chooses the folder for a read server's copy of the state. Without a sandbox, that is inside the working directory,
- * which the node cleans up.
+ * Lists the places for a read server's copy of the state. Without a sandbox, that is inside the working directory, which
+ * the node cleans up. A node before release 0.7 offers no room on its disk.
  */
-const placeCopy = (folder: string): string => (isWritable('.') ? 'adapter-copy' : `${folder}/copy`)
+const placeCopy = (folder: string): string[] =>
+  isWritable('.') ? ['adapter-copy'] : [folder, READ_ROOM].filter(isWritable).map((place) => `${place}/copy`)
 
 export class HttpAdapter {
   readonly #requestsMax: number
@@ -57,11 +59,14 @@ export class HttpAdapter {
     this.#writes = options.writes
     this.#visitor = options.survey ? loadVisitor() : null
     this.#writer = new LedgerServer(words, options, 'state', this.#folder)
-    this.#reader = new ReadServer(words, options, 'state', this.#folder, placeCopy(this.#folder))
+    this.#reader = new ReadServer(words, options, 'state', this.#folder, ...placeCopy(this.#folder))
   }
 
   async handle(message: Pick<Request, 'user' | 'bytes' | 'readOnly'>, ledger: Pick<Ledger, 'time' | 'hash' | 'unl'>) {
     const { user, readOnly } = message
+    // A ledger's hash is no version: reads get it with the state before its execution, and then with the one after.
+    const version = running.facts?.state ?? ledger.hash
+    if (readOnly) this.#reader.noteState(version, running.facts?.changed)
     const given = readRequest(message.bytes)
     const requestWith = (last: Header): HttpRequest => {
       const agreed: Header[] = [['hp-user', user], ['hp-time', String(ledger.time)], ['hp-ledger', ledger.hash], last]
@@ -76,8 +81,6 @@ export class HttpAdapter {
       )
     if (readOnly && isWritingPath(this.#writes, given.target))
       return toAnswer(ownResponse(405, 'this path changes the state, which a read cannot: send a request', WRITES))
-    // A ledger's hash alone is no version: reads get it with the state before its execution, and then with the one after.
-    const version = `${ledger.hash} ${running.facts?.state}`
     if (readOnly)
       return toAnswer(
         await this.#reader.serve(requestWith(['hp-readonly', '1']), version, headerOf(given.headers, PART))

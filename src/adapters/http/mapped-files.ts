@@ -6,18 +6,20 @@
  */
 import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'
+import { blocksBetween, READ_QUIETLY, readBlock, withFile } from '../file-blocks.js'
 import { listMappedPaths } from '../machine.js'
 import { journalModeOf } from '../wal.js'
-import { readQuietly } from './passing-writes.js'
 
-/** Each read pays for hashing these files. */
-const BYTES_MAX = 4 * 1024 * 1024
 const SEARCH_EVERY_MS = 1000
 
 function hashOf(place: string): string | undefined {
-  const size = fs.statSync(place, { throwIfNoEntry: false })?.size ?? Number.POSITIVE_INFINITY
-  const content = size > BYTES_MAX ? undefined : readQuietly(place)
-  return content && createHash('sha256').update(content).digest('hex')
+  const stats = fs.statSync(place, { throwIfNoEntry: false })
+  if (stats === undefined) return undefined
+  const hash = createHash('sha256')
+  withFile(place, READ_QUIETLY, (fd) => {
+    for (const block of blocksBetween(0, stats.size)) hash.update(readBlock(fd, block))
+  })
+  return hash.digest('hex')
 }
 
 export class MappedFiles {
@@ -32,10 +34,12 @@ export class MappedFiles {
   ) {
     this.#prefix = `${fs.realpathSync(folder)}/`
     this.#search()
+    for (const place of this.#hashes.keys()) this.#hashes.set(place, hashOf(place))
   }
 
-  /** Call this while the server is quiet. */
-  stampWritten(): void {
+  /** Call this while the server is quiet. @param searches nobody would see the time of a new mapping's first write */
+  stampWritten(searches = false): void {
+    if (searches || performance.now() - this.#searchedMs >= SEARCH_EVERY_MS) this.#search()
     for (const [place, before] of this.#hashes) {
       const hash = hashOf(place)
       if (hash === before || hash === undefined) continue
@@ -43,14 +47,13 @@ export class MappedFiles {
       const { atime, mtimeMs } = fs.statSync(place)
       fs.utimesSync(place, atime, new Date(Math.max(Date.now(), mtimeMs + 2)))
     }
-    if (performance.now() - this.#searchedMs >= SEARCH_EVERY_MS) this.#search()
   }
 
   /** SQLite writes its databases by system calls, and its index holds no data. */
   #search(): void {
     const isData = (place: string) => place.startsWith(this.#prefix) && !place.endsWith('-shm') && !journalModeOf(place)
-    const places = listMappedPaths(this.pids()).filter(isData)
-    this.#hashes = new Map(places.map((place) => [place, this.#hashes.get(place) ?? hashOf(place)]))
+    const places = listMappedPaths(this.pids(), true).filter(isData)
+    this.#hashes = new Map(places.map((place) => [place, this.#hashes.get(place)]))
     this.#searchedMs = performance.now()
   }
 }

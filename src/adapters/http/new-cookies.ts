@@ -1,6 +1,6 @@
 /**
  * Finds the cookies by which a read's response may refer to something that only this server knows: a session in its
- * memory, or a key that it has drawn at its start. The server for ledgers would reject them, so the read is promoted.
+ * memory, or a key that it has drawn at its start. The server for ledgers would reject them, so the read asks for one.
  *
  * Other servers keep a whole session in its cookie, and set that anew in every response. These pages must stay reads.
  * The two kinds are told apart by repeating the request with the new cookies: only the second kind sets them again.
@@ -8,7 +8,6 @@
  * spared the test only if several tests have agreed, and none has ever shown it to be an id.
  */
 import type { Header, HttpRequest, HttpResponse } from './message.js'
-import { withoutTimes } from './times.js'
 
 /** A shorter value is a preference or a counter, and no id. */
 const ID_LENGTH_MIN = 8
@@ -51,10 +50,8 @@ export class NewCookies {
     const sent = sentBy(request)
     const isRenewed = (name: string) =>
       this.#renewed.get(response)?.has(name) || (this.#renewals.get(name) ?? 0) >= TESTS
-    const isNew = ([name, value]: [string, string]) => {
-      const plain = withoutTimes(value)
-      return plain.length >= ID_LENGTH_MIN && plain !== withoutTimes(sent.get(name) ?? '') && !isRenewed(name)
-    }
+    const isNew = ([name, value]: [string, string]) =>
+      value.length >= ID_LENGTH_MIN && value !== sent.get(name) && !isRenewed(name)
     return [...setBy(response)].filter(isNew).map(([name]) => name)
   }
 

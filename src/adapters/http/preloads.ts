@@ -9,6 +9,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { BYTECODE } from '../data.js'
+import { PYTHON_LISTINGS } from './copy-layout.js'
 import { NODE_GENERATORS } from './node-generators.js'
 
 const OPENED = '.ports'
@@ -117,4 +118,7 @@ use_bytecode()
 `
 
 /** By file name. Python imports a module of this name by itself. */
-export const PRELOADS = { 'preload.cjs': NODE + NODE_GENERATORS, 'sitecustomize.py': PYTHON + PYTHON_BYTECODE }
+export const PRELOADS = {
+  'preload.cjs': NODE + NODE_GENERATORS,
+  'sitecustomize.py': PYTHON + PYTHON_BYTECODE + PYTHON_LISTINGS
+}

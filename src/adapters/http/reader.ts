@@ -1,31 +1,34 @@
 /**
  * Serves reads, such as GET requests, outside of any ledger. The server runs on a private copy of the state
- * (state-copy.ts), so whatever it writes is discarded. If a later request may need that (needed-writes.ts,
- * new-cookies.ts), the answer asks the node to run the request through a ledger (promotion.ts).
+ * (state-copy.ts). After each read, `#observe` finds what it has changed there, `judgeRead` decides whether it needs a
+ * ledger (read-verdict.ts), and `#answer` acts on that.
  *
  * Reads run one at a time, and each begins and ends with a quiet server. So what is written in between is that read's.
  *
- * Before each read, the copy is brought up to date. If only SQLite databases have changed, they are refreshed while
- * the server is paused, because SQLite notices such a change. After any other change the server restarts, because it
- * may have cached the file. The exception is a read's own write to a log, a session or a cache (passing-writes.ts).
+ * Before each read, the copy is brought up to date. SQLite databases are refreshed while the server is paused, because
+ * SQLite notices such a change. After any other change the server restarts, because it may have cached the file, unless
+ * passing-writes.ts knows better.
  */
+import { dirname } from 'node:path'
 import { nextFileTime } from '../changes.js'
+import type { Entries } from '../files.js'
 import { LocalFiles } from '../local.js'
 import { listHolds, listOpenFiles } from '../machine.js'
 import { Mirror } from '../mirror.js'
-import type { AdapterOptions } from '../options.js'
+import { type AdapterOptions, disposableOf } from '../options.js'
 import { asStart, markFailedStart } from '../program.js'
 import { whileStopped } from '../quiet.js'
-import { exchange, type Received } from './exchange.js'
+import { type Change, findEntry, nameOf } from './disposable.js'
+import { exchange, type Miss, type Received } from './exchange.js'
 import { MappedFiles } from './mapped-files.js'
-import { type Header, type HttpRequest, STARTING } from './message.js'
-import { findNeededWrite } from './needed-writes.js'
+import { type Header, type HttpRequest, STARTING, WRITES } from './message.js'
 import { NewCookies } from './new-cookies.js'
-import { fetchPart, type Send } from './parts.js'
-import { encodePromotion, isServed } from './promotion.js'
+import { fetchPart, type Part, type Send } from './parts.js'
+import { keepsAccessTimes, PassingWrites } from './passing-writes.js'
+import { DROPPED, encodeNames, encodeNewCookie, judgeRead, type ReadFacts, WROTE } from './read-verdict.js'
 import { describeMiss, ownResponse, toMessage } from './responses.js'
 import { StartFailure, WebServer } from './server.js'
-import { StateCopy } from './state-copy.js'
+import { type ChangedBlocks, StateCopy } from './state-copy.js'
 import { isExceptedPath } from './writing-paths.js'
 
 /**
@@ -41,38 +44,50 @@ const REPEAT_SHARE = 0.3
 /** A look at the copy that is younger than this serves the next read too. */
 const LOOK_MS = 100
 const STILL_STARTING = "the server is starting: ask again. If that lasts, the node's log/reads has its last lines"
-const KEEP =
-  'A cache or a prolonged session may be lost. To keep other writes, add the path of its URL to "writes" in "adapteroptions" of contract.json.'
+const NEEDS_LEDGER = 'this request changes the state, which a read cannot: send a request'
 
 export class ReadServer {
   readonly #copy: StateCopy
   readonly #mirror: Mirror
   readonly #local: LocalFiles
+  readonly #disposable: readonly string[]
+  readonly #cookies = new NewCookies()
   #server: WebServer | null = null
+  /** These two exist once the server has started. */
+  #mapped: MappedFiles | null = null
+  #passing: PassingWrites | null = null
+  #beforeStart: Entries = new Map()
+  /** The files in which the start has made the copy differ. A read that makes them equal again has changed them. */
+  #changedByStart = new Set<string>()
   /** The version of the state that the copy knows of. */
   #version: string | null = null
-  #reported = ''
+  readonly #reported = new Set<string>()
   /** The last request that this run of the server has got. */
   #last: HttpRequest | null = null
-  #mapped: MappedFiles | null = null
-  readonly #cookies = new NewCookies()
-  /** What was seen when the last read ended. `isClean` is true if nothing but passing writes must be taken back. */
-  #look: { atMs: number; isClean: boolean; isPromoted: boolean; isMirrorChanged: boolean } | null = null
-  /** True once a write was needed. From then on, those of the server's timers must not be blamed on the next read. */
+  /** When the copy was last found untouched, unless a request has come since. */
+  #cleanAtMs: number | null = null
+  #isMirrorChanged = false
+  /** True once a read has needed a ledger. From then on, the writes of timers must not be blamed on the next read. */
   #writesData = false
 
-  /** @param copyDir is replaced by the copy. @param copyBytesMax bounds the copy, beside the room on its disk */
+  /** @param copyDirs the places for the copy, the fastest first. They are replaced. */
   constructor(
     private readonly words: readonly string[],
     private readonly options: AdapterOptions,
     stateDir: string,
     private readonly folder: string,
-    copyDir: string,
-    copyBytesMax?: number
+    ...copyDirs: string[]
   ) {
-    this.#copy = new StateCopy(stateDir, copyDir, copyBytesMax)
-    this.#local = new LocalFiles(options, this.#copy.dir)
+    this.#copy = new StateCopy(stateDir, copyDirs)
+    this.#local = new LocalFiles(options, stateDir)
     this.#mirror = new Mirror(options, stateDir, 'adapter-read-program')
+    this.#disposable = disposableOf(options)
+  }
+
+  /** @param changed what the node knows of the changes since an earlier version */
+  noteState(version: string, changed?: { since: string; blocks: ChangedBlocks }): void {
+    if (this.#version !== version) this.#copy.look(changed?.since === this.#version ? changed.blocks : [])
+    this.#version = version
   }
 
   /**
@@ -86,8 +101,9 @@ export class ReadServer {
     endMs = performance.now() + START_WAIT_MS
   ): Promise<Buffer> {
     const { timeout } = this.options
-    await this.#follow(version)
-    const wasListening = Boolean(this.#server?.address)
+    this.noteState(version)
+    await this.#follow()
+    const wasListening = this.#passing !== null
     const server = this.#server ?? (await asStart(() => this.#start()))
     try {
       if (server === null || !(await server.waitUntilListening(endMs - performance.now())))
@@ -100,24 +116,18 @@ export class ReadServer {
       markFailedStart(error.message)
       return ownResponse(503, error.message)
     }
-    if (this.#copy.isBehind) return await this.serve(request, version, cursor, endMs)
+    if (this.#copy.changed.size > 0) return await this.serve(request, version, cursor, endMs)
     const send: Send = async (asked, filter) =>
       server.address ? await exchange(server.address, asked, timeout * 1000, { filter }) : 'broken'
     this.#last = request
+    this.#cleanAtMs = null
     const beganMs = performance.now()
     const part = await fetchPart(send, request, cursor)
     if (part === 'changed') return ownResponse(409, 'the response has changed since its first part: ask again')
     // A repetition must be likely to end in its time, and that must end before the node's limit for the read.
     const nowMs = performance.now()
     const mayRepeat = nowMs - beganMs < this.#repeatMs / 2 && nowMs < endMs
-    const result =
-      typeof part === 'string'
-        ? part
-        : toMessage(
-            part.response,
-            request,
-            part.header ? [part.header] : await this.#judge(server, request, part.response, mayRepeat)
-          )
+    const result = typeof part === 'string' ? part : await this.#answer(server, request, part, mayRepeat)
     if (typeof result === 'string') await this.stop()
     if (result === 'broken' && wasListening) return await this.serve(request, version, cursor)
     return typeof result === 'string' ? ownResponse(...describeMiss(result, timeout)) : result
@@ -128,121 +138,125 @@ export class ReadServer {
     await this.#server?.kill()
     this.#server = null
     this.#last = null
-    this.#look = null
+    this.#isMirrorChanged = false
     this.#mapped = null
+    this.#passing = null
   }
 
   get #repeatMs(): number {
     return REPEAT_SHARE * this.options.timeout * 1000
   }
 
-  /** Returns the mark of a promotion, if the read needs one. */
-  async #judge(server: WebServer, request: HttpRequest, response: Received, mayRepeat: boolean): Promise<Header[]> {
-    if (response.isCut || !isServed(response) || isExceptedPath(this.options.writes, request.target)) return []
+  #isDisposable(path: string): boolean {
+    return findEntry(this.#disposable, { path }) !== undefined
+  }
+
+  /** Finds what the server has changed since the last call. */
+  async #observe(server: WebServer): Promise<Pick<ReadFacts, 'changes' | 'stray'>> {
+    const copy = this.#copy
     await server.settle(SETTLE_MS)
-    this.#mapped?.stampWritten()
-    const isMirrorChanged = this.#mirror.isChanged()
-    // A ledger would fail for a stray file beside the code.
-    const hasStray = isMirrorChanged && this.#mirror.collect(() => server.pids()) !== null
-    const paths = this.#copy.peekWrites().filter((path) => !this.#local.has(path))
-    const { stateDir, dir: copyDir } = this.#copy
-    const needed = hasStray ? null : findNeededWrite({ request, response, paths, stateDir, copyDir })
-    const isClean = needed === null && !isMirrorChanged && !paths.some((path) => this.#copy.isDatabase(path))
-    const look = { atMs: performance.now(), isClean, isPromoted: needed !== null, isMirrorChanged }
-    this.#look = look
-    this.#writesData ||= needed !== null
-    if (hasStray) return []
-    const findCookies = () => this.#cookies.find(request, response)
-    if (mayRepeat && (needed === null ? findCookies() : this.#cookies.findReplaced(request, response)).length > 0) {
-      look.isClean = false
-      await this.#cookies.learn(request, response, (asked) => this.#repeat(server, asked))
+    this.#mapped?.stampWritten(copy.watch.usesEvents)
+    this.#isMirrorChanged ||= this.#mirror.isChanged()
+    const stray = this.#isMirrorChanged ? this.#mirror.collect(() => server.pids()) : null
+    const writes = (await copy.scan()).filter(({ path }) => !this.#local.has(path))
+    for (const write of writes) this.#passing?.note(write)
+    const compare = (path: string): Change[] => {
+      const changes = this.#isDisposable(path) || this.#changedByStart.has(path) ? [{ path }] : copy.compare(path)
+      // A file that was only touched, as a lock is, needs no repair.
+      if (changes.length === 0 && copy.databaseOf(path) === null) copy.writes.delete(path)
+      return changes
     }
-    if (needed === null && findCookies().length === 0) return []
-    look.isPromoted = true
-    if (needed !== null) this.#report(needed.path, 'so it asks for a ledger.')
-    const replaced = this.#cookies.findReplaced(request, response)
-    // A new cookie needs its ledger even if the write turns out to need none.
-    const stamp = findCookies().length === 0 && needed?.stamp
-    return [encodePromotion({ cause: needed === null ? 'cookie' : 'state', replaced, ...(stamp && { stamp }) })]
+    const changes = [...new Set(writes.map(({ path }) => copy.databaseOf(path) ?? path))].flatMap(compare)
+    // Wait for a tick of the file clock, so that the next write gets a time that the copy has not seen.
+    if (writes.length > 0) await nextFileTime()
+    this.#cleanAtMs = changes.length === 0 ? performance.now() : null
+    return { changes, stray }
+  }
+
+  async #answer(server: WebServer, request: HttpRequest, part: Part, mayRepeat: boolean): Promise<Buffer | Miss> {
+    const { response, header } = part
+    const isExcepted = isExceptedPath(this.options.writes, request.target)
+    const facts = { ...(await this.#observe(server)), status: response.status, isExcepted }
+    const verdict = judgeRead({ ...facts, hasReadOnlyFiles: this.#copy.links.size > 0 }, this.#disposable)
+    this.#writesData ||= verdict.needsLedger
+    if (verdict.needsLedger) return ownResponse(405, NEEDS_LEDGER, WRITES, encodeNames(WROTE, verdict.written))
+    const news = verdict.droppedBy.filter((entry) => this.#isNews(entry))
+    const marks: Header[] = news.length > 0 ? [encodeNames(DROPPED, news)] : []
+    for (const entry of news) console.error(`[adapter] A read's write is thrown away, because of ${entry}`)
+    if (header !== null) marks.push(header)
+    else if (!isExcepted && !response.isCut && response.status < 500) {
+      const hasNewCookie = () => this.#cookies.find(request, response).length > 0
+      if (mayRepeat && hasNewCookie())
+        await this.#cookies.learn(request, response, (each) => this.#repeat(server, each))
+      if (hasNewCookie()) marks.push(encodeNewCookie(this.#cookies.findReplaced(request, response)))
+    }
+    return toMessage(response, request, marks)
+  }
+
+  #isNews(topic: string): boolean {
+    return this.#reported.size < this.#reported.add(topic).size
   }
 
   async #repeat(server: WebServer, request: HttpRequest): Promise<Received | null> {
+    this.#cleanAtMs = null
     const response = server.address ? await exchange(server.address, request, this.#repeatMs) : 'broken'
     await (typeof response === 'string' ? this.stop() : server.settle(SETTLE_MS))
     return typeof response === 'string' ? null : response
   }
 
   /** Discards what the last read has written and catches up with the state, by a refresh or by stopping the server. */
-  async #follow(version: string): Promise<void> {
-    if (this.#version !== version) this.#copy.look()
-    this.#version = version
-    const server = this.#server
+  async #follow(): Promise<void> {
+    const [server, copy, passing, last] = [this.#server, this.#copy, this.#passing, this.#last]
     if (server === null) return
     // A server that is still starting is not restarted for a changed database, or a slow one might never finish.
-    if (server.address === null) return this.#copy.findDatabases([]) === null ? await this.stop() : undefined
-    const look = this.#look
-    this.#look = null
+    if (passing === null) return [...copy.changed].every((path) => copy.databaseOf(path)) ? undefined : this.stop()
     // A second look would double the cost of a read. What it would have found is found after this read.
-    const isSeen =
-      look?.isClean === true && !this.#copy.isBehind && (!this.#writesData || performance.now() - look.atMs < LOOK_MS)
-    if (!isSeen) {
-      await server.settle(SETTLE_MS)
-      this.#mapped?.stampWritten()
-    }
-    const passing = this.#copy.listPassingChanges()
-    const writes = await this.#findWrites(server, passing, isSeen)
-    const isMirrorChanged = look?.isMirrorChanged === true || (!isSeen && this.#mirror.isChanged())
-    const hasWritten = writes.length > 0 || isMirrorChanged
-    if (hasWritten && !look?.isPromoted) this.#report(writes[0] ?? 'its data', `which is thrown away. ${KEEP}`)
-    if (this.#server === null || (!hasWritten && !this.#copy.isBehind)) return
-    const isDatabase = (path: string) => this.#copy.isDatabase(path)
-    const databases = this.options.restart ? null : this.#copy.findDatabases(writes.filter(isDatabase), passing)
-    const others = writes.filter((path) => !isDatabase(path))
-    if (databases === null || isMirrorChanged || !(await this.#refresh(server.pids(), databases, others, passing)))
-      await this.stop()
-    // Wait for a tick of the file clock, so that the next write gets a time that the copy has not seen.
+    const isSeen = this.#cleanAtMs !== null && (!this.#writesData || performance.now() - this.#cleanAtMs < LOOK_MS)
+    const late = isSeen && copy.changed.size === 0 ? [] : (await this.#observe(server)).changes
+    const lost = late.find((change) => findEntry(this.#disposable, change) === undefined)
+    if (lost !== undefined && this.#isNews(''))
+      console.error(
+        `[adapter] The server has written to ${nameOf(lost)} between reads, which is thrown away. If a GET saves by a timer, add its path to "writes" in "adapteroptions" of contract.json.`
+      )
+    for (const path of copy.writes.keys()) if (this.#local.has(path)) copy.writes.delete(path)
+    if (copy.writes.size + copy.changed.size === 0 && !this.#isMirrorChanged) return
+    if (this.options.restart || this.#isMirrorChanged) return await this.stop()
+    if (last !== null) await passing.test(() => this.#repeat(server, last))
+    const pids = server.pids()
+    if (this.#server === null || !(await whileStopped(pids, () => this.#repair(pids, passing)))) await this.stop()
     await nextFileTime()
   }
 
-  /** Returns what the last read has written. That read is repeated if it is unclear whether the server remembers it. */
-  async #findWrites(server: WebServer, passing: string[], isSeen: boolean): Promise<string[]> {
-    const find = (isPeeked = false) => this.#copy.findWrites(isPeeked).filter((path) => !this.#local.has(path))
-    const writes = find(isSeen)
-    const request = this.#last
-    if (this.options.restart || request === null || this.#copy.findDatabases([], passing) === null) return writes
-    const others = writes.filter((path) => !this.#copy.isDatabase(path))
-    return (await this.#copy.clearDoubts(others, () => this.#repeat(server, request))) ? find() : writes
-  }
-
-  /** A server may write in every read, so a series of writes to one folder is reported once. */
-  #report(path: string, outcome: string): void {
-    const place = path.replace(/\/[^/]*$/, '/') + outcome
-    if (place !== this.#reported) console.error(`[adapter] A read has written to ${path}, ${outcome}`)
-    this.#reported = place
-  }
-
-  /**
-   * @param others what the last read has written, beside databases
-   * @param passing the sessions and logs that have changed in the state
-   */
-  #refresh(pids: number[], databases: string[], others: string[], passing: string[]): Promise<boolean> {
-    return whileStopped(pids, () => {
-      if (others.length > 0 || passing.length > 0) {
-        const holds = listHolds(pids, this.#copy.dir)
-        if (holds === null || !this.#copy.takeBack(others, holds) || !this.#copy.bringIn(passing, holds)) return false
-      }
-      if (databases.length === 0) return true
-      const open = listOpenFiles(pids)
-      return open !== null && this.#copy.refresh(databases, open)
-    })
+  /** Puts the copy right under a paused server. Returns false if that must restart instead. */
+  #repair(pids: number[], passing: PassingWrites): boolean {
+    const copy = this.#copy
+    const isOther = (path: string) => copy.databaseOf(path) === null && !this.#local.has(path)
+    const paths = [...copy.writes.keys(), ...copy.changed]
+    const databases = [...new Set(paths.flatMap((path) => copy.databaseOf(path) ?? []))]
+    const holds = paths.some(isOther) ? listHolds(pids, copy.dir) : new Map<string, never>()
+    const open = databases.length > 0 ? listOpenFiles(pids) : []
+    if (holds === null || open === null || !copy.hasRoomFor([...copy.changed])) return false
+    const remedies = [...copy.writes.values()].flatMap((write) =>
+      isOther(write.path) ? { path: write.path, remedy: passing.chooseRemedy(write, holds.get(write.path)) } : []
+    )
+    for (const path of [...copy.changed].filter(isOther))
+      remedies.push({ path, remedy: passing.canBringIn(path, holds.get(path)) ? 'restore' : 'restart' })
+    if (remedies.some(({ remedy }) => remedy === 'restart')) return false
+    if (!databases.every((path) => copy.canRefresh(path) && copy.refresh(path, open))) return false
+    for (const { path, remedy } of remedies) if (remedy === 'restore') copy.restore(path, holds.has(path))
+    for (const path of databases) this.#changedByStart.delete(path)
+    copy.writes.clear()
+    copy.changed.clear()
+    return true
   }
 
   /** Returns null if the copies are not complete yet. */
   async #start(): Promise<WebServer | null> {
-    const { dir } = this.#copy
-    if (!this.#copy.rebuild(COPY_WAIT_MS) || !this.#mirror.build(COPY_WAIT_MS)) return null
+    if (!(await this.#copy.rebuild(COPY_WAIT_MS)) || !this.#mirror.build(COPY_WAIT_MS)) return null
+    const { dir, watch } = this.#copy
+    this.#beforeStart = new Map(watch.entries)
     this.#mirror.attach(dir)
-    this.#local.prepare()
+    new LocalFiles(this.options, dir).prepare()
     await nextFileTime()
     this.#server = new WebServer(this.words, dir, this.folder, { ...this.options, bin: this.#mirror.bin })
     return this.#server
@@ -251,7 +265,15 @@ export class ReadServer {
   async #acceptStart(server: WebServer): Promise<void> {
     await server.finishStart(SETTLE_MS)
     this.#mirror.collect(() => server.pids())
-    await this.#copy.noteStart()
-    this.#mapped = new MappedFiles(this.#copy.dir, () => server.pids())
+    const copy = this.#copy
+    // Events do not tell access times, so this makes the scan list everything.
+    copy.watch.close()
+    this.#changedByStart.clear()
+    this.#changedByStart = new Set((await this.#observe(server)).changes.map(({ path }) => path))
+    const seesReads = await keepsAccessTimes(dirname(copy.dir))
+    this.#passing = new PassingWrites(copy, (path) => this.#isDisposable(path), seesReads, this.#beforeStart)
+    this.#mapped = new MappedFiles(copy.dir, () => server.pids())
+    this.#isMirrorChanged = false
+    copy.writes.clear()
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Validates and matches the patterns of the option `writes`. A GET is normally served as a read, whose writes are
- * discarded. These patterns name the paths at which it must always go through a ledger instead. A pattern that begins
+ * Validates and matches the patterns of the option `writes`. A GET is normally tried as a read
+ * first. These patterns name the paths at which it must always go through a ledger instead. A pattern that begins
  * with `!` is an exception, whose paths always stay reads.
  */
 
@@ -43,7 +43,7 @@ export function checkPatternIntent(pattern: string): string | null {
 }
 
 /** Callers choose the text, so this never backtracks as a regular expression would. */
-function matches(pattern: string, text: string): boolean {
+export function matches(pattern: string, text: string): boolean {
   const [first = '', ...others] = pattern.split('*')
   const last = others.pop()
   if (last === undefined) return text === first

@@ -29,9 +29,9 @@ export class TokenBucket {
     return Math.ceil((Math.max(0, -this.#fill()) / this.#perSecond) * 1000)
   }
 
-  /** Takes a token, on credit if none is left. */
-  borrow(): void {
-    this.#tokens = this.#fill() - 1
+  /** Takes tokens, on credit if too few are left. */
+  borrow(count = 1): void {
+    this.#tokens = this.#fill() - count
   }
 
   /** Returns false and takes nothing if fewer than `count` tokens are left. */

@@ -42,6 +42,7 @@ import { warnIfExposed } from '../operator/open-network.js'
 import { warnIfUnsignedRefused } from '../operator/signed-only.js'
 import type { JsonOption } from '../options.js'
 import { isAdapter } from '../project/adapters/choice.js'
+import { withDisposableRule } from '../project/adapters/disposable-rule.js'
 import { withoutSpentData } from '../project/adapters/first-data.js'
 import { KEEPS_NO_HOME, withHomeRule } from '../project/adapters/home-rule.js'
 import { withPortRule } from '../project/adapters/port-rule.js'
@@ -280,7 +281,9 @@ async function prepare(
   const built = await prepareProgram(path, { ...options, target })
   const homeless = await withHomeRule(built.manifest, options.replaces, to.dir)
   if (homeless !== null) printNote(KEEPS_NO_HOME)
-  const program = { ...built, manifest: await withPortRule(homeless ?? built.manifest, options.replaces, to.dir) }
+  const listed = await withDisposableRule(homeless ?? built.manifest, options.replaces, to.dir)
+  for (const note of listed.notes) printNote(printable(note))
+  const program = { ...built, manifest: await withPortRule(listed.manifest, options.replaces, to.dir) }
   const { notes, wantsSignedOnly } = program
   for (const note of notes) printNote(printable(note))
   const { manifest: whole, sourceOf } = await withoutSpentData(program, to.dir, options.workDir, to.inForce)

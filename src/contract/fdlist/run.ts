@@ -11,6 +11,7 @@ import { MessageChannel } from '../party-line/message-channel.js'
 import { describeExit, type Exit } from '../process/start.js'
 import { withAgreedPath } from '../run/agreed-world.js'
 import { linkOwnFiles } from '../run/own-files.js'
+import { hasRoom, makeRoom } from '../run/read-room.js'
 import type { RunContext, RunResult } from '../run/types.js'
 import { isWithin } from '../sandbox/programs.js'
 import { checkShebang } from '../shebang.js'
@@ -96,7 +97,8 @@ export function specOf(context: RunContext): StartSpec {
 }
 
 /** Finds the program, and gives a read its view of the state. */
-function usualSpecOf({ spec, options: { readOnly }, tools }: RunContext): StartSpec {
+function usualSpecOf({ spec, options, execution, tools }: RunContext): StartSpec {
+  const { readOnly } = options
   const { dir, env } = spec
   const find = (path: string) => resolveBinary(dir, path, env.PATH ?? '')
   if (readOnly === undefined) return { ...spec, binary: find(spec.binary) }
@@ -106,7 +108,8 @@ function usualSpecOf({ spec, options: { readOnly }, tools }: RunContext): StartS
   const isInState = isWithin(usualBinary, usualState)
   const binary = find(isInState ? join(stateDir, relative(usualState, usualBinary)) : spec.binary)
   if (tools.sandbox.fact.active) {
-    const view = { dirAt: dir, isReadOnly: true, mounts: [{ from: stateDir, at: usualState }], links: [] }
+    const room = hasRoom(execution, options) ? makeRoom(options) : undefined
+    const view = { dirAt: dir, isReadOnly: true, room, mounts: [{ from: stateDir, at: usualState }], links: [] }
     return { ...spec, binary: isInState ? usualBinary : binary, view }
   }
   const workDir = dirname(stateDir)

@@ -26,7 +26,9 @@ export const headOf = (kind: string, key: string, bytes: number): string => `${k
 /** The frames that start an execution, and each of its following reads. */
 export function encodeExecution(execution: Execution, pubkey: PublicKey, isRead: boolean, budgeted?: object): Buffer {
   const { lcl, unl, timeMs, secret, stateRoot = lcl } = execution
-  const ofKind = isRead ? { readonly: true, state: stateRoot } : { secret, timems: secret && timeMs, writes: true }
+  const ofKind = isRead
+    ? { readonly: true, state: stateRoot, changed: execution.changed }
+    : { secret, timems: secret && timeMs, writes: true }
   const facts = {
     events: takesEvents(execution, isRead) || undefined,
     undone: budgeted && !isRead ? (execution.undone ?? []) : undefined,

@@ -33,7 +33,9 @@ export interface SupervisorOptions {
   lcl: Hash
   dir: string
   tools: RunTools
-  /** Null for a read-only run, which must not be blamed for what a ledger's run writes meanwhile. */
+  /** A read must not be blamed for what a ledger's run writes meanwhile. */
+  isRead?: boolean
+  /** Null if the program can write nowhere on the disk. */
   disk: DiskUsage | null
   devices: DeviceGuard
   record: RecordProcess
@@ -62,7 +64,7 @@ export class Supervisor {
 
   constructor(options: SupervisorOptions) {
     this.#options = options
-    if (options.disk === null) return
+    if (options.disk === null || options.isRead) return
     this.#dirMode = modeOf(options.dir)
     this.#freeSpace = new FreeSpaceGuard(options.dir)
   }

@@ -30,8 +30,10 @@ const SHOWS = new Set([...BINDS, '--dev-bind', '--symlink'])
 export interface View {
   /** Where the contract directory appears. */
   dirAt: string
-  /** Nothing but /tmp can be written. */
+  /** Nothing but /tmp and `room` can be written. */
   isReadOnly: boolean
+  /** A folder of the host, which is shown writable at /hp-read-room. */
+  room?: string | undefined
   /** Further paths of the host, which are shown read-only. */
   mounts: { from: string; at: string }[]
   links: { to: string; at: string }[]
@@ -100,6 +102,7 @@ export function buildLayout(options: LayoutOptions): Layout {
     ...[isOpen ? '--bind' : '--ro-bind', dir, dirAt],
     ...[...own].filter(isMountable).flatMap((path) => ['--bind', path, inside(path)]),
     ...fixed.filter(isMountable).flatMap((path) => ['--ro-bind', path, inside(path)]),
+    ...(options.view?.room === undefined ? [] : ['--bind', options.view.room, '/hp-read-room']),
     ...mounts.flatMap(({ from, at }) => ['--ro-bind', from, at]),
     ...[...links, ...programLinks, ...oldPath].flatMap(({ to, at }) => ['--symlink', to, at])
   ]

@@ -11,6 +11,7 @@
  * reported (server-memory.ts and server-reads.ts), whatever starts they take.
  */
 import { compareWorlds, type Experiment } from './compare-worlds.js'
+import { judgeConstantWrites, listWritten } from './disposable.js'
 import type { Lab } from './lab.js'
 import type { CheckReport } from './report.js'
 import { ROUNDS } from './scenario.js'
@@ -47,11 +48,12 @@ export async function checkServer(
     new Set(visits.calls.flatMap(({ input }, at) => (test(at) ? input : [])))
   const reads = inputsWhere((at) => visits.calls[at]?.isRead)
   // Without a visit, any read may ask for a ledger.
-  const promoted = visit === null ? reads : inputsWhere((at) => visit?.[at]?.isPromoted)
-  const agreed = [...inputs.keys()].filter((input) => !reads.has(input) || promoted.has(input))
+  const asking = visit === null ? reads : inputsWhere((at) => visit?.[at]?.marks !== undefined)
+  const written = listWritten(visits, visit ?? [])
+  const agreed = [...inputs.keys()].filter((input) => !reads.has(input) || asking.has(input))
   const plan = new ServerPlan(visits, agreed, rounds ?? ROUNDS)
-  const common = { isFramed: true, web: { inputs, reads, promoted } }
-  const noteUnsteady = (input: number) => promoted.has(input) && visits.voided.add(input)
+  const common = { isFramed: true, web: { inputs, reads, asking, written } }
+  const noteUnsteady = (input: number) => asking.has(input) && visits.voided.add(input)
 
   progress.enter(3, STEPS)
   const compare = () => {
@@ -74,11 +76,14 @@ export async function checkServer(
   const report = await judgeVisit(visits, visit, compared.report)
   const finish = (): CheckReport => {
     const voided = [...visits.voided].filter((input) =>
-      visit?.some((answer, at) => answer.isPromoted && visits.calls[at]?.input === input)
+      visit?.some((answer, at) => answer.marks && visits.calls[at]?.input === input)
     )
     return { ...report, notes: [...report.notes, ...voided.map(describeVoid)] }
   }
   if (!report.ok) return finish()
+  const { needs, notes } = judgeConstantWrites(visits, visit)
+  if (needs.length > 0) return { ...finish(), ok: false, needs }
+  report.notes.push(...notes)
   // Outside the agreed world, each start has other random bytes, such as the seed of a hash table.
   const isAgreed = lab.hasTracer && lab.sandbox?.active === true && visits.options.world !== false
   const asked = 2 * ((rounds ?? ROUNDS) - 1)
@@ -95,7 +100,7 @@ export async function checkServer(
 }
 
 const describeVoid = (input: number): string =>
-  `input ${input + 1} writes, and its result differs between nodes, so its ledger is void and the write is lost: to see the cause, name its path in "writes"`
+  `input ${input + 1} sets a cookie, and its result differs between nodes, so its ledger is void and only a server for reads knows that cookie: to see the cause, name its path in "writes"`
 
 /** Tests what restarts and reads do to a web server that has passed in ledgers. */
 async function judgeVisit(visits: Visits, visit: Answer[], passed: CheckReport): Promise<CheckReport> {

@@ -11,6 +11,7 @@ import { describeProgramFault } from '../../model/program-fault.js'
 import type { ScratchRun } from '../scratch-node.js'
 import { findLeaks } from './attribute.js'
 import { countRefusals, listNames } from './coverage.js'
+import { describeWritten, proposeDisposable } from './disposable.js'
 import { TIMED_OUT } from './guesses.js'
 import { JobTracker } from './jobs.js'
 import { adaptedCommandOf, describeLimits, type Lab } from './lab.js'
@@ -36,7 +37,9 @@ export interface Experiment {
     inputs: readonly Uint8Array[]
     /** The inputs that a node gives to its server for reads, and those of them that have asked for a ledger. */
     reads: ReadonlySet<number>
-    promoted: ReadonlySet<number>
+    asking: ReadonlySet<number>
+    /** The reads that get an error if their ledger is void, with what they have written. */
+    written: ReadonlyMap<number, string[]>
   }
 }
 
@@ -55,7 +58,7 @@ export async function compareWorlds(lab: Lab, { worlds, plan, isFramed, earlier,
   const hints = new Set<string>()
   const answers: (UserOutput | undefined)[] = []
   const options = adaptedCommandOf(lab.subject)?.options
-  const unagreed = [...(web?.reads ?? [])].flatMap((input) => (web?.promoted.has(input) ? [] : idOf(input)))
+  const unagreed = [...(web?.reads ?? [])].flatMap((input) => (web?.asking.has(input) ? [] : idOf(input)))
   const ledgers: CheckedLedger[] = []
   let found: Comparison | null = null
   let warning: string | undefined
@@ -115,8 +118,14 @@ export async function compareWorlds(lab: Lab, { worlds, plan, isFramed, earlier,
       const needs = proposeLocal(files, options ?? {}, 'differ between nodes', true)
       const { input = -1 } = step
       // The first ledger also has the writes of the start, and a log must not make a read's ledger void.
-      const isOwn = (index > 0 || files.length === 0) && !(web.promoted.has(input) && needs.length > 0)
-      if (sent > 0 && web.reads.has(input) && isOwn) return { report: cutShort(), runs: firstRuns, unsteadyRead: input }
+      const isOwn = (index > 0 || files.length === 0) && !(web.asking.has(input) && needs.length > 0)
+      const written = web.written.get(input)
+      if (written !== undefined && needs.length === 0) {
+        needs.push(...proposeDisposable(written, options ?? {}, `input ${input + 1} differs between nodes`))
+        if (written.length > 0) warning ??= describeWritten(input, written)
+      }
+      if (sent > 0 && web.reads.has(input) && isOwn && written === undefined)
+        return { report: cutShort(), runs: firstRuns, unsteadyRead: input }
       if (needs.length > 0) return { report: { ...cutShort(), needs }, runs: firstRuns }
     }
     found = await compareResults(first.result, second.result)

@@ -14,8 +14,6 @@
  */
 import { headerOf } from '../../adapters/http/headers.js'
 import { isSafe } from '../../adapters/http/message.js'
-import { DEFAULT_GRANTS, parseSettings } from '../../config/index.js'
-import { settingsOf } from './lab.js'
 import { type Need, needOf } from './needs.js'
 import { findStaticFiles } from './static-files.js'
 import { type Answer, bagOf, type Gap, isSameGap, type Visits, type Way } from './visits.js'
@@ -23,7 +21,6 @@ import { type Answer, bagOf, type Gap, isSameGap, type Visits, type Way } from '
 /** Each costs a start of the server, or a visit. */
 const RESTARTS_MAX = 3
 const TARGETS_MAX = 8
-const MIB = 1024 * 1024
 
 export interface ReadFindings {
   needs: Need[]
@@ -54,7 +51,7 @@ export async function checkServerReads(visits: Visits, answers: Answer[]): Promi
   const none = { needs: [], failed: null, notes: [] }
   const gaps = await findReadGaps(visits, answers)
   if (gaps.length === 0) return none
-  for (const find of [findSharedMemory, findWritingReads, findCache, findSmallCopy]) {
+  for (const find of [findSharedMemory, findWritingReads, findCache]) {
     const needs = await find(visits, gaps, answers)
     if (needs.length > 0) return { ...none, needs }
   }
@@ -173,13 +170,4 @@ async function findCache(visits: Visits, gaps: Gap[], answers: Answer[]): Promis
   if (gap === undefined) return []
   const problem = `the answer to input ${gap.call.input + 1} is outdated as a read, because the server caches its data`
   return [needOf('restart', true, problem)]
-}
-
-/** A read server gets read-only links for the files that do not fit into half of /tmp. */
-function findSmallCopy({ lab }: Visits, gaps: Gap[]): Need[] {
-  const given = parseSettings(settingsOf(lab.subject)).sandboxtmpbytes ?? DEFAULT_GRANTS.sandboxtmpbytes
-  const stateBytes = Math.max(...gaps.map(({ found }) => found.trouble?.stateBytes ?? 0))
-  if (2 * stateBytes <= Number(given)) return []
-  const problem = 'the server for reads fails, and has no room for a copy of the whole state'
-  return [needOf('sandboxtmpbytes', Math.ceil((4 * stateBytes) / MIB) * MIB, problem)]
 }

@@ -3,7 +3,6 @@ import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { pino } from 'pino'
-import { listEntries } from '../../adapters/files.js'
 import { headerOf } from '../../adapters/http/headers.js'
 import { type HttpResponse, STARTING } from '../../adapters/http/message.js'
 import { answerOfRead } from '../../codec/frames.js'
@@ -11,7 +10,7 @@ import { contractPaths } from '../../config/index.js'
 import type { ContractRunner } from '../../contract/index.js'
 import { createRunner } from '../../replication/runner.js'
 import { OPEN_READ } from '../../state/disk/files.js'
-import { Replica } from '../../state/index.js'
+import { Replica, roomOfReader } from '../../state/index.js'
 import { DEFAULT_READS } from '../../users/limits.js'
 import { failureOf, responseOf } from './browser.js'
 import type { Bench, Lab } from './lab.js'
@@ -26,8 +25,8 @@ const SQLITE_HEADER = 'SQLite format 3\0'
 const log = pino({ level: 'silent' })
 
 export interface ReadAnswer extends HttpResponse {
-  /** For a read that has failed: what its server has printed, and the size of the state. */
-  trouble?: { printed: string; stateBytes: number }
+  /** For a read that has failed: what its server has printed. */
+  trouble?: { printed: string }
 }
 
 async function isDatabase(path: string): Promise<boolean> {
@@ -53,7 +52,10 @@ export class VisitReader {
     const { state, runner, config, dir } = bench.node
     this.#replica = new Replica(state, { name: '1', isWritable: !runner.sandbox.active, log })
     this.#logDir = join(contractPaths(dir).readLogs, '1')
-    this.#runner = createRunner(config, log, { logDir: this.#logDir, readOnly: { stateDir: this.#replica.stateDir } })
+    this.#runner = createRunner(config, log, {
+      logDir: this.#logDir,
+      readOnly: { stateDir: this.#replica.stateDir, roomDir: roomOfReader(state, '1') }
+    })
   }
 
   noteChanges(paths: readonly string[]): void {
@@ -78,8 +80,7 @@ export class VisitReader {
     this.#printed = `${this.#printed}\n${await takePrinted(node, this.#logDir, progress)}`.trim().slice(-PRINTED_MAX)
     this.#starts += progress.starts - startsBefore
     if (response.status < 500) return response
-    const stateBytes = [...listEntries(node.state.stateDir).values()].reduce((sum, { size }) => sum + Number(size), 0)
-    return { ...response, trouble: { printed: this.#printed, stateBytes } }
+    return { ...response, trouble: { printed: this.#printed } }
   }
 
   stop(): Promise<void> {

@@ -11,7 +11,7 @@
  */
 import { headerOf } from '../../adapters/http/headers.js'
 import { encodeRequest, type HttpRequest, type HttpResponse, isSafe } from '../../adapters/http/message.js'
-import { findPromotion, isServed, withoutLedger } from '../../adapters/http/promotion.js'
+import { type ReadMarks, readMarks } from '../../adapters/http/read-verdict.js'
 import type { AdapterOptions } from '../../adapters/options.js'
 import { ITEMS } from '../../compare/result.js'
 import type { ScratchRun } from '../scratch-node.js'
@@ -46,8 +46,8 @@ export interface Call {
 export interface Answer extends ReadAnswer {
   /** The paths of the state that its ledger has changed. Null if a server for reads has answered. */
   written: string[] | null
-  /** Its read has asked for a ledger. */
-  isPromoted?: boolean
+  /** Present if its read has asked for a ledger. */
+  marks?: ReadMarks
   /** What a ledger has answered to the same request. See `Way.isCombined`. */
   probe?: Answer
 }
@@ -117,7 +117,7 @@ export class Visits {
   readonly secondUserAt: number
   readonly secondPassAt: number
   readonly options: Partial<AdapterOptions>
-  /** The inputs whose ledgers would be void, so that their reads gain nothing by asking for one. */
+  /** The inputs that only set a cookie, and whose ledgers would be void. A node then sends the read's answer. */
   readonly voided = new Set<number>()
   /** The first ledgers of the first visit, by number, as long as its server has got all that the reference's gets. */
   readonly firstRuns = new Map<number, ScratchRun>()
@@ -260,13 +260,11 @@ export class Visits {
             const response = await from.read(stepOf(Buffer.concat([message, NEWLINE])), freshAt.includes(at))
             const answer = { ...response, written: null }
             const isProbed = way.isCombined && at >= this.secondUserAt && at < this.secondPassAt
-            if (findPromotion(response) === null) return isProbed ? { ...answer, probe: await send(true) } : answer
-            const isVoid = this.voided.has(call.input)
+            const marks = readMarks(response)
+            if (marks.cause === null) return isProbed ? { ...answer, probe: await send(true) } : answer
+            const isVoid = marks.cause === 'cookie' && this.voided.has(call.input)
             const sent = await send(!isVoid)
-            return {
-              ...(isServed(sent) && !isVoid ? sent : { ...answer, ...withoutLedger(response) }),
-              isPromoted: true
-            }
+            return { ...(isVoid ? answer : sent), marks }
           }
           const isSpared = way.isCombined && at >= this.secondPassAt && (await reader?.wouldRestartAgain())
           const answer =

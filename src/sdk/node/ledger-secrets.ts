@@ -3,7 +3,13 @@
  * the wrapped program's clock and random bytes from it.
  */
 export const running: {
-  facts?: { lcl: string; state?: string; secret?: string; timems?: number }
+  facts?: {
+    lcl: string
+    state?: string
+    changed?: { since: string; blocks: [string, number[]][] }
+    secret?: string
+    timems?: number
+  }
   /** Once an adapter is told to end: the time of the ledger for which that happens. */
   farewellMs?: number
 } = {}

@@ -24,10 +24,10 @@ import type { HttpFallback, HttpRoute, HttpService } from '../../users/http/type
 import type { Requests } from '../../users/requests/types.js'
 import { PageFiles } from './page-files.js'
 import { ProgramInForce, type ProgramParts } from './program-in-force.js'
-import { Promotions } from './promotions.js'
 import { vouchFor } from './stand-ins.js'
 import { UndatedKeys } from './undated-keys.js'
 import { createAdapterFallback } from './web-adapter.js'
+import { WritingReads } from './writing-reads.js'
 
 export interface HttpParts extends ProgramParts {
   networkId: Hash
@@ -79,12 +79,7 @@ export function createHttpService(parts: HttpParts): HttpService {
     const mayVouch = wireOf(chain.agreed) >= WIRE.standIns && chain.agreed.unl.includes(parts.signer.publicKey)
     return mayVouch ? [vouchFor(parts.signer, address)] : []
   }
-  const promotions = new Promotions({
-    tip: () => ledgers.tip().seq,
-    program: () => chain.agreed.program,
-    log: parts.log
-  })
-  const adapter = createAdapterFallback(node, calls, hasAdapter, nameCaller, promotions)
+  const adapter = createAdapterFallback(node, calls, hasAdapter, nameCaller, new WritingReads(parts.log))
   const fallbacks: HttpFallback[] = [files, adapter, deepLinks]
   return { routes, fallbacks }
 }

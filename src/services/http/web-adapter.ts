@@ -3,7 +3,7 @@
  * request for a path outside the API into a message for the contract, and the contract's answer into the response.
  * - A request with a safe method, such as GET, runs as a read on this node alone. A large response takes one read
  *   for each part. An unsigned one goes through consensus if the option `writes` names its path, or if the read has
- *   written something that matters (promotions.ts).
+ *   changed the state (writing-reads.ts).
  * - Any other unsigned request is signed by the node for a one-time user, and goes through consensus.
  * - A request with credentials has a signed batch as its body, which is submitted unchanged.
  *
@@ -13,7 +13,7 @@
 
 import type { OutgoingHttpHeaders } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
-import { headerOf, isFromCallers, OVER_TLS } from '../../adapters/http/headers.js'
+import { isFromCallers, OVER_TLS } from '../../adapters/http/headers.js'
 import {
   encodeRequest,
   FIRST_PART,
@@ -28,10 +28,9 @@ import {
   pairUp,
   parseRequest,
   parseResponse,
-  STARTING,
-  WRITES
+  STARTING
 } from '../../adapters/http/message.js'
-import { findPromotion, isServed, withoutLedger } from '../../adapters/http/promotion.js'
+import { readMarks, withoutNewIds } from '../../adapters/http/read-verdict.js'
 import { CodecError } from '../../codec/error.js'
 import { decodeRequestBatch } from '../../codec/request-batch.js'
 import type { RequestAnswer } from '../../model/index.js'
@@ -45,14 +44,14 @@ import {
   parseCredentials,
   parseReadExpiry
 } from '../../users/http/api/credentials.js'
-import { createRetryKey, parseRetryKey, type RetryKey } from '../../users/http/api/one-time.js'
+import { parseRetryKey, type RetryKey } from '../../users/http/api/one-time.js'
 import type { ApiNode } from '../../users/http/api/types.js'
 import { isGzip } from '../../users/http/body.js'
 import { badRequest, HttpError } from '../../users/http/errors.js'
 import type { Exchange } from '../../users/http/exchange.js'
 import type { HttpFallback } from '../../users/http/types.js'
-import { type Attempt, PROMOTION_LIMITS, type Promotions } from './promotions.js'
 import { fingerprintOfRequest } from './request-fingerprint.js'
+import { BUDGET, chooseCourse, type WritingReads } from './writing-reads.js'
 
 /** A read is tried this many times while the adapter's server is starting. Each try waits for some seconds. */
 const READS_FOR_A_START = 8
@@ -60,8 +59,10 @@ const START_PAUSE_MS = 100
 const NOTHING = Buffer.alloc(0)
 /** HTTP gives the body of these reads no meaning, so it is left out. The others carry their question in it. */
 const WITHOUT_BODY = ['GET', 'HEAD', 'OPTIONS', 'TRACE']
-/** These show no page, so nothing that they write is needed. Monitors and link checkers send many. */
-const NEVER_PROMOTED = ['HEAD', 'OPTIONS', 'TRACE']
+/** A page that has only set a cookie is served as a read if no ledger closes in this time. */
+const CLOSE_MS = 5000
+const SIGNED_WRITE = 'this request changes the state, which a signed read cannot: send a signed request'
+const TOO_MANY = 'pages that write have been asked for too often from this address: wait as long as Retry-After says'
 /** A program keeps the adapter with which it was deployed. That of release 0.3 refuses other methods and larger heads. */
 const OLD_ADAPTER = {
   methods: ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS'],
@@ -79,6 +80,8 @@ const NOT_FROM_PROGRAMS =
 
 type Calls = Pick<HttpCalls, 'request' | 'requestSigned' | 'read'>
 
+type Parts = { node: ApiNode; calls: Calls; writing: WritingReads }
+
 const asBuffer = ({ buffer, byteOffset, length }: Uint8Array): Buffer => Buffer.from(buffer, byteOffset, length)
 
 /**
@@ -90,18 +93,16 @@ export function createAdapterFallback(
   calls: Calls,
   isInForce: () => Promise<boolean>,
   nameCaller: (address: string) => Header[],
-  promotions: Promotions
+  writing: WritingReads
 ): HttpFallback {
   return async (exchange) => {
     if (!(await isInForce())) return false
     const credentials = parseCredentials((name) => exchange.header(name))
     const route = [...(exchange.isOverTls ? [OVER_TLS] : []), ...nameCaller(exchange.address)]
-    if (isSafe(exchange.method)) await read({ node, calls, promotions }, exchange, credentials, route)
-    else if (credentials === null) {
-      const answer = await request(calls, exchange, exchange.method, await exchange.body(), route)
-      promotions.noteWrite(exchange.address)
-      await send(exchange, answer)
-    } else await send(exchange, await requestSigned(calls, exchange, credentials))
+    if (isSafe(exchange.method)) await read({ node, calls, writing }, exchange, credentials, route)
+    else if (credentials === null)
+      await send(exchange, await request(calls, exchange, exchange.method, await exchange.body(), route))
+    else await send(exchange, await requestSigned(calls, exchange, credentials))
     return true
   }
 }
@@ -135,12 +136,8 @@ function toMessage(request: HttpRequest, own: Header[]): Buffer {
 }
 
 /** @param route the headers that say how the request has reached this node */
-async function read(
-  { node, calls, promotions }: { node: ApiNode; calls: Calls; promotions: Promotions },
-  exchange: Exchange,
-  credentials: Credentials | null,
-  route: Header[]
-): Promise<void> {
+async function read(parts: Parts, exchange: Exchange, credentials: Credentials | null, route: Header[]): Promise<void> {
+  const { node, calls } = parts
   const method = exchange.method === 'HEAD' ? 'GET' : exchange.method
   const body = WITHOUT_BODY.includes(method) ? NOTHING : await exchange.body()
   if (credentials !== null) {
@@ -163,55 +160,57 @@ async function read(
       await delay(START_PAUSE_MS)
     }
   }
-  const candidate = { address: exchange.address, request: given }
-  const promote = (bytes: number | null) =>
-    promotions.attempt(candidate, bytes, () =>
-      toAttempt(request(calls, exchange, method, body, route, optionsOfPromotion(node, exchange)))
-    )
-  // Nobody has signed a request for a signed read, and a one-time user must not take the signer's place.
-  const mayPromote = credentials === null && !NEVER_PROMOTED.includes(exchange.method)
-  const skipsRead = mayPromote && promotions.skipsRead(candidate)
-  const early = skipsRead ? await promote(null) : null
-  if (early !== null) return await sendResponse(exchange, early)
   const answer = await readPart(FIRST_PART)
-  if (credentials === null && hasHeader(answer, WRITES))
-    return await send(exchange, await request(calls, exchange, method, body, route))
-  const first = answer?.kind === 'error' ? null : toResponse(answer)
-  if (first === null) return await send(exchange, answer)
+  if (answer?.kind === 'error') return await send(exchange, answer)
+  const first = toResponse(answer)
+  const marks = readMarks(first)
+  parts.writing.reportDropped(marks)
   const part = findPart(first.headers)
   if (part !== null) return await sendParts(exchange, first, part, readPart)
-  const promotion = findPromotion(first)
-  const stamp = promotion?.stamp
-  const lastLedger = () => Number(exchange.headerOfResponse('HP-Ledger'))
-  const cause = stamp !== undefined && promotions.isInVain(stamp, lastLedger()) ? undefined : promotion?.cause
-  if (mayPromote) promotions.noteRead(candidate, cause === 'state' ? first.body.length : null)
-  // One attempt is all that a request gets, or it could run twice.
-  const isDue = cause !== undefined && mayPromote && !skipsRead && !exchange.ending.aborted
-  const served = isDue ? await promote(first.body.length) : null
-  if (served !== null && stamp !== undefined) promotions.noteServed(stamp, lastLedger())
-  await sendResponse(exchange, served ?? withoutLedger(first))
+  if (marks.cause === null) return await sendResponse(exchange, first)
+  await finishRead(parts, exchange, { given, first, route, isSigned: credentials !== null })
 }
 
-function optionsOfPromotion(node: ApiNode, { address }: Exchange): RequestOptions {
-  const key = { ...createRetryKey(node.now(), false), expiryMs: node.now() + PROMOTION_LIMITS.lifeMs }
-  // The key's text names another expiry, and a remedy keeps it from the caller. Pages must not use up the rate of forms.
-  return { key, remedy: 'ask again', account: `reads of ${address}` }
-}
-
-async function toAttempt(asking: Promise<RequestAnswer | null>): Promise<Attempt<HttpResponse>> {
-  try {
-    const answer = await asking
-    if (answer?.kind === 'error') return { trouble: 'missed', reason: 'the adapter has refused it' }
-    const response = toResponse(answer)
-    if (isServed(response)) return { answer: response }
-    // The adapter asks for a retry if it has not run the request. Its other errors have cost a restart of the server.
-    const wasRun = response.status !== 503 || headerOf(response.headers, 'retry-after') === undefined
-    return { trouble: wasRun ? 'failed' : 'missed', reason: `status ${response.status} in the ledger` }
-  } catch (error) {
-    if (!(error instanceof HttpError)) throw error
-    if (error.code === 'cancelled') return { trouble: 'unanswered', reason: error.code }
-    return { trouble: error.code === 'void' || error.code === 'failed' ? 'failed' : 'missed', reason: error.code }
-  }
+/** Serves a read that asks for a ledger. `first` is what the adapter has answered. */
+async function finishRead(
+  { node, calls, writing }: Parts,
+  exchange: Exchange,
+  { given, first, route, isSigned }: { given: HttpRequest; first: HttpResponse; route: Header[]; isSigned: boolean }
+): Promise<void> {
+  const { address, method, path } = exchange
+  const [marks, budget] = [readMarks(first), writing.budgetOf(address)]
+  const { action, weight } = chooseCourse({
+    ...marks,
+    method,
+    headers: given.headers,
+    isSigned,
+    leftBytes: budget.left
+  })
+  if (action === 'answer') return await sendResponse(exchange, withoutNewIds(first))
+  if (action === 'refuse signed') throw new HttpError(405, 'wrong_method', SIGNED_WRITE)
+  if (action === 'refuse many') throw new HttpError(429, 'too_many', TOO_MANY, { retryAfterMs: budget.debtMs + 1000 })
+  // A mere cookie must not take from what is kept for writes, however large its page is.
+  const charge = (bytes: number) =>
+    budget.borrow(Math.min(weight * bytes, action === 'ledger' ? Infinity : Math.max(0, budget.left - BUDGET.reserved)))
+  charge(BUDGET.perRequest + encodeRequest(given).length + first.body.length)
+  // Pages must not use up the rate of the address's forms.
+  const running = request(calls, exchange, given.method, given.body, route, { account: `reads of ${address}` })
+  running.then(
+    (answer) => charge(Math.max(0, (answer?.payload.length ?? 0) - first.body.length)),
+    (error: unknown) => {
+      if (!(error instanceof HttpError) || error.code !== 'void') return
+      writing.reportVoid(path, marks)
+      charge(BUDGET.perVoid)
+    }
+  )
+  if (action === 'ledger') return await send(exchange, await running)
+  const { seq } = node.facts().ledger
+  const halted = delay(CLOSE_MS, null, { ref: false }).then(() => (node.facts().ledger.seq === seq ? null : running))
+  const answer = await Promise.race([running, halted]).catch((error: unknown) => {
+    if (error instanceof HttpError) return null
+    throw error
+  })
+  await (answer === null ? sendResponse(exchange, first) : send(exchange, answer))
 }
 
 /**

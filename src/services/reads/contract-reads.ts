@@ -29,10 +29,10 @@ import { type LedgerStore, orNull } from '../../ledger/index.js'
 import type { ConsensusConfig, Genesis, Hash, PublicKey } from '../../model/index.js'
 import type { Chain } from '../../replication/driver/chain.js'
 import { readConfig } from '../../replication/driver/read-chain.js'
-import type { AgreedState, Position } from '../../replication/execution/agreed-state.js'
+import type { AgreedState, Position, StateVersion } from '../../replication/execution/agreed-state.js'
 import type { DeliveredMark } from '../../replication/execution/delivered.js'
 import { contractLimits, createRunner, type RunnerPlace } from '../../replication/runner.js'
-import type { StateStore } from '../../state/index.js'
+import { listChangedBlocks, roomOfReader, type StateStore } from '../../state/index.js'
 import { type ReadAnswer as Answer, type OrderedReads, ReadError, type Reads } from '../../users/index.js'
 import { DEFAULT_READS } from '../../users/limits.js'
 import { CheckedReader, type Reader } from './checked-reader.js'
@@ -88,6 +88,9 @@ export class ContractReads implements Reads, OrderedReads {
   /** The calls of `withState` that have not ended. */
   readonly #borrowers = new Set<Promise<void>>()
   #agreed: { hash: Hash; config: ConsensusConfig } | null = null
+  /** For each runner of an adapted server, the state that its own copy holds, and when it last served. */
+  readonly #copies = new WeakMap<Reader, { version: StateVersion; usedMs: number }>()
+  #staleCheckMs = 0
   #nextFaultLogMs = 0
 
   constructor(options: ContractReadsOptions) {
@@ -116,7 +119,8 @@ export class ContractReads implements Reads, OrderedReads {
     // The runner of the ledgers has logged all that there is to say about this machine.
     const create = (place: RunnerPlace) => createRunner(forReads, log.child({}, { level: 'silent' }), place)
     this.#runners = new RunnerPool(RUNNERS_PER_READ * concurrency, (slot, stateDir) => {
-      const reader = (name: string) => create({ logDir: join(readLogs, name), readOnly: { stateDir } })
+      const reader = (name: string) =>
+        create({ logDir: join(readLogs, name), readOnly: { stateDir, roomDir: roomOfReader(options.state, name) } })
       if (config.contract.checksReads !== true) return reader(`${slot}`)
       return new CheckedReader([reader(`${slot}`), reader(`${slot}-new`)], config.contract.settings, (found, { seq }) =>
         log.warn(
@@ -167,6 +171,12 @@ export class ContractReads implements Reads, OrderedReads {
 
   removeStaleReplicas(): void {
     this.#replicas.removeStale()
+    const isStale = (runner: Reader): boolean => {
+      const copy = this.#copies.get(runner)
+      return !!copy && copy.usedMs < this.#staleCheckMs && copy.version.root !== this.#options.agreedState.current?.root
+    }
+    this.#runners.closeIdle(isStale).catch((error: unknown) => this.#options.log.warn(messageOf(error)))
+    this.#staleCheckMs = performance.now()
   }
 
   /**
@@ -249,8 +259,10 @@ export class ContractReads implements Reads, OrderedReads {
     const outcome = await this.#runners.use({ stateDir, isApart }, (runner) =>
       this.#options.programs.use(config.program, async (installed) => {
         if (installed.program?.hash !== config.program) return 'switched'
+        const whole = Object.assign(execution, installed)
+        if (this.#isServer(whole)) Object.assign(whole, { changed: await this.#advanceCopy(runner, version) })
         turn.started()
-        return await this.#execute(runner, Object.assign(execution, installed), signal)
+        return await this.#execute(runner, whole, signal)
       })
     )
     if (outcome === 'switched') return null
@@ -264,6 +276,16 @@ export class ContractReads implements Reads, OrderedReads {
       outputs: own.flatMap(({ content }) => splitOutput(content, config)),
       seq: version.seq
     }))
+  }
+
+  /** Tells an adapted server what has changed, so that it need not compare a large database with its copy. */
+  async #advanceCopy(runner: Reader, version: StateVersion): Promise<Execution['changed']> {
+    // The copy's room lies among them.
+    await this.#replicas.oldReplicasRemoved
+    const last = this.#copies.get(runner)?.version ?? version
+    this.#copies.set(runner, { version, usedMs: performance.now() })
+    if (last.root === version.root) return undefined
+    return { since: last.root, blocks: await listChangedBlocks(last.tree, version.tree) }
   }
 
   /** @returns null if the read was cancelled before its start */

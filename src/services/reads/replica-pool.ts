@@ -70,7 +70,7 @@ export class ReplicaPool {
   readonly #waiters = new Set<Waiter>()
   readonly #tasks = new Set<Promise<void>>()
   readonly #stopping = new AbortController()
-  readonly #oldReplicasRemoved: Promise<void>
+  readonly oldReplicasRemoved: Promise<void>
   readonly #snapshot: SnapshotLender
   #made = 0
   #staleCheckMs = 0
@@ -83,7 +83,7 @@ export class ReplicaPool {
   constructor(options: ReplicaPoolOptions) {
     this.#options = options
     this.#snapshot = new SnapshotLender(options.state, options.beforeRemoval, () => this.#serve())
-    this.#oldReplicasRemoved = this.#track(
+    this.oldReplicasRemoved = this.#track(
       Promise.resolve(options.orphansEnded).finally(() => removeReplicas(options.state))
     )
     options.agreedState.onChange = () => this.#serve()
@@ -223,7 +223,7 @@ export class ReplicaPool {
     entry.isUpdating = true
     entry.version = null
     try {
-      await this.#oldReplicasRemoved
+      await this.oldReplicasRemoved
       const target = agreedState.current as StateVersion
       const startMs = performance.now()
       const isComplete = await entry.replica.update(target.tree, signal)

@@ -55,6 +55,10 @@ export class RunnerPool<R extends Runner> {
     await Promise.all(this.#idle.filter(({ made }) => made?.stateDir === stateDir).map(vacate))
   }
 
+  async closeIdle(isDue: (runner: R) => boolean): Promise<void> {
+    await Promise.all(this.#idle.filter(({ made }) => made !== null && isDue(made.runner)).map(vacate))
+  }
+
   #take(purpose: Purpose): Slot<R> {
     const fitting = this.#idle.findLastIndex((slot) => fits(slot, purpose))
     const at = fitting >= 0 ? fitting : this.#idle.findIndex(({ made }) => made === null)

@@ -110,11 +110,6 @@ export class Exchange implements Caller {
     if (!this.#response.headersSent) this.#response.setHeader(name, value)
   }
 
-  /** Returns what `setHeader` has set. */
-  headerOfResponse(name: string): string | undefined {
-    return this.#response.getHeader(name)?.toString()
-  }
-
   /** The whole body, unpacked, of at most `pubmaxsize` bytes. Rejects with an HttpError. */
   body(): Promise<Buffer> {
     this.#body ??= this.#readBody()

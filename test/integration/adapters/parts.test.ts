@@ -9,8 +9,8 @@ import { headerOf } from '../../../src/adapters/http/headers.js'
 import { PART, parseRequest, RESPONSE_BYTES_MAX } from '../../../src/adapters/http/message.js'
 import { fetchPart, type Send } from '../../../src/adapters/http/parts.js'
 import { ownResponse, toMessage } from '../../../src/adapters/http/responses.js'
-import { Promotions } from '../../../src/services/http/promotions.js'
 import { createAdapterFallback } from '../../../src/services/http/web-adapter.js'
+import { WritingReads } from '../../../src/services/http/writing-reads.js'
 import type { HttpCalls } from '../../../src/users/http/api/calls.js'
 import type { ApiNode } from '../../../src/users/http/api/types.js'
 import type { HttpFallback } from '../../../src/users/http/types.js'
@@ -52,7 +52,7 @@ async function open(kind: Kind, fileAt = (_: number): [Buffer, string | Date] =>
       { read } as unknown as HttpCalls,
       async () => true,
       () => [],
-      new Promotions({ tip: () => 0, program: () => '', log: { warn: () => {} } })
+      new WritingReads({ warn: () => {}, info: () => {} })
     )
   ]
   const port = (await startHttp({}, fallbacks)).server.address()?.port

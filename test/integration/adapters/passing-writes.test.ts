@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type HttpResponse, parseRequest, parseResponse } from '../../../src/adapters/http/message.js'
 import { keepsAccessTimes } from '../../../src/adapters/http/passing-writes.js'
-import { findPromotion } from '../../../src/adapters/http/promotion.js'
+import { readMarks } from '../../../src/adapters/http/read-verdict.js'
 import { ReadServer } from '../../../src/adapters/http/reader.js'
 import { listHolds } from '../../../src/adapters/machine.js'
 import { DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
@@ -36,7 +36,7 @@ require('http').createServer(({ url, headers }, response) => response.end(++coun
     return response.status === 503 ? await ask(code, cookie) : response
   }
   const read = async (code: string) => String((await ask(code)).body)
-  const judge = async (code: string, cookie = '') => findPromotion(await ask(code, cookie))
+  const judge = async (code: string, cookie = '') => readMarks(await ask(code, cookie)).cause
   const commit = (tree: Tree): void => {
     writeTree(state, tree)
     version++
@@ -48,7 +48,7 @@ beforeEach(() => void vi.spyOn(console, 'error').mockImplementation(() => {}))
 afterEach(() => void vi.restoreAllMocks())
 
 describe("a read's write", CAN_TAKE_BACK, () => {
-  it('to a log, a session or a file that is never read is taken back without a restart', async () => {
+  it('to a log, a session or a file that is never read needs no restart', async () => {
     const start = `const log = fs.openSync('app.log', 'a'); fs.writeSync(log, 'start,')`
     const { read, state } = await open(start, { 'app.log': 'old,', 'sessions/a': 'agreed', visit: 'agreed' })
     const write = `fs.writeSync(log, 'line,'); fs.writeFileSync('visit', 'now')
@@ -58,7 +58,7 @@ describe("a read's write", CAN_TAKE_BACK, () => {
     for (let count = 0; count < 3; count++) await read(write)
     const show = `[text('app.log'), text('visit'), text('sessions/a'), fs.readdirSync('sessions'), fs.readdirSync('cache')].join('|')`
     // The first read is repeated once.
-    expect(await read(show)).toBe('5 old,start,|agreed|agreed|a|')
+    expect(await read(show)).toBe('5 old,start,line,line,line,line,|agreed|agreed|a|')
     expect(readFileSync(join(state, 'app.log'), 'utf8')).toBe('old,')
   })
 
@@ -77,32 +77,28 @@ describe("a read's write", CAN_TAKE_BACK, () => {
   it.each([
     ['rewritten', 'sessions.json', `fs.writeFileSync('sessions.json', kept += ' new')`],
     ['replaced', 'sessions.json', `fs.writeFileSync('t', kept += ' new'); fs.renameSync('t', 'sessions.json')`],
-    ['extended', 'events.log', `kept += ' new'; fs.appendFileSync('events.log', ' new')`],
+    ['extended', 'events', `kept += ' new'; fs.appendFileSync('events', ' new')`],
     ['removed', 'sessions.json', `kept = ''; fs.rmSync('sessions.json', { force: true })`],
     ['made', 'tmp/db.json', `fs.writeFileSync('tmp/db.json', kept = 'new')`],
     ['made once', 'tmp/db.json', `kept === 'new' || fs.writeFileSync('tmp/db.json', kept = 'new')`]
   ])('shows in no later answer of a server that has loaded the file late, and has %s it', async (_, path, write) => {
-    const { read } = await open('', { 'sessions.json': 'agreed', 'events.log': 'agreed', 'tmp/other': '' })
+    const { read } = await open('', { 'sessions.json': 'agreed', events: 'agreed', 'tmp/other': '' })
     await read(`${load(path)}; ${write}`)
     expect(await read(load(path))).toBe('1 agreed')
   })
 
-  it.each([
-    ['reads one of them', `text(id + '.html')`, '3'],
-    ['reads none', '', '1'],
-    ['rewrites the other', `text(id + '.html'); fs.writeFileSync(id + '.tree', 'again')`, '1']
-  ])('to the two files of a cached page is taken back if the server %s', async (_, hit, count) => {
-    const { read } = await open(`const id = 'cache/${'0123456789'.repeat(3)}'`, { 'cache/other': 'agreed' })
-    const miss = `for (const kind of ['tree', 'html']) fs.writeFileSync(id + '.' + kind, 'page')`
-    await read(`if (fs.existsSync(id + '.html')) { ${hit} } else ${miss}`)
-    expect(await read(`fs.readdirSync('cache')`)).toBe(`${count} other`)
+  it('to a cache is taken back without a restart', async () => {
+    const { read } = await open('', { 'cache/old': 'agreed' })
+    await read(`fs.writeFileSync('cache/new', 'page'); fs.writeFileSync('cache/old', text('cache/old') + ' more')`)
+    expect(await read(`fs.readdirSync('cache') + text('cache/old')`)).toBe('2 oldagreed')
   })
 
-  it('to a remembered file is not excused by another of the same long name, which is no id', async () => {
-    const { read } = await open(`const name = 'cache/visitors_of_all_the_pages'`, { 'cache/other': 'agreed' })
-    const make = `for (const kind of ['json', 'ttl']) fs.writeFileSync(name + '.' + kind, globalThis.kept = 'new')`
-    await read(`if (globalThis.kept) text(name + '.ttl'); else ${make}`)
-    expect(await read(`globalThis.kept ?? 'agreed'`)).toBe('1 agreed')
+  it("does not hide that the server has loaded a log, which a ledger's line then outdates", async () => {
+    const { read, commit } = await open('', { 'events.log': 'agreed' })
+    await read(`${load('events.log')}; fs.appendFileSync('events.log', ' read')`)
+    await read('1')
+    commit({ 'events.log': 'ledger' })
+    expect(await read(load('events.log'))).toBe('1 ledger')
   })
 
   it('is not cut off a file that has grown by being rewritten', async () => {
@@ -111,34 +107,29 @@ describe("a read's write", CAN_TAKE_BACK, () => {
     expect(await read(`text('log.json')`)).toBe('1 []')
   })
 
-  it('is cut off a log that the server opens for each line', async () => {
+  it('to a log that the server opens for each line needs no restart', async () => {
     const { read } = await open(`fs.appendFileSync('app.log', 'start,')`, { other: '' })
     for (let count = 0; count < 2; count++) await read(`fs.appendFileSync('app.log', 'line,')`)
-    expect(await read(`text('app.log')`)).toBe('3 start,')
+    expect(await read(`text('app.log')`)).toBe('3 start,line,line,')
   })
 })
 
 describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
-  const STATE = { cause: 'state', replaced: [] }
+  const STATE = 'state'
 
-  it('for its own write, also just after the response, unless it fails or is excepted', async () => {
+  it('for its own write, also just after the response, or before a failure, unless it is excepted', async () => {
     const { judge } = await open('', { other: '' }, ['!/*excepted*'])
     expect(await judge(`fs.appendFileSync('app.log', 'line')`)).toBeNull()
     expect(await judge(`setImmediate(() => fs.writeFile('token', 'a', () => {}))`)).toEqual(STATE)
     expect(await judge('1')).toBeNull()
-    expect(await judge(`response.statusCode = 500; fs.writeFileSync('token', 'a')`)).toBeNull()
+    expect(await judge(`response.statusCode = 500; fs.writeFileSync('token', 'a')`)).toEqual(STATE)
     expect(await judge(`fs.writeFileSync('excepted', 'a')`)).toBeNull()
     expect(await judge('1')).toBeNull()
   })
 
-  it('with a stamp of what it has overwritten, unless it has added something too', async () => {
-    const { judge, commit } = await open('', { lease: 'a' })
-    const write = `fs.writeFileSync('lease', crypto.randomUUID())`
-    const [first, second] = [await judge(write), await judge(write)]
-    expect([first?.stamp?.length, second]).toEqual([32, first])
-    commit({ lease: 'b' })
-    expect(await judge(write)).not.toEqual(first)
-    expect(await judge(`${write}; fs.writeFileSync('token', 'a')`)).toEqual(STATE)
+  it('for removing what the start has made, although the copy then equals the state', async () => {
+    const { judge } = await open(`fs.writeFileSync('invitations', 'one')`, { invitations: '' })
+    expect(await judge(`fs.writeFileSync('invitations', '')`)).toEqual(STATE)
   })
 
   it('for a new cookie, unless the server sets that in every response', async () => {
@@ -146,9 +137,9 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
     const set = (name: string) =>
       `id = '${name}=' + crypto.randomUUID(); known.add(id); response.setHeader('set-cookie', id)`
     const session = `if (!known.has(headers.cookie)) { ${set('id')} }`
-    expect(await judge(session)).toEqual({ cause: 'cookie', replaced: [] })
-    expect(await judge(session, `id=${'0'.repeat(36)}`)).toEqual({ cause: 'cookie', replaced: ['id'] })
-    expect(await judge(session, 'id=shorter-than-the-next')).toEqual({ cause: 'cookie', replaced: [] })
+    expect(await judge(session)).toEqual('cookie')
+    expect(await judge(session, `id=${'0'.repeat(36)}`)).toEqual('session')
+    expect(await judge(session, 'id=shorter-than-the-next')).toEqual('cookie')
     expect(await judge(set('whole'))).toBeNull()
     expect(await judge(`response.setHeader('set-cookie', ['lang=en', 'id=deleted-now; Max-Age=0'])`)).toBeNull()
   })
@@ -160,7 +151,7 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
     for (const logouts of [1, 9]) {
       for (let count = 0; count < logouts; count++) await judge(renew, ofLedger)
       const page = await judge(`if (!known.has(headers.cookie)) { ${renew} }`, ofLedger)
-      expect(page).toEqual({ cause: 'cookie', replaced: ['id'] })
+      expect(page).toEqual('session')
     }
   })
 

@@ -142,7 +142,7 @@ describe('the server of the reads', () => {
   it('follows the state, and throws away what it writes', async () => {
     const { read, state } = await open([...SERVER, 'counts-starts'])
     const notesOf = async (text: string, ledger: string) => JSON.parse((await read(text, ledger)).text).notes
-    expect(await notesOf('GET /visit', 'one')).toBe('visited')
+    expect((await read('GET /visit', 'one')).status).toBe(405)
     expect(await notesOf('GET /', 'one')).toBe('')
     writeFileSync(join(state, 'notes'), 'agreed')
     expect(await notesOf('GET /', 'two')).toBe('agreed')

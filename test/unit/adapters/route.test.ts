@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { decodeRequestBatch, encodeRequestBatch } from '../../../src/codec/request-batch.js'
 import { createKeyPair, Signer, toHex } from '../../../src/crypto/index.js'
-import { Promotions } from '../../../src/services/http/promotions.js'
 import { vouchFor } from '../../../src/services/http/stand-ins.js'
 import { createAdapterFallback } from '../../../src/services/http/web-adapter.js'
+import { WritingReads } from '../../../src/services/http/writing-reads.js'
 import { HttpCalls } from '../../../src/users/http/api/calls.js'
 import { encodeSignedRead } from '../../../src/users/http/api/credentials.js'
 import type { ApiNode } from '../../../src/users/http/api/types.js'
@@ -16,7 +16,7 @@ const signer = new Signer(createKeyPair())
 const facts = () => ({ wireVersion: 7 })
 const NODE = { networkId, facts, now: () => 0, answerOfRead: (payload) => ({ kind: 'text', payload }) } as ApiNode
 
-const createPromotions = () => new Promotions({ tip: () => 0, program: () => '', log: { warn: () => {} } })
+const createWriting = () => new WritingReads({ warn: () => {}, info: () => {} })
 
 interface Call {
   headers?: Record<string, string>
@@ -51,7 +51,7 @@ async function call(line: string, { headers = {}, body = Buffer.of(), answers = 
     calls as unknown as HttpCalls,
     async () => true,
     () => [],
-    createPromotions()
+    createWriting()
   )(exchange as unknown as Exchange)
   return { given, sent }
 }
@@ -65,7 +65,7 @@ async function startAdapted(options: Parameters<typeof startHttp>[0] = {}) {
       new HttpCalls(started.node),
       async () => true,
       (address) => [vouchFor(signer, address)],
-      createPromotions()
+      createWriting()
     )
   )
   return started
@@ -88,8 +88,7 @@ describe('the route to the http adapter', () => {
     const { given, sent } = await call('HEAD /out', { headers: { cookie: 'a=1' }, answers: [writes, 'HTTP 302'] })
     expect([given[1], sent[0]]).toEqual(['request GET /out HTTP/1.1\ncookie: a=1\n\n', 302])
     const headers = { ...signed(encodeSignedRead(networkId, 1000, Buffer.from('GET /out'))), 'hp-expiry': '1000' }
-    const ofUser = await call('GET /out', { headers, answers: [writes] })
-    expect([ofUser.given.length, ofUser.sent[0]]).toEqual([1, 405])
+    await expect(call('GET /out', { headers, answers: [writes] })).rejects.toMatchObject({ status: 405 })
   })
 
   it('passes every method, and makes the safe ones reads with their bodies', async () => {

@@ -2,7 +2,8 @@ import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { findChangedTables, type Spell } from '../../../src/adapters/sqlite-rows.js'
+import { findDifferingBlocks } from '../../../src/adapters/file-blocks.js'
+import { findChangedTables } from '../../../src/adapters/sqlite-rows.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { IS_LONG } from '../../helpers/long.js'
 import { NEEDS_PYTHON } from '../../helpers/needs.js'
@@ -32,19 +33,14 @@ for step in range(steps):
     found.append([t for t, rows in dump().items() if rows != before[t]])
 print(json.dumps(found))
 `
-const spell: Spell = (_, id, values) =>
-  [id, ...values.map((value) => (Buffer.isBuffer(value) ? `'${value.toString('hex')}` : String(value)))].join()
+const compare = (one: string, other: string) => findChangedTables(one, other, findDifferingBlocks(one, other))
 
 describe('the tables that differ between two databases', NEEDS_PYTHON, () => {
   it.each(['delete', 'wal'])('are those whose rows SQLite finds different, in the mode %s', async (mode) => {
     const dir = await makeTempDir()
     const printed = execFileSync('/usr/bin/python3', ['-c', SCRIPT, mode, IS_LONG ? '2000' : '80'], { cwd: dir })
     const expected: string[][] = JSON.parse(String(printed)).slice(1)
-    const found = expected.map((_, at) =>
-      findChangedTables(join(dir, `${at}`), join(dir, `${at + 1}`), spell)
-        ?.map(({ table }) => table)
-        .sort()
-    )
+    const found = expected.map((_, at) => compare(join(dir, `${at}`), join(dir, `${at + 1}`))?.sort())
     expect(found).toEqual(expected)
   })
 
@@ -57,6 +53,6 @@ db.execute("UPDATE t SET v = ?", ["x" * 20000 + "2"])`
     execFileSync('/usr/bin/python3', ['-c', script], { cwd: dir })
     writeFileSync(join(dir, 'c'), 'text'.repeat(4096))
     for (const other of ['b', 'c', 'absent'])
-      expect(findChangedTables(join(dir, 'a'), join(dir, other), spell)).toBeNull()
+      expect(findChangedTables(join(dir, 'a'), join(dir, other), [0])).toBeNull()
   })
 })

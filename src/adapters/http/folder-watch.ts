@@ -1,0 +1,95 @@
+/**
+ * Finds what has been written below a folder, by comparing listings. That happens after each read, so a large tree is
+ * not listed whole: inotify names the entries to look at. It queues an event before the writer's system call returns.
+ */
+import * as fs from 'node:fs'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { type Entries, findWritten, listEntries } from '../files.js'
+
+const LISTED_MAX = 1024
+/** inotify misses writes through a mapping, so this many entries nearest to the top are always looked at. */
+const TOP_ENTRIES = 256
+/** The node needs the user's watches more. */
+const WATCH_SHARE = 1 / 16
+
+export interface Write {
+  path: string
+  /** Undefined where the entry is missing. */
+  before: fs.BigIntStats | undefined
+  after: fs.BigIntStats | undefined
+}
+
+const limitOf = (name: string): number => Number(fs.readFileSync(`/proc/sys/fs/inotify/${name}`, 'latin1'))
+
+export class FolderWatch {
+  entries: Entries = new Map()
+  readonly #watchers: fs.FSWatcher[] = []
+  #named: string[] = []
+  #top: string[] = []
+  /** Node.js does not report that the kernel's queue has overflowed, so this many events count as that. */
+  #eventsMax = 0
+
+  constructor(readonly root: string) {}
+
+  get usesEvents(): boolean {
+    return this.#watchers.length > 0
+  }
+
+  /** Returns the writes since the last call. */
+  async scan(): Promise<Write[]> {
+    // Two turns enclose one poll for events.
+    if (this.usesEvents) await nextTurn().then(() => nextTurn())
+    const named = [...new Set(this.#named)]
+    const isComplete = this.usesEvents && this.#named.splice(0).length < this.#eventsMax
+    const hasFolder = () =>
+      named.some((path) => this.entries.get(path)?.isDirectory()) ||
+      named.some((path) => this.#stat(path)?.isDirectory())
+    if (isComplete && !hasFolder()) return this.update([...this.#top, ...named])
+    const before = this.entries
+    this.restart()
+    return this.#compare(before, this.entries)
+  }
+
+  /** Looks at these entries alone, which must be no new folders. */
+  update(paths: string[]): Write[] {
+    const [before, after]: [Entries, Entries] = [new Map(), new Map()]
+    for (const path of new Set(paths)) {
+      const [old, now] = [this.entries.get(path), this.#stat(path)]
+      if (old !== undefined) before.set(path, old)
+      if (now === undefined) this.entries.delete(path)
+      else for (const entries of [after, this.entries]) entries.set(path, now)
+    }
+    return this.#compare(before, after)
+  }
+
+  restart(): void {
+    this.close()
+    this.entries = listEntries(this.root)
+    if (this.entries.size <= LISTED_MAX) return
+    const folders = [...this.entries].flatMap(([path, stats]) => (stats.isDirectory() ? `${path}/` : []))
+    this.#top = [...this.entries.keys()].slice(0, TOP_ENTRIES)
+    try {
+      this.#eventsMax = limitOf('max_queued_events') / 2
+      for (const folder of folders.length < WATCH_SHARE * limitOf('max_user_watches') ? ['', ...folders] : []) {
+        const watcher = fs.watch(`${this.root}/${folder}`, (_, name) => this.#named.push(folder + name))
+        this.#watchers.push(watcher.on('error', () => this.close()).unref())
+      }
+    } catch {
+      // This system has no inotify, or no watches left.
+      this.close()
+    }
+  }
+
+  close(): void {
+    for (const watcher of this.#watchers.splice(0)) watcher.close()
+    this.#named = []
+  }
+
+  #compare(before: Entries, after: Entries): Write[] {
+    return findWritten(before, after).map((path) => ({ path, before: before.get(path), after: after.get(path) }))
+  }
+
+  #stat(path: string): fs.BigIntStats | undefined {
+    return fs.lstatSync(`${this.root}/${path}`, { bigint: true, throwIfNoEntry: false })
+  }
+}

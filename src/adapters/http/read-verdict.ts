@@ -1,0 +1,72 @@
+/**
+ * Decides whether a read's answer may go to its caller, and tells that to the node in headers.
+ *
+ * Invariant: the answer of a read that has changed the state never leaves the adapter, unless the project has declared
+ * that change disposable. The read is refused as one for a path of `writes` is, so nodes of all releases then send an
+ * ordinary request.
+ */
+import { type Change, findEntry, nameOf } from './disposable.js'
+import { headerOf } from './headers.js'
+import { type Header, type HttpResponse, WRITES } from './message.js'
+
+export const WROTE = 'hp-wrote'
+export const DROPPED = 'hp-dropped'
+/** What a read's log line names in place of an entry of `disposable`, if a `!` has kept it from a ledger. */
+const EXCEPTION = 'an exception in "writes"'
+const NAMES_MAX = 32
+const NAME_LENGTH_MAX = 256
+
+export interface ReadFacts {
+  changes: Change[]
+  /** What it has written beside the code, outside of `data`. A ledger answers that with an error that names the path. */
+  stray: string | null
+  status: number
+  /** The copy lacks room for some files, so the read may have failed for trying to write to one. */
+  hasReadOnlyFiles: boolean
+  /** Its path follows a `!` in the option `writes`. */
+  isExcepted: boolean
+}
+
+export type Verdict = { needsLedger: true; written: string[] } | { needsLedger: false; droppedBy: string[] }
+
+export function judgeRead(facts: ReadFacts, disposable: readonly string[]): Verdict {
+  const entries = facts.changes.map((change) => findEntry(disposable, change))
+  const written = [facts.stray ?? [], facts.changes.filter((_, at) => entries[at] === undefined).map(nameOf)].flat()
+  const mayHaveWritten = written.length > 0 || (facts.hasReadOnlyFiles && facts.status >= 500)
+  if (mayHaveWritten && !facts.isExcepted) return { needsLedger: true, written }
+  return { needsLedger: false, droppedBy: [...new Set(entries.map((entry) => entry ?? EXCEPTION))] }
+}
+
+export function encodeNames(header: string, names: string[]): Header {
+  const pairs = names.slice(0, NAMES_MAX).map((name): Header => ['n', name.slice(0, NAME_LENGTH_MAX)])
+  return [header, String(new URLSearchParams(pairs)).slice(0, NAMES_MAX * NAME_LENGTH_MAX)]
+}
+
+/** @param replaced the caller's cookies in which the read has put another id, which only its own server knows */
+export const encodeNewCookie = (replaced: string[]): Header => ['hp-adapter', ['wrote cookie', ...replaced].join(' ')]
+
+/** What the adapter says about a read. */
+export interface ReadMarks {
+  /** Why it asks for a ledger. `session` is a new cookie in the place of one that the caller has sent. */
+  cause: 'state' | 'session' | 'cookie' | null
+  written: string[]
+  droppedBy: string[]
+}
+
+export function readMarks({ headers }: Pick<HttpResponse, 'headers'>): ReadMarks {
+  const mark = headerOf(headers, WRITES[0]) ?? ''
+  const namesIn = (header: string) => new URLSearchParams(headerOf(headers, header)).getAll('n').slice(0, NAMES_MAX)
+  let cause: ReadMarks['cause'] = null
+  // The adapter of release 0.6 sends `wrote state` along with the read's own answer.
+  if (mark === WRITES[1] || mark.startsWith('wrote state')) cause = 'state'
+  else if (mark.startsWith('wrote cookie')) cause = mark === 'wrote cookie' ? 'cookie' : 'session'
+  return { cause, written: namesIn(WROTE), droppedBy: namesIn(DROPPED) }
+}
+
+/** Leaves out the cookies that would end the caller's session, for a read that has only set cookies and stays a read. */
+export function withoutNewIds(read: HttpResponse): HttpResponse {
+  const replaced = headerOf(read.headers, WRITES[0])?.split(' ').slice(2) ?? []
+  const isKept = ([name, value]: Header) =>
+    name !== 'set-cookie' || !replaced.includes(value.split('=')[0]?.trim() ?? '')
+  return { ...read, headers: read.headers.filter(isKept) }
+}

@@ -1,0 +1,83 @@
+/**
+ * Gives a network whose http adapter is older than the option `disposable` a list that fits its state. Such an adapter
+ * threw a read's write away by words in its name.
+ *
+ * It never kept a log, which every page writes, so logs become entries. It did keep sessions and thumbnails among caches
+ * and temporary files, which no entry can say. So those are not listed: that costs ledgers, and loses nothing.
+ */
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import {
+  DEFAULT_DISPOSABLE,
+  DISPOSABLE_MAX,
+  findEntry,
+  isDisposableEntry,
+  nameOf
+} from '../../../adapters/http/disposable.js'
+import { WROTE } from '../../../adapters/http/read-verdict.js'
+import { ADAPTER_FILE, toArguments } from '../../../adapters/options.js'
+import { listTables } from '../../../adapters/sqlite-rows.js'
+import { journalModeOf } from '../../../adapters/wal.js'
+import { findTexts } from '../../../base/file-texts.js'
+import { messageOf } from '../../../base/thrown.js'
+import type { ContractManifest, ProgramCommand } from '../../../programs/manifest.js'
+import { CliError } from '../../errors.js'
+import { adaptedOf } from './port-rule.js'
+
+const LOG = /(^|[._-])logs?($|[._-])/i
+const CACHE = /(^|[._-])(caches?|te?mp)($|[._-])|cache$/i
+const NEEDED_LATER = /sess|\.(jpe?g|png|gif|webp|avif|svg|css|js)$/i
+const SETTING = '"disposable" in "adapteroptions"'
+
+/** Returns the list for a state, and what was thrown away by its name and is not on that list. */
+export function inheritList(stateDir: string): { list: string[]; kept: string[] } {
+  const [logs, kept, defaults] = [new Set<string>(), new Set<string>(), new Set(DEFAULT_DISPOSABLE)]
+  const sort = (words: string, entry: string) =>
+    LOG.test(words) ? logs.add(entry) : CACHE.test(words) && kept.add(entry)
+  const folders = ['']
+  for (const folder of folders) {
+    for (const found of readdirSync(join(stateDir, folder), { withFileTypes: true })) {
+      const path = folder + found.name + (found.isDirectory() ? '/' : '')
+      const usual = findEntry(DEFAULT_DISPOSABLE, { path })
+      if (usual?.endsWith('cache/') && NEEDED_LATER.test(path)) defaults.delete(usual)
+      // The default has all of these but a database's, and a rotated log is not written any more.
+      if (usual === undefined && !/\.log([.-]\d.*)?$|-(wal|shm|journal)$/.test(path)) sort(found.name, nameOf({ path }))
+      if (logs.has(nameOf({ path }))) continue
+      if (found.isDirectory()) folders.push(path)
+      else if (usual === undefined && journalModeOf(join(stateDir, path)) !== null) {
+        for (const table of listTables(join(stateDir, path)))
+          sort(table.replace(/(?<=[a-z])(?=[A-Z])/g, '_'), nameOf({ path, table }))
+      }
+    }
+  }
+  // Users may have named these files, and must not bring in a pattern.
+  const plain = [...logs].filter((entry) => isDisposableEntry(entry) && !entry.includes('*')).sort()
+  const list = [...defaults, ...plain].slice(0, DISPOSABLE_MAX)
+  return { list, kept: [...kept, ...logs].filter((entry) => !list.includes(entry)).sort() }
+}
+
+/** @param dir a node whose bin/ holds the program `current` */
+export async function withDisposableRule(next: ContractManifest, current: ProgramCommand, dir: string) {
+  const [old, now] = [adaptedOf(current), adaptedOf(next)]
+  const notes: string[] = []
+  if (old?.name !== 'http' || now?.name !== 'http' || now.options.disposable) return { manifest: next, notes }
+  let { inherited } = old.options
+  if (!(await findTexts(join(dir, ADAPTER_FILE), [WROTE])).has(WROTE)) {
+    try {
+      const { list, kept } = inheritList(join(dir, 'state'))
+      if (`${list}` !== `${DEFAULT_DISPOSABLE}`) inherited = list
+      if (kept.length > 0)
+        notes.push(
+          `a GET that writes to ${kept.slice(0, 8).join(', ')} now takes a ledger: if nobody needs such a write, add its place to ${SETTING}`
+        )
+    } catch (error) {
+      throw new CliError(`the state could not be searched for logs (${messageOf(error)}): try again, or set ${SETTING}`)
+    }
+  }
+  if (inherited === undefined) return { manifest: next, notes }
+  notes.push(
+    `what a GET writes to ${JSON.stringify(inherited)} is thrown away, as before: if any of that is data, set ${SETTING} without it`
+  )
+  const args = [ADAPTER_FILE, ...toArguments({ ...now, options: { ...now.options, inherited } })]
+  return { manifest: { ...next, args }, notes }
+}

@@ -1,0 +1,99 @@
+import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { DEFAULT_DISPOSABLE, findEntry } from '../../../src/adapters/http/disposable.js'
+import { judgeRead, WROTE } from '../../../src/adapters/http/read-verdict.js'
+import {
+  ADAPTER_FILE,
+  type AdapterOptions,
+  checkOption,
+  parseArguments,
+  toArguments
+} from '../../../src/adapters/options.js'
+import { inheritList, withDisposableRule } from '../../../src/cli/project/adapters/disposable-rule.js'
+import { proposeDisposable } from '../../../src/debug/check/disposable.js'
+import type { ContractManifest } from '../../../src/programs/manifest.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+import { NEEDS_PYTHON } from '../../helpers/needs.js'
+import { writeTree } from '../../helpers/trees.js'
+
+const argumentsOf = (options: Partial<AdapterOptions>) => toArguments({ name: 'http', options, words: ['app'] })
+
+describe('the option disposable', () => {
+  it('matches whole names only', () => {
+    const list = [...DEFAULT_DISPOSABLE, 'bin/var/tmp/', 'state/seen', 'table:hits']
+    const listed = ['cache/', 'a/cache/b/c', 'a/app.log', 'var/tmp/a', 'seen']
+    const others = [
+      'cache',
+      'geo_cache/a',
+      'log.json',
+      'a.log/b',
+      'a.log/',
+      'db/000003.log',
+      'a/var/tmp/b',
+      'var/',
+      'a/seen',
+      'hits'
+    ]
+    expect([...listed, ...others].filter((path) => findEntry(list, { path }))).toEqual(listed)
+    const tables = ['Hits', 'top_hits', 'room_temp', 'cache', 'a.log']
+    expect(tables.filter((table) => findEntry(list, { path: 'db', table }))).toEqual(['Hits'])
+  })
+
+  it('travels in arguments that a node of release 0.6 can parse, also if it is empty', () => {
+    for (const disposable of [[], ['state/größe 100%/', 'table:a=b']]) {
+      const args = argumentsOf({ disposable, writes: ['/a'] })
+      expect(args.slice(1, -2).filter((each) => !/^writes=\/[!-~]{0,255}$/.test(each))).toEqual([])
+      expect(parseArguments(args)?.options).toEqual({ disposable, writes: ['/a'] })
+    }
+    for (const wrong of ['cache/', [''], ['/tmp/'], ['var/tmp/'], ['state/../a'], ['table: a'], ['\ud800'], [1]])
+      expect(checkOption('disposable', wrong)).toContain('such as')
+  })
+
+  it('spares a read its ledger only if it covers all that the read may have written', () => {
+    const facts = { changes: [{ path: 'a.log' }], stray: null, status: 500, hasReadOnlyFiles: false, isExcepted: false }
+    expect(judgeRead(facts, DEFAULT_DISPOSABLE)).toEqual({ needsLedger: false, droppedBy: ['*.log'] })
+    for (const more of [
+      { changes: [{ path: 'a.log' }, { path: 'a' }] },
+      { stray: 'bin/a' },
+      { hasReadOnlyFiles: true }
+    ])
+      expect(judgeRead({ ...facts, ...more }, DEFAULT_DISPOSABLE).needsLedger).toBe(true)
+  })
+
+  it('is proposed for logs and caches, and not beside data', () => {
+    const propose = (...written: string[]) => proposeDisposable(written, {}, '')[0]?.value
+    expect(propose('table:AccessLog', 'state/var/tmp/a')).toEqual([
+      ...DEFAULT_DISPOSABLE,
+      'table:AccessLog',
+      'state/var/tmp/'
+    ])
+    for (const data of ['table:room_temp', 'state/tmp/sess_1']) expect(propose('table:log', data)).toBeUndefined()
+  })
+})
+
+describe('a deploy over an adapter of release 0.6', NEEDS_PYTHON, () => {
+  const programOf = (options = {}) => ({ args: [ADAPTER_FILE, ...argumentsOf(options)] }) as ContractManifest
+
+  it("lists the state's logs and says so, until the project has its own list", async () => {
+    const dir = writeTree(await makeTempDir(), { [ADAPTER_FILE]: 'old', 'state/logs/a': '', 'state/tmp/sess_1': '' })
+    const script =
+      'import sqlite3; sqlite3.connect("db").executescript("create table AccessLog(a); create table room_temp(a)")'
+    execFileSync('/usr/bin/python3', ['-c', script], { cwd: join(dir, 'state') })
+    const manifest = programOf({ inherited: [...DEFAULT_DISPOSABLE, 'state/logs/', 'table:AccessLog'] })
+    const notes = ['state/tmp/, table:room_temp now takes a ledger', '"table:AccessLog"] is thrown away']
+    expect(await withDisposableRule(programOf(), programOf(), dir)).toEqual({
+      manifest,
+      notes: notes.map((note) => expect.stringContaining(note))
+    })
+    writeTree(dir, { [ADAPTER_FILE]: WROTE })
+    expect((await withDisposableRule(programOf(), manifest, dir)).manifest).toEqual(manifest)
+    const own = programOf({ disposable: [] })
+    expect(await withDisposableRule(own, manifest, dir)).toEqual({ manifest: own, notes: [] })
+    expect(await withDisposableRule(programOf(), own, dir)).toEqual({ manifest: programOf(), notes: [] })
+  })
+
+  it.each(['cache/sessions/a', 'media/cache/a.jpg'])('goes on keeping %s', async (path) => {
+    expect(findEntry(inheritList(writeTree(await makeTempDir(), { [path]: '' })).list, { path })).toBeUndefined()
+  })
+})

@@ -1,0 +1,111 @@
+import { describe, expect, it, vi } from 'vitest'
+import { createAdapterFallback } from '../../../src/services/http/web-adapter.js'
+import { BUDGET, WritingReads } from '../../../src/services/http/writing-reads.js'
+import { HttpCalls } from '../../../src/users/http/api/calls.js'
+import type { HttpFallback } from '../../../src/users/http/types.js'
+import type { Outcome } from '../../../src/users/requests/types.js'
+import { startHttp } from '../users/http/helpers.js'
+
+const WROTE = 'HTTP 405\nhp-adapter: writes\nhp-wrote: n=state/seats\n\nread'
+const WROTE_IN_0_6 = `HTTP 200\nhp-adapter: wrote state:${'a'.repeat(32)} id\n\nread`
+const COOKIE = 'HTTP 200\nhp-adapter: wrote cookie\nset-cookie: id=12345678\n\n'
+const VOID: Outcome = { status: 'not_executed', code: 'void', reason: 'nodes differ' }
+const answered = (text: string): Outcome => ({
+  status: 'answered',
+  seq: 7,
+  answers: [{ kind: 'text', payload: Buffer.from(text) }]
+})
+
+async function start(read: string, page = 'ledger', options: Parameters<typeof startHttp>[0] = {}) {
+  const fallbacks: HttpFallback[] = []
+  const { node, ask } = await startHttp(options, fallbacks)
+  const [log, clock] = [{ warn: vi.fn(), info: vi.fn() }, { nowMs: 0 }]
+  const writing = new WritingReads(log, () => clock.nowMs)
+  fallbacks.push(
+    createAdapterFallback(
+      node,
+      new HttpCalls(node),
+      async () => true,
+      () => [],
+      writing
+    )
+  )
+  node.readOutput = async () => [Buffer.from(read)]
+  node.decide = async () => answered(`HTTP 200\n\n${page}`)
+  return { node, ask, log, clock, budget: writing.budgetOf('127.0.0.1') }
+}
+
+describe('a read that has changed the state', () => {
+  it.each([WROTE, WROTE_IN_0_6])('gets what a POST would get, however often that fails (%#)', async (read) => {
+    const { node, ask } = await start(read)
+    const outcomes: [Outcome, number, string][] = [
+      [answered('HTTP 500\n\ntaken'), 500, 'taken'],
+      [VOID, 409, 'It had no effect'],
+      [{ status: 'refused', code: 'busy', reason: 'full' }, 503, 'refused'],
+      [{ status: 'unknown', code: 'dropped', reason: '' }, 504, 'It may have run'],
+      [answered('HTTP 200\n\nbooked'), 200, 'booked']
+    ]
+    for (const [outcome, status, text] of [...outcomes, ...outcomes]) {
+      node.decide = async () => outcome
+      expect(await ask('/book')).toMatchObject({ status, text: expect.stringContaining(text) })
+    }
+    await ask('/book', { method: 'HEAD' })
+    expect(node.submitted).toHaveLength(11)
+  })
+
+  it('is logged with its file and the remedy if the nodes differ', async () => {
+    const { node, ask, log } = await start(WROTE)
+    node.decide = async () => VOID
+    await ask('/book?token=secret')
+    const facts = { path: '/book', written: ['state/seats'] }
+    expect(log.warn.mock.calls).toEqual([[facts, expect.stringContaining('"disposable"')]])
+  })
+
+  it('gets 429 beyond the budget, until Retry-After has passed, while forms go on', async () => {
+    const { node, ask, clock, budget } = await start(WROTE, 'x'.repeat(200_000))
+    budget.borrow(BUDGET.burst - 100_000)
+    expect((await ask('/')).status).toBe(200)
+    const { status, headers } = await ask('/')
+    expect([status, node.submitted.length, (await ask('/', { body: 'x' })).status]).toEqual([429, 1, 200])
+    clock.nowMs += 1000 * Number(headers['retry-after'])
+    expect((await ask('/')).status).toBe(200)
+  })
+
+  it('leaves the budget full for an office that opens two pages of 60 KB a second', async () => {
+    const { ask, clock, budget } = await start(WROTE, 'x'.repeat(60_000))
+    for (; clock.nowMs < 5000; clock.nowMs += 500) await ask('/', { headers: { cookie: 'id=1' } })
+    expect(budget.left).toBe(BUDGET.burst)
+  })
+
+  it("does not use up the rate of the caller's forms", async () => {
+    const { ask } = await start(WROTE, '', { limits: { messagesPerMinute: 1 } })
+    const answers = [await ask('/a'), await ask('/b'), await ask('/a', { body: 'x' })]
+    expect(answers.map(({ status }) => status)).toEqual([200, 429, 200])
+  })
+})
+
+describe('a read that has only set a cookie', () => {
+  it('gives a crawler all its pages, and the ledgers about a megabyte', async () => {
+    const page = 'x'.repeat(200_000)
+    const { node, ask, budget } = await start(COOKIE + page, page)
+    for (let count = 0; count < 30; count++) expect((await ask(`/${count}`)).status).toBe(200)
+    expect(node.submitted).toHaveLength(6)
+    expect(budget.left).toBeGreaterThanOrEqual(BUDGET.reserved)
+  })
+
+  it('keeps its answer if its ledger fails, unless that would end a session', async () => {
+    const { node, ask } = await start(`${COOKIE}read`)
+    expect((await ask('/')).text).toBe('ledger')
+    node.decide = async () => VOID
+    expect((await ask('/')).text).toBe('read')
+    node.readOutput = async () => [Buffer.from(COOKIE.replace('wrote cookie', 'wrote cookie id'))]
+    expect((await ask('/')).status).toBe(409)
+    expect((await ask('/', { method: 'HEAD' })).headers).not.toHaveProperty('set-cookie')
+  })
+})
+
+it('logs once for each entry that a write was thrown away', async () => {
+  const { ask, log } = await start('HTTP 200\nhp-dropped: n=cache/&n=*.log\n\nread')
+  expect([(await ask('/')).text, (await ask('/')).text]).toEqual(['read', 'read'])
+  expect(log.info.mock.calls.map(([facts]) => facts)).toEqual([{ entry: 'cache/' }, { entry: '*.log' }])
+})
