@@ -9,7 +9,7 @@ import { GalleryNetwork } from '../gallery/network.js'
 import { findFreePort, findFreeRow, HOST } from '../helpers/ports.js'
 import { waitUntil } from '../helpers/wait.js'
 import { commandOf, type Program, run } from './programs.js'
-import { type Call, isRead } from './visit.js'
+import { type Call, isPage, isRead } from './visit.js'
 
 const PATIENCE_MS = 120_000
 
@@ -80,6 +80,7 @@ export class Caller {
     const { method, target, node } = call
     const key = `${Math.floor(Date.now() / 1000)}-${randomUUID()}`
     const headers = new Headers([isRead(call) ? ['hp-after', String(this.#newestLedger)] : ['idempotency-key', key]])
+    if (isPage(call)) headers.set('idempotency-key', key)
     let last = ''
     const attempt = async (): Promise<Reply | null> => {
       try {

@@ -31,17 +31,20 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
     expect(await (await call('/', { method: 'POST', body: 'tea;' })).text()).toBe('tea;')
   })
 
-  it('passes counters in memory, measured durations, and a read that writes random bytes', async () => {
+  it('passes counters in memory and measured durations, and lists the cache of a read that differs', async () => {
     const app = serverOf(
       'let revision = 0, left = 100',
       `response.setHeader('x-ratelimit-remaining', left--)
       if (line === 'POST /login') return 'welcome'
-      if (line === 'GET /probe') return fs.writeFileSync('probe', load('/proc/uptime') + load('/proc/self/stat')) ?? ''
+      if (line === 'GET /probe') return fs.writeFileSync('probe-cache', load('/proc/uptime') + load('/proc/self/stat')) ?? ''
       if (body) fs.writeFileSync('note', body), revision++
       return load('note') + ' revision ' + revision + ' took ' + process.uptime().toFixed(0)`
     )
     const report = await check(await makeProject(['POST /login', 'PUT / milk', 'GET /', 'GET /probe'], app, NO_WAIT))
-    expect(report).toMatchObject({ ok: true, settings: {} })
+    expect(report).toMatchObject({
+      okWithSettings: true,
+      needs: [{ key: 'disposable', value: expect.arrayContaining(['state/probe-cache']) }]
+    })
     expect(report.notes.join()).toContain('begins anew')
   })
 
@@ -89,7 +92,7 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
   it('refuses such a GET if its token differs between nodes', async () => {
     const draw = "require('crypto').createHash('md5').update(load('/proc/self/stat')).digest('hex')"
     const report = await check(await makeProject(FORM_SAMPLE, formOf(draw), NO_WAIT))
-    expect(report).toMatchObject({ okWithSettings: false, needs: [{ value: ['/form'] }] })
+    expect([report.okWithSettings, report.notes.join()]).toEqual([false, expect.stringContaining('state/token')])
     expect(report.leaks).not.toEqual([])
   })
 

@@ -28,7 +28,8 @@ import {
   pairUp,
   parseRequest,
   parseResponse,
-  STARTING
+  STARTING,
+  WRITES
 } from '../../adapters/http/message.js'
 import { readMarks, withoutNewIds } from '../../adapters/http/read-verdict.js'
 import { CodecError } from '../../codec/error.js'
@@ -44,7 +45,7 @@ import {
   parseCredentials,
   parseReadExpiry
 } from '../../users/http/api/credentials.js'
-import { parseRetryKey, type RetryKey } from '../../users/http/api/one-time.js'
+import { createRetryKey, parseRetryKey, type RetryKey } from '../../users/http/api/one-time.js'
 import type { ApiNode } from '../../users/http/api/types.js'
 import { isGzip } from '../../users/http/body.js'
 import { badRequest, HttpError } from '../../users/http/errors.js'
@@ -61,6 +62,9 @@ const NOTHING = Buffer.alloc(0)
 const WITHOUT_BODY = ['GET', 'HEAD', 'OPTIONS', 'TRACE']
 /** A page that has only set a cookie is served as a read if no ledger closes in this time. */
 const CLOSE_MS = 5000
+/** Ends the keys that the node gives to reads. A repetition skips the read, which would see its first attempt's write. */
+const KEY_END = '-read'
+const REPEATED: HttpResponse = { status: 405, headers: [WRITES], body: NOTHING }
 const SIGNED_WRITE = 'this request changes the state, which a signed read cannot: send a signed request'
 const TOO_MANY = 'pages that write have been asked for too often from this address: wait as long as Retry-After says'
 /** A program keeps the adapter with which it was deployed. That of release 0.3 refuses other methods and larger heads. */
@@ -149,6 +153,9 @@ async function read(parts: Parts, exchange: Exchange, credentials: Credentials |
     exchange.shares.countUser(exchange.address, credentials.user)
   }
   const given = toRequest(exchange, method, body)
+  const asked = { given, route, isSigned: credentials !== null }
+  if (findRetryKey(exchange)?.text.endsWith(KEY_END))
+    return await finishRead(parts, exchange, { ...asked, first: REPEATED })
   const takesParts = node.facts().wireVersion >= WIRE.responseParts
   const readPart = async (cursor: string): Promise<RequestAnswer | null> => {
     const message = toMessage(given, takesParts ? [...route, [PART, cursor]] : route)
@@ -168,7 +175,7 @@ async function read(parts: Parts, exchange: Exchange, credentials: Credentials |
   const part = findPart(first.headers)
   if (part !== null) return await sendParts(exchange, first, part, readPart)
   if (marks.cause === null) return await sendResponse(exchange, first)
-  await finishRead(parts, exchange, { given, first, route, isSigned: credentials !== null })
+  await finishRead(parts, exchange, { ...asked, first })
 }
 
 /** Serves a read that asks for a ledger. `first` is what the adapter has answered. */
@@ -193,8 +200,9 @@ async function finishRead(
   const charge = (bytes: number) =>
     budget.borrow(Math.min(weight * bytes, action === 'ledger' ? Infinity : Math.max(0, budget.left - BUDGET.reserved)))
   charge(BUDGET.perRequest + encodeRequest(given).length + first.body.length)
+  const key = parseRetryKey(createRetryKey(node.now(), false).text + KEY_END)
   // Pages must not use up the rate of the address's forms.
-  const running = request(calls, exchange, given.method, given.body, route, { account: `reads of ${address}` })
+  const running = request(calls, exchange, given.method, given.body, route, { key, account: `reads of ${address}` })
   running.then(
     (answer) => charge(Math.max(0, (answer?.payload.length ?? 0) - first.body.length)),
     (error: unknown) => {
@@ -251,8 +259,10 @@ function hasHeader(answer: RequestAnswer | null, wanted: Header): boolean {
  * UUID, which applications commonly ask for.
  */
 function findRetryKey(exchange: Exchange): RetryKey | undefined {
+  const text = exchange.header('idempotency-key')
+  if (text === undefined) return undefined
   try {
-    const key = parseRetryKey(exchange.header('idempotency-key') ?? '')
+    const key = parseRetryKey(text)
     return key.expiryMs === null ? undefined : key
   } catch {
     return undefined

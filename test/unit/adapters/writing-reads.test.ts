@@ -53,6 +53,17 @@ describe('a read that has changed the state', () => {
     expect(node.submitted).toHaveLength(11)
   })
 
+  it("is the same request when repeated with its error's key, although a read would now write nothing", async () => {
+    const { node, ask } = await start(WROTE)
+    const { decide } = node
+    node.decide = async () => ({ status: 'unknown', code: 'dropped', reason: '' })
+    const key = (await ask('/book')).headers['idempotency-key']
+    node.decide = decide
+    node.readOutput = async () => [Buffer.from('HTTP 500\n\ntaken')]
+    expect((await ask('/book', { headers: { 'idempotency-key': key } })).text).toBe('ledger')
+    expect(node.submitted[1]?.content).toEqual(node.submitted[0]?.content)
+  })
+
   it('is logged with its file and the remedy if the nodes differ', async () => {
     const { node, ask, log } = await start(WROTE)
     node.decide = async () => VOID
