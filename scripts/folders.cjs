@@ -151,7 +151,7 @@ const parts = [
   },
   {
     name: 'cli',
-    job: '`commands/`, and the work behind them: `project/`, `devnet/`, `deploy/`, `operator/`, `receipts/`, `user/`, `terminal/` and `start/`',
+    job: '`commands/`, and the work behind them: `project/`, `devnet/`, `deploy/`, `service/`, `operator/`, `receipts/`, `user/`, `terminal/` and `start/`',
     imports: [...NODE_PARTS, ...RUNNING_PARTS, 'node', 'debug']
   }
 ]

@@ -1,15 +1,17 @@
 /**
  * Lets operators leave out the `<dir>` argument, which names a node's contract directory. The default is $HP_P2P_DIR,
- * or else the only contract directory at or directly below the working directory.
+ * or else the only contract directory at or directly below the working directory, or else the machine's only service.
  */
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command, type Help, type ParseOptionsResult } from 'commander'
 import { contractPaths } from '../config/index.js'
 import { DEV_NETWORK } from './project/build.js'
+import { listServiceDirs } from './service/places.js'
 import { GroupedHelp } from './start/help-layout.js'
 
-export const DEFAULT_DIR_HELP = '<dir> may be left out: it is then $HP_P2P_DIR, or the only contract directory here.'
+export const DEFAULT_DIR_HELP =
+  '<dir> may be left out: it is then $HP_P2P_DIR, the only node here, or the only service.'
 
 /** These commands create their directory, so they never default to an existing directory. */
 const CREATING = new Set(['new', 'join', 'restore'])
@@ -42,7 +44,10 @@ function hasDevNodeHere(): boolean {
 /** Returns the directory for a command that names none, or exits with a usage error. */
 export function defaultDir(command: Command): string {
   if (process.env.HP_P2P_DIR) return process.env.HP_P2P_DIR
-  const dirs = findDirsHere()
+  const here = findDirsHere()
+  // In a project with a network of `dev`, only sudo shows that the real node is meant.
+  const mayMeanService = here.length === 0 && (!hasDevNodeHere() || process.env.SUDO_COMMAND?.includes('hp-p2p'))
+  const dirs = mayMeanService ? listServiceDirs() : here
   if (dirs.length === 1) return dirs[0] as string
   if (dirs.length === 0 && hasDevNodeHere())
     return command.error(`this folder is a project, not a node: name one of the nodes of \`dev\`, such as ${DEV_NODE}`)

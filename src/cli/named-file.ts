@@ -1,14 +1,16 @@
 /** The files that a user names on the command line. The name `-` means standard input or standard output. */
 import { randomBytes } from 'node:crypto'
-import { createReadStream, createWriteStream, fstatSync } from 'node:fs'
+import { createWriteStream, fstatSync } from 'node:fs'
 import { open, rm, stat } from 'node:fs/promises'
-import { join, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { formatBytes } from '../base/format.js'
 import { decodeSavedText } from '../base/saved-text.js'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
+import { hasLeftRoot } from '../system/credentials.js'
 import { CliError, usageError } from './errors.js'
 import { untilSignal } from './operator/long-task.js'
+import { isBeyondService, openOperatorFile, requireNewFile, saveOperatorFile } from './service/operator-files.js'
 import { inWorkFolder } from './work-folder.js'
 
 export const STDIO = '-'
@@ -31,7 +33,7 @@ export async function readNamedFile(path: string, bytesMax = Number.POSITIVE_INF
   const chunks: Buffer[] = []
   let size = 0
   try {
-    for await (const chunk of path === STDIO ? process.stdin : createReadStream(path)) {
+    for await (const chunk of path === STDIO ? process.stdin : await openOperatorFile(path)) {
       size += (chunk as Buffer).length
       if (size > bytesMax) throw new Error(`it is larger than ${formatBytes(bytesMax)}`)
       chunks.push(chunk as Buffer)
@@ -53,15 +55,20 @@ export async function readNamedText(path: string, bytesMax = TEXT_BYTES_MAX): Pr
   throw new CliError(`${describeFile(path)} cannot be read as UTF-8 text: save it in that encoding`)
 }
 
-/** For work that reads a file more than once, or by position. Standard input is saved in a temporary file first. */
+/**
+ * For work that reads a file more than once, or by position. Standard input is saved in a temporary file first, and so
+ * is a file for a service's account.
+ */
 export async function withInputFile<T>(path: string, work: (path: string) => Promise<T>): Promise<T> {
-  if (path !== STDIO) return await work(path)
-  if (process.stdin.isTTY) throw usageError('"-" means the standard input: pipe the file into this command')
+  if (path !== STDIO && !hasLeftRoot()) return await work(path)
+  if (path === STDIO && process.stdin.isTTY)
+    throw usageError('"-" means the standard input: pipe the file into this command')
   return await inWorkFolder('input', async (folder) => {
     const copy = join(folder, 'stdin')
     const { sparingReserve, temporaryUse } = await loadReserve()
-    const guard = sparingReserve(folder, temporaryUse('a copy of the standard input'))
-    await untilSignal((signal) => pipeline(process.stdin, guard, createWriteStream(copy, { mode: 0o600 }), { signal }))
+    const guard = sparingReserve(folder, temporaryUse(`a copy of ${describeFile(path)}`))
+    const source = path === STDIO ? process.stdin : await openOperatorFile(path)
+    await untilSignal((signal) => pipeline(source, guard, createWriteStream(copy, { mode: 0o600 }), { signal }))
     return await work(copy)
   })
 }
@@ -81,26 +88,29 @@ export function checkBinaryStdout(json: boolean | undefined): void {
 
 /**
  * For a binary file that a node writes, which cannot reach this process's standard output. The file is finished first,
- * so that a failure sends nothing down the pipe.
+ * so that a failure sends nothing down the pipe. The same goes for a folder that a service cannot reach.
  *
  * @param folder takes that temporary file. A service's node has a /tmp of its own, so it must be a folder of the node.
  */
-export async function withOutputFile<T>(
+export async function withOutputFile<T extends { path: string }>(
   path: string,
   { folder, json }: { folder: string; json?: boolean | undefined },
   write: (path: string) => Promise<T>
 ): Promise<T> {
-  if (path !== STDIO) return await write(resolve(path))
-  checkBinaryStdout(json)
+  const target = path === STDIO ? path : resolve(path)
+  if (target === STDIO) checkBinaryStdout(json)
+  else if (await isBeyondService(dirname(target))) await requireNewFile(target)
+  else return await write(target)
   const copy = resolve(folder, `stdout-${randomBytes(6).toString('hex')}.tmp`)
   try {
     const result = await write(copy)
-    await requireRoomOnStdout((await stat(copy)).size)
+    if (target === STDIO) await requireRoomOnStdout((await stat(copy)).size)
     const file = await open(copy)
     // From here on, even a kill leaves nothing behind.
     await rm(copy)
-    await pipeline(file.createReadStream(), process.stdout, { end: false })
-    return result
+    if (target === STDIO) await pipeline(file.createReadStream(), process.stdout, { end: false })
+    else await saveOperatorFile(file, target)
+    return { ...result, path: target }
   } finally {
     await rm(copy, { force: true })
   }

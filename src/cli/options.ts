@@ -2,15 +2,16 @@
 
 import { stat } from 'node:fs/promises'
 import { isIP } from 'node:net'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { shellWord } from '../base/shell-word.js'
 import { errorCodeOf } from '../base/thrown.js'
-import { contractPaths, isContractDir, peerToMultiaddr } from '../config/index.js'
+import { contractPaths, isContractDir, peerToMultiaddr, refuseHalfMoved } from '../config/index.js'
 import { NETWORK_ID_RULE } from '../model/network-id.js'
 import { closedError } from '../system/directory-owner.js'
-import { CliError, usageError } from './errors.js'
+import { CliError, EXIT, usageError } from './errors.js'
 import { DEV_NETWORK } from './project/build.js'
+import { isServiceDir, listServiceDirs } from './service/places.js'
 import { readPastedId, unwrap } from './terminal/pasted.js'
 
 export interface JsonOption {
@@ -82,15 +83,26 @@ export function nodeAddress(pasted: string): string {
   throw usageError(`"${pasted}" is no address of a node: \`hp-p2p id\` prints them there, as ${examples}`)
 }
 
-export async function requireContractDir(dir: string): Promise<void> {
+/** Every command on an existing node begins here. On a service's node, root goes on as the service's account. */
+export async function requireContractDir(dir: string, { keepsRoot = false } = {}): Promise<void> {
+  if (process.getuid?.() === 0 && isServiceDir(dir) && !keepsRoot)
+    await (await import('./service/sudo.js')).becomeServiceAccount(dir)
   if (await isContractDir(dir)) return
   await stat(contractPaths(dir).config).catch(async (error: unknown) => {
-    if (errorCodeOf(error) === 'EACCES') throw await closedError(dir)
+    if (errorCodeOf(error) !== 'EACCES') return
+    if (!isServiceDir(dir)) throw await closedError(dir)
+    throw new CliError(`${dir} belongs to a service: put \`sudo\` before the command`, EXIT.notReachable)
   })
+  await refuseHalfMoved(dir)
   const devNode = join(dir, DEV_NETWORK, 'node1')
   if (await isContractDir(devNode))
     throw new CliError(
       `${dir} is a project, not a node: name one of the nodes of \`dev\`, such as ${shellWord(devNode)}`
+    )
+  const moved = listServiceDirs().find((each) => basename(each) === basename(dir))
+  if (moved !== undefined && !isServiceDir(dir))
+    throw new CliError(
+      `there is no node in ${dir}, but a service in ${moved}: use \`sudo\`, with that path or with none`
     )
   throw new CliError(`${dir} is not a contract directory (it has no cfg/hp.cfg): \`hp-p2p new\` makes one`)
 }

@@ -39,7 +39,7 @@ export {
   SETTINGS_MAX,
   toSettings
 } from './program-settings.js'
-export { parseConfigText, readConfigText, readNodeNames } from './read.js'
+export { parseConfigText, readConfigText, readNodeNames, refuseHalfMoved } from './read.js'
 export { readRecoveries, writeRecoveries } from './recoveries.js'
 export { expireLocalBackups, isScratchPath, newScratchPath, removeAbandonedScratch } from './scratch-files.js'
 export { HISTORY_MIN, isJsonObject, peerToMultiaddr } from './specs.js'

@@ -8,6 +8,8 @@ export function contractPaths(dir: string) {
     bin: at('bin'),
     cfg: at('cfg'),
     config: at('cfg', 'hp.cfg'),
+    /** The name of hp.cfg while `service install` moves the node, so that neither copy can run. */
+    movingConfig: at('cfg', 'hp.cfg.moving'),
     hist: at('hist'),
     state: at('state'),
     log: at('log'),

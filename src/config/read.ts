@@ -58,6 +58,14 @@ function decodeText(bytes: Buffer): string {
   return bytes.toString('utf8').replace(/^\uFEFF/, '')
 }
 
+/** Explains a missing hp.cfg, if `service install` has taken it away. */
+export async function refuseHalfMoved(dir: string): Promise<void> {
+  const paths = contractPaths(dir)
+  if ((await statOrNull(paths.movingConfig)) === null) return
+  const message = `the move of ${paths.dir} was interrupted: repeat \`sudo hp-p2p service install\` with the same words`
+  throw configError('file-missing', null, message)
+}
+
 /** The text of hp.cfg and whether others may read it. */
 export async function readConfigText(dir: string): Promise<{ text: string; mode: number }> {
   await checkDirectory(dir)
@@ -76,6 +84,7 @@ export async function readConfigText(dir: string): Promise<{ text: string; mode:
     if (error instanceof ConfigError) throw error
     const code = errorCodeOf(error)
     if (code === 'ENOENT') {
+      await refuseHalfMoved(dir)
       const why = `${contractPaths(dir).dir} is no contract directory (\`hp-p2p new\` makes one)`
       throw configError('file-missing', null, `${path} does not exist: ${why}`)
     }

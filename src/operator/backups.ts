@@ -23,7 +23,7 @@ export function examineBackups({ last, failure }: BackupStatus): DoctorCheck {
   const found = last === null ? 'none is recorded' : `the last one succeeded ${ago(last.atMs)}, at ledger ${last.seq}`
   if (failure !== null) return check('backup', 'warning', `${found}; one failed ${ago(failure.atMs)}`, failure.reason)
   if (last === null || Date.now() - last.atMs > OLD_MS)
-    return check('backup', 'note', found, 'run `hp-p2p backup` each night')
+    return check('backup', 'note', found, 'run `hp-p2p backup` each night, unless `service install` has set that up')
   if (last.roomFor === undefined) return check('backup', 'ok', found)
   const room = `${found}, but its disk has room for only ${formatCount(last.roomFor, 'backup')}`
   return check('backup', 'warning', room, 'give the backups a larger disk')

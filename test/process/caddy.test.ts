@@ -1,4 +1,4 @@
-/** The guide's last sections: real Caddy with the guide's Caddyfile before a node, and the commands of the nightly backup. */
+/** Real Caddy with the site of `service install` before a node, and the commands of the nightly backup. */
 import { execFile, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { copyFile, mkdir, readdir, readFile, rename, symlink, writeFile } from 'node:fs/promises'
@@ -6,13 +6,13 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { PACKAGE_DIR } from '../../src/base/package.js'
+import { formatSite } from '../../src/cli/service/caddy.js'
 import { CloseCode } from '../../src/users/index.js'
 import { callCli } from '../helpers/call-cli.js'
 import { Cluster, onCleanup } from '../helpers/cluster.js'
 import { NEEDS_LINUX, needs } from '../helpers/needs.js'
 import { MAIN } from '../helpers/node-process.js'
 import { findFreePort } from '../helpers/ports.js'
-import { readSample } from '../helpers/samples.js'
 import { waitUntil } from '../helpers/wait.js'
 
 const run = promisify(execFile)
@@ -51,7 +51,7 @@ const entries = [(await Promise.all(crowd)).filter((entry) => entry !== 'in'), a
 console.log(JSON.stringify({ answers, hasEvents: streamed.includes('by socket'), isWhole, entries }))
 process.exit()`
 
-describe('a node as the guide leaves it', NEEDS_LINUX, () => {
+describe('a node as `service install` leaves it', NEEDS_LINUX, () => {
   let cluster: Cluster
   beforeAll(async () => {
     const limits = { pubmaxaddrconns: CONNECTIONS, readtimeout: 60_000 }
@@ -69,9 +69,7 @@ describe('a node as the guide leaves it', NEEDS_LINUX, () => {
     needs('caddy', spawnSync('caddy', ['version']).status === 0),
     async () => {
       const host = `localhost:${await findFreePort()}`
-      const site = (await readSample('docs/web-application.md', 'A name and a certificate'))
-        .replace('north.orders.example', host)
-        .replace('127.0.0.1:8080', new URL(cluster.node(0).userUrl).host)
+      const site = formatSite(host, { host: '::', port: Number(new URL(cluster.node(0).userUrl).port), tls: null })
       // Caddy then signs its own certificate, changes nothing on this machine, and listens on that port of the loopback alone.
       const options = [
         'admin off',

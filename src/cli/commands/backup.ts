@@ -3,7 +3,7 @@
  * the command reads the directory itself. src/backup has the file format.
  */
 
-import { join, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { adminPost, type BackupResult } from '../../admin/index.js'
 import type { RestoreReport } from '../../backup/index.js'
@@ -16,6 +16,8 @@ import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
 import { adviseOnEntry, loadRekey } from '../operator/new-key.js'
 import { loadBackup, orOffline } from '../operator/node-api.js'
 import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
+import { isBeyondService, requireNewFile } from '../service/operator-files.js'
+import { serviceOf } from '../service/places.js'
 import { formatRange, formatTime, printFields, printLine, printNote, printValue } from '../terminal/output.js'
 
 const loadPrograms = () => import('../../governance/deploy/store.js')
@@ -45,19 +47,26 @@ function writeTo(dir: string, path: string, options: BackupFlags): Promise<Backu
   )
 }
 
-/** The command records this backup, because the node cannot know whether it has gone down the pipe. */
-async function writeToStdout(dir: string, options: BackupFlags): Promise<BackupResult> {
-  if (options.keep !== undefined) throw usageError('--keep needs a folder, and not the standard output')
-  checkBinaryStdout(options.json)
-  return await (await loadBackup()).recordBackup(dir, async () => ({
-    ...(await withOutputFile(STDIO, { folder: join(dir, 'hist') }, (path) => writeTo(dir, path, options))),
-    path: STDIO
-  }))
+async function writeBackup(dir: string, file: string, options: BackupFlags): Promise<BackupResult> {
+  const isRotated = options.keep !== undefined
+  if (file === STDIO) {
+    if (isRotated) throw usageError('--keep needs a folder, and not the standard output')
+    checkBinaryStdout(options.json)
+  } else {
+    const path = resolve(file)
+    if (!(await isBeyondService(isRotated ? path : dirname(path)))) return await writeTo(dir, path, options)
+    if (isRotated) throw usageError(`--keep needs a folder that the service can write to: ${serviceOf(dir).backups}`)
+    await requireNewFile(path)
+  }
+  // The command records this backup, because the node cannot know whether it has arrived.
+  return await (await loadBackup()).recordBackup(dir, () =>
+    withOutputFile(file, { folder: join(dir, 'hist') }, (path) => writeTo(dir, path, options))
+  )
 }
 
 async function runBackup(dir: string, file: string, options: BackupFlags): Promise<void> {
   await requireContractDir(dir)
-  const result = await (file === STDIO ? writeToStdout(dir, options) : writeTo(dir, resolve(file), options))
+  const result = await writeBackup(dir, file, options)
   for (const note of result.notes ?? []) printNote(`note: ${note}`)
   if (options.json) return printValue(result)
   if (file !== STDIO)

@@ -29,7 +29,7 @@ function formatReport({ checks }: DoctorReport): string {
     .join('\n')
 }
 
-async function runDoctor(dir: string, options: JsonOption): Promise<void> {
+export async function runDoctor(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const report = await orOffline(adminRequest(dir, '/v1/doctor', { timeoutMs: TIMEOUT_MS }), async () => {
     const { examineDirectory } = await import('../../operator/doctor/stopped.js')

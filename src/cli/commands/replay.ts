@@ -88,7 +88,8 @@ async function runReplay(dir: string, options: ReplayCommandOptions): Promise<vo
   const { seq, from = seq, to = seq, state, keep, shell, exec } = options
   if (from !== undefined && to !== undefined && from > to) throw usageError(`--from ${from} lies after --to ${to}`)
   if (shell && seq === undefined) throw usageError('--shell needs one ledger: name it with --seq')
-  await requireContractDir(dir)
+  // A service's account could not reach the operator's folders.
+  await requireContractDir(dir, { keepsRoot: (state ?? keep) !== undefined })
   const { replayLedgers, VERDICTS } = await import('../../debug/replay/replay.js')
   const { startDebugger } = await import('../../debug/replay/debugger.js')
   const onStart = (folder: string): void => {

@@ -2,6 +2,8 @@
  * `hp-p2p run` runs a node in the foreground. It handles what belongs to the process rather than to the node: signals,
  * unhandled errors, logging, the exit code, and restarting the node in the same process when it asks for that.
  */
+
+import { basename, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import type { Logger } from 'pino'
 import { makeDurable } from '../../base/durable-file.js'
@@ -20,6 +22,7 @@ import { acquireNodeLock } from '../../system/directory-lock.js'
 import { CliError } from '../errors.js'
 import { loadNode } from '../operator/node-api.js'
 import { listenAddress } from '../options.js'
+import { listServiceDirs } from '../service/places.js'
 import { NODE_IGNORES, NODE_STOP_SIGNALS, onStopSignal, URGENT_SIGNALS } from '../signals.js'
 import { exitNow } from '../start/exit.js'
 import { createNodeLogger, LOG_FORMATS, type NodeLogOptions } from '../terminal/log.js'
@@ -57,6 +60,9 @@ function catchStrayErrors(log: Logger): StrayErrors {
 }
 
 async function prepare(dir: string, admin: NodeConfig['admin']): Promise<NodeConfig> {
+  // systemd sets INVOCATION_ID for the service itself, which an operator's own unit may run as root.
+  if (process.getuid?.() === 0 && !process.env.INVOCATION_ID && listServiceDirs().includes(resolve(dir)))
+    throw new CliError(`${dir} is a service: \`sudo systemctl start hp-p2p@${basename(resolve(dir))}\` starts it`)
   const config = await loadConfig(dir)
   // The lock comes first: the directory may belong to another user, or its running node may hold the ports.
   await (await acquireNodeLock(dir)).release()

@@ -9,6 +9,7 @@ import { closedError, hasLedgers } from '../../system/directory-owner.js'
 import { CliError } from '../errors.js'
 import { orOffline } from '../operator/node-api.js'
 import { requireContractDir, seconds } from '../options.js'
+import { isServiceDir, listServiceDirs } from '../service/places.js'
 import { printLine, printNote } from '../terminal/output.js'
 
 const POLL_MS = 50
@@ -34,7 +35,7 @@ async function signalAndWait(dir: string, pid: number, signal: NodeJS.Signals, t
  * Warns if the network loses its quorum without this node. A hung node must be stoppable too, so the query has a short
  * timeout and may fail.
  */
-async function warnOfStandstill(dir: string, timeoutS: number): Promise<void> {
+export async function warnOfStandstill(dir: string, timeoutS = STATUS_WAIT_S): Promise<void> {
   const timeoutMs = Math.ceil(1000 * Math.min(timeoutS, STATUS_WAIT_S)) || 1
   const status = await adminRequest(dir, '/v1/status', { timeoutMs }).catch(() => null)
   if (status?.role !== 'validator' || status.notVoting === undefined) return
@@ -47,6 +48,8 @@ async function warnOfStandstill(dir: string, timeoutS: number): Promise<void> {
 async function runStop(dir: string, { timeout, force }: { timeout: number; force?: boolean }): Promise<void> {
   await requireContractDir(dir)
   const where = resolve(dir)
+  if (isServiceDir(where) && listServiceDirs().includes(where))
+    printNote('note: this service starts again with the machine, unless you run `sudo hp-p2p service remove`')
   const pid = await findNodeProcess(dir)
   if (pid === null) {
     // `hasLedgers` throws for another user's directory, whose node may well be running.

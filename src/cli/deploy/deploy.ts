@@ -32,6 +32,7 @@ import {
   withFilesForLinks,
   withoutFramesSetting
 } from '../../programs/manifest.js'
+import { hasLeftRoot } from '../../system/credentials.js'
 import { refuseNewerFormat } from '../../system/directory-lock.js'
 import { refuseAsRoot } from '../../system/directory-owner.js'
 import { CliError, usageError } from '../errors.js'
@@ -47,8 +48,9 @@ import { withoutSpentData } from '../project/adapters/first-data.js'
 import { KEEPS_NO_HOME, withHomeRule } from '../project/adapters/home-rule.js'
 import { withPortRule } from '../project/adapters/port-rule.js'
 import { findUndecided, formatDenial, type GrantOptions } from '../project/grants.js'
-import { type PrepareOptions, prepareProgram } from '../project/prepare.js'
+import { type PrepareOptions, type Program, prepareProgram } from '../project/prepare.js'
 import type { CommandOptions } from '../project/start-command.js'
+import { buildAsOwner } from '../service/sudo.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
 import { completePrefix, readPrefix } from '../terminal/prefix.js'
 import { inWorkFolder } from '../work-folder.js'
@@ -261,24 +263,34 @@ async function completeHash(
   })
 }
 
+async function build(path: string, options: PrepareOptions): Promise<Program> {
+  const found = await stat(path).catch((error: unknown) => {
+    if (errorCodeOf(error) === 'EACCES')
+      throw new CliError(
+        hasLeftRoot()
+          ? `${path} is built as its owner, who cannot reach it: move it, or change its owner`
+          : `${path} cannot be read by this user: put it where the node's user may read`
+      )
+    return null
+  })
+  const mayBeInstalled = isAdapter(options.adapter) && options.binary === undefined
+  if (!found?.isFile() && !found?.isDirectory() && !mayBeInstalled)
+    throw new CliError(`there is no file or folder ${path}: name one, or a hash of 64 digits, "previous" or "original"`)
+  return await prepareProgram(path, options)
+}
+
 /** The command itself stores the files, because a node that runs as a service may not see the operator's folders. */
 async function prepare(
   path: string,
   options: PrepareOptions & { replaces: ProgramView },
   to: Destination
 ): Promise<Target> {
-  const found = await stat(path).catch((error: unknown) => {
-    if (errorCodeOf(error) === 'EACCES')
-      throw new CliError(`${path} cannot be read by this user: put it where the node's user may read`)
-    return null
-  })
-  const mayBeInstalled = isAdapter(options.adapter) && options.binary === undefined
-  if (!found?.isFile() && !found?.isDirectory() && !mayBeInstalled)
-    throw new CliError(`there is no file or folder ${path}: name one, or a hash of 64 digits, "previous" or "original"`)
   const { networkId, fullNetworkId = networkId } = await adminRequest(to.dir, '/v1/id')
   if (fullNetworkId === null) throw new CliError('the node is still starting: try again')
   const target = { network: fullNetworkId, recoveries: await readRecoveries(to.dir) }
-  const built = await prepareProgram(path, { ...options, target })
+  const built = hasLeftRoot()
+    ? await buildAsOwner(path, options.workDir, (workDir) => build(path, { ...options, target, workDir }))
+    : await build(path, { ...options, target })
   const homeless = await withHomeRule(built.manifest, options.replaces, to.dir)
   if (homeless !== null) printNote(KEEPS_NO_HOME)
   const listed = await withDisposableRule(homeless ?? built.manifest, options.replaces, to.dir)

@@ -14,6 +14,7 @@ export const COMMAND_GROUPS: Record<string, Record<string, string>> = {
     new: 'Make the first node of a network',
     run: 'Run a node in the foreground',
     stop: 'Stop a node',
+    service: 'Run a node as a systemd service',
     invite: 'Print an invitation for a new node',
     join: 'Make a node from an invitation, and run it',
     unl: 'List, add and remove validators',

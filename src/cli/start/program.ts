@@ -24,6 +24,7 @@ import { addRecoverCommand } from '../commands/recover.js'
 import { addReplayCommand } from '../commands/replay.js'
 import { addRequestsCommand } from '../commands/requests.js'
 import { addRunCommand } from '../commands/run.js'
+import { addServiceCommands } from '../commands/service.js'
 import { addShowCommands } from '../commands/show.js'
 import { addStateCommands } from '../commands/state.js'
 import { addStopCommand } from '../commands/stop.js'
@@ -45,6 +46,7 @@ export function createProgram(): Command {
   addDirectoryCommands(program)
   addRunCommand(program)
   addStopCommand(program)
+  addServiceCommands(program)
   addBackupCommands(program)
   addInviteCommand(program)
   addJoinCommand(program)

@@ -53,7 +53,7 @@ function examineProcessBound(bound: ProcessBound): DoctorCheck {
     return check('processes', 'ok', 'RLIMIT_NPROC limits how many processes the contract can start')
   const found =
     'a contract that starts processes very fast can overload this machine: the kernel does not enforce `contractprocesses` here, and the node checks it only every 50 ms'
-  const group = 'run the node in a systemd unit with Delegate=yes, as cfg/hp-p2p@.service does'
+  const group = 'run the node in a systemd unit with Delegate=yes, as `hp-p2p service install` does'
   const advice = process.getuid?.() === 0 ? group : `install bubblewrap, or ${group}`
   return check('processes', 'warning', found, advice)
 }

@@ -1,0 +1,36 @@
+/** Declares `hp-p2p service`. The work is in ../service, which is loaded only when it is needed. */
+import type { Command } from 'commander'
+import type { InstallOptions } from '../service/install.js'
+import type { PlanOptions } from '../service/plan.js'
+
+const ABOUT = `
+It moves the stopped node to /var/lib/hp-p2p, under the account hp-p2p, and ends with \`doctor\`.
+Repeat it after an update or an interruption: that restarts the node, and keeps its domain.
+
+Example:
+  sudo hp-p2p service install ./node1 --domain north.orders.example
+  sudo hp-p2p status`
+
+export function addServiceCommands(program: Command): void {
+  const service = program
+    .command('service')
+    .description('Run a node as a systemd service.')
+    .addHelpText('after', '\nExample:\n  sudo hp-p2p service install ./node1')
+  service
+    .command('install <dir>')
+    .description('Make a node a service that starts with the machine, and is backed up each night.')
+    .option('--domain <name>', 'serve users at https://<name>, through Caddy')
+    .option('--dry-run', 'print the steps, and change nothing')
+    .addHelpText('after', ABOUT)
+    .action(async (dir: string, options: InstallOptions) =>
+      (await import('../service/install.js')).installService(dir, options)
+    )
+  service
+    .command('remove <dir>')
+    .description('Stop a service, and delete its units and its site. The key, the data and the backups stay.')
+    .option('--dry-run', 'print the steps, and change nothing')
+    .addHelpText('after', '\nExample:\n  sudo hp-p2p service remove node1')
+    .action(async (dir: string, options: PlanOptions) =>
+      (await import('../service/remove.js')).removeService(dir, options)
+    )
+}

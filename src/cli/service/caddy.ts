@@ -1,0 +1,83 @@
+/**
+ * Puts Caddy before a node, for https under a domain. Each node's site is a file of its own. The operator's Caddyfile
+ * only gains a line that imports those files.
+ */
+import { appendFile, readFile, rm, truncate } from 'node:fs/promises'
+import { isIP, isIPv6 } from 'node:net'
+import { domainToASCII } from 'node:url'
+import { ifThere, makeDirs } from '../../base/files.js'
+import { messageOf } from '../../base/thrown.js'
+import type { NodeConfig } from '../../config/index.js'
+import { CliError, usageError } from '../errors.js'
+import { examineFile, readOwnFile, writeOwnFile } from './own-files.js'
+import type { Service } from './places.js'
+import type { Step } from './plan.js'
+import { runTool } from './tools.js'
+
+const CADDYFILE = '/etc/caddy/Caddyfile'
+const SITES = '/etc/caddy/hp-p2p'
+/** A pattern may match nothing, so the line can stay after the last site is gone. */
+const IMPORT = `import ${SITES}/*.caddy`
+
+type Listener = Pick<NodeConfig['users'], 'host' | 'port' | 'tls'>
+
+export const sitePathOf = ({ name }: Service): string => `${SITES}/${name}.caddy`
+
+/** Takes a name as people type or paste it, and returns it in the form of the DNS. */
+export function readDomain(given: string): string {
+  const bare = given.trim().replace(/^https:\/\/|\.?\/?$/gi, '')
+  const domain = /[\s/?#\\%]/.test(bare) ? '' : domainToASCII(bare)
+  const labels = domain.split('.')
+  const isName = labels.length > 1 && labels.every((label) => /^(?!-)[a-z0-9-]{1,63}(?<!-)$/.test(label))
+  if (isName && domain.length <= 253 && isIP(domain) === 0) return domain
+  throw usageError('--domain takes one name such as north.orders.example, without a port or a path')
+}
+
+/** Returns the domain of an earlier installation, unless the operator has taken its site over. */
+export async function findDomain(service: Service): Promise<string | null> {
+  const site = await examineFile(sitePathOf(service))
+  return site.kind === 'own' ? site.text.slice(0, site.text.indexOf(' ')) : null
+}
+
+const upstreamOf = (host: string): string => (['0.0.0.0', '::'].includes(host) ? '127.0.0.1' : host)
+
+/** The address from which Caddy's connections reach the node. */
+export const proxyAddressOf = ({ host }: Listener): string => (host.startsWith('127.') ? '127.0.0.1' : upstreamOf(host))
+
+export function formatSite(domain: string, { host, port, tls }: Listener): string {
+  if (port === null) throw new CliError(`${domain} needs a port for users: set "pubport" in hp.cfg`)
+  if (tls !== null)
+    throw new CliError(`Caddy gets the certificate of ${domain}: take "pubcert" and "pubkeyfile" out of hp.cfg`)
+  const ip = upstreamOf(host)
+  return `${domain} {\n\treverse_proxy ${isIPv6(ip) ? `[${ip}]` : ip}:${port}\n}\n`
+}
+
+export async function planSite(service: Service, domain: string, listener: Listener): Promise<Step> {
+  const path = sitePathOf(service)
+  const site = formatSite(domain, listener)
+  const before = await readOwnFile(path, 'delete it, or keep it and leave out --domain')
+  const caddyfile = await ifThere(readFile(CADDYFILE, 'utf8'))
+  if (caddyfile === null) throw new CliError(`${CADDYFILE} is missing: install Caddy from your system's packages`)
+  const isImported = caddyfile.split('\n').some((line) => line.replace(/#.*/, '').trim() === IMPORT)
+  const run = async () => {
+    const { length } = await readFile(CADDYFILE)
+    await makeDirs(SITES)
+    try {
+      await writeOwnFile(path, site)
+      if (!isImported) await appendFile(CADDYFILE, `\n${IMPORT}\n`, { flush: true })
+      await runTool('systemctl', 'reload-or-restart', 'caddy')
+    } catch (error) {
+      // systemctl does not say what is wrong with a file.
+      const cause = await runTool('caddy', 'adapt', '--config', CADDYFILE).then(() => messageOf(error), messageOf)
+      // A refused site would take the machine's other sites down at Caddy's next start.
+      await (before === null ? rm(path, { force: true }) : writeOwnFile(path, before))
+      if (!isImported) await truncate(CADDYFILE, length)
+      throw new CliError(
+        `the node runs, but Caddy refuses ${domain}, and keeps its former settings. Check that ${CADDYFILE} has no site of that name, and that no other server has the ports 80 and 443; then repeat this command (${cause})`
+      )
+    }
+    await runTool('systemctl', 'enable', 'caddy')
+  }
+  const addition = isImported ? '' : `, add a line to ${CADDYFILE} that imports it`
+  return { says: `serve https://${domain}: write ${path}${addition}, and reload Caddy`, run }
+}

@@ -1,0 +1,195 @@
+/**
+ * `hp-p2p service install` makes a node a systemd service.
+ *
+ * It keeps no record of its own. Each run compares the machine with the goal and plans the difference, so the same
+ * command serves for an update and after an interruption. Root writes no file into a node's directory, and
+ * deletes none. That is done as the directory's owner, who could have put any link there.
+ */
+import { chmod, chown, lstat, realpath, stat } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import { exists, ifThere, listIfThere, makeDirs } from '../../base/files.js'
+import {
+  checkPorts,
+  contractPaths,
+  loadConfig,
+  type NodeConfig,
+  parseConfigText,
+  readConfigText,
+  writeConfig
+} from '../../config/index.js'
+import { asUser, type User } from '../../system/credentials.js'
+import { findNodeProcess, refuseNewerFormat } from '../../system/directory-lock.js'
+import { runDoctor } from '../commands/doctor.js'
+import { CliError } from '../errors.js'
+import { printLine } from '../terminal/output.js'
+import { findDomain, planSite, proxyAddressOf, readDomain } from './caddy.js'
+import { isHalfMoved, moveNode, readPublicKey } from './move.js'
+import { ACCOUNT, NODES, type Service, serviceOf } from './places.js'
+import { carryOut, type PlanOptions, runSteps, type Step } from './plan.js'
+import {
+  requireMovable,
+  requirePackages,
+  requireUnprivilegedPorts,
+  requireVisiblePaths,
+  useServicePath
+} from './requirements.js'
+import { findAccount, findOwner, type OwnedFolder, runTool } from './tools.js'
+import { enableUnits, planUnits, showUnit, startNode } from './units.js'
+
+export interface InstallOptions extends PlanOptions {
+  domain?: string
+}
+
+const readSettings = async (dir: string) => parseConfigText((await readConfigText(dir)).text)
+
+async function requireAccount(): Promise<User> {
+  const account = await findAccount(ACCOUNT)
+  if (account !== null && account.uid !== 0 && account.gid !== 0) return account
+  throw new CliError(`the account ${ACCOUNT} must have a user and a group other than root`)
+}
+
+async function planAccount(): Promise<Step[]> {
+  const steps: Step[] = []
+  const account = (await findAccount(ACCOUNT)) && (await requireAccount())
+  if (account === null) {
+    const options = ['--system', '--user-group', '--no-create-home', '--home-dir', NODES, '--shell', '/bin/false']
+    steps.push({ says: `create the account ${ACCOUNT}`, run: () => runTool('useradd', ...options, ACCOUNT) })
+  }
+  const run = async () => {
+    const { uid, gid } = await requireAccount()
+    await makeDirs(NODES, 0o700)
+    await chmod(NODES, 0o700)
+    await chown(NODES, uid, gid)
+  }
+  if (account === null || (await ifThere(stat(NODES)))?.uid !== account.uid)
+    steps.push({ says: `make ${NODES} a private folder of ${ACCOUNT}`, run })
+  return steps
+}
+
+/** Once a node has moved, its former path stands for its new one. */
+async function findNode(given: string, service: Service): Promise<OwnedFolder> {
+  if ((await ifThere(lstat(service.dir)))?.isSymbolicLink())
+    throw new CliError(`${service.dir} is a link, through which the service may not write: mount the folder there`)
+  for (const dir of [given, service.dir]) {
+    if (!(await exists(contractPaths(dir).config)) && !(await isHalfMoved(dir))) continue
+    const real = await realpath(dir)
+    const path = real === (await ifThere(realpath(service.dir))) ? service.dir : real
+    return { path, owner: await findOwner(path) }
+  }
+  throw new CliError(`${given} is not a node's directory: \`hp-p2p new\` or \`hp-p2p join --no-start\` makes one`)
+}
+
+/** Returns true if the service's own node runs, and throws if the node was started in another way. */
+async function checkRunning(dir: string, { unit }: Service): Promise<boolean> {
+  const pid = await findNodeProcess(dir)
+  if (pid !== null && String(pid) !== (await showUnit(unit, 'MainPID')))
+    throw new CliError(`a node runs on ${dir} (process ${pid}): end it with \`hp-p2p stop\`, and repeat this command`)
+  return pid !== null
+}
+
+async function refuseSecondCopy({ dir, keys }: NodeConfig): Promise<void> {
+  for (const other of (await listIfThere(NODES)).map((name) => join(NODES, name))) {
+    const { config } = contractPaths(other)
+    if (other !== dir && (await readPublicKey(config)) === keys.publicKey)
+      throw new CliError(
+        `${other} has the same key as ${dir}, and two nodes with one key can cast conflicting votes: install only the one that ran last, and keep no other in ${NODES}`
+      )
+  }
+}
+
+function planMove(node: OwnedFolder, { dir }: Service, verb: string): Step {
+  return {
+    says: `${verb} ${node.path} to ${dir}`,
+    run: async () => moveNode(node, { path: dir, owner: await requireAccount() })
+  }
+}
+
+/** Checks a node that lies elsewhere, and plans its move. */
+async function planArrival(node: OwnedFolder, service: Service): Promise<[NodeConfig, Step[]]> {
+  const config = await asUser(node.owner, async () => {
+    await requireVisiblePaths(node.path, await readSettings(node.path))
+    await requireMovable(node.path, service)
+    return await loadConfig(node.path)
+  })
+  await refuseSecondCopy(config)
+  if (await exists(service.dir))
+    throw new CliError(`${service.dir} is there already: rename ${node.path}, whose name becomes the service's`)
+  return [config, [planMove(node, service, 'move')]]
+}
+
+/** Checks a node that is in its place. It has another owner if the operator has restored or moved it there. */
+async function planTakeover({ path, owner }: OwnedFolder): Promise<[NodeConfig, Step[]]> {
+  const isOwn = owner.uid === (await findAccount(ACCOUNT))?.uid && owner.uid === (await stat(NODES)).uid
+  // A former owner cannot enter the service's folder, so root reads for it.
+  const config = await (isOwn ? asUser(owner, () => loadConfig(path)) : loadConfig(path))
+  await refuseSecondCopy(config)
+  // chown follows no link, and changes the top folder last, so that an interrupted run is noticed.
+  const run = () => runTool('chown', '-RPh', `--from=+${owner.uid}`, `${ACCOUNT}:`, path)
+  return [config, isOwn ? [] : [{ says: `give ${path} to ${ACCOUNT}`, run }]]
+}
+
+function planProxySetting({ dir }: Service, { users }: NodeConfig): Step[] {
+  const address = proxyAddressOf(users)
+  if (users.proxies?.includes(address)) return []
+  const pubproxies = [...(users.proxies ?? []), address]
+  const write = async () => writeConfig(dir, { ...(await readSettings(dir)), pubproxies })
+  return [{ says: `add ${address} to "pubproxies" in hp.cfg`, run: async () => asUser(await requireAccount(), write) }]
+}
+
+async function plan(given: string, service: Service, newDomain: string | null): Promise<Step[]> {
+  const searchPath = await useServicePath()
+  const node = await findNode(given, service)
+  if (await isHalfMoved(node.path)) {
+    if (node.path === service.dir)
+      throw new CliError(`the move to ${service.dir} was interrupted: repeat the command with the node's former path`)
+    // The other steps depend on hp.cfg, which is back only after the move.
+    const run = async () => runSteps(await plan(service.dir, service, newDomain))
+    return [planMove(node, service, 'finish moving'), { says: `install ${service.dir}`, run }]
+  }
+  const isRunning = await checkRunning(node.path, service)
+  await refuseNewerFormat(node.path)
+  const [config, placing] = await (node.path === service.dir ? planTakeover(node) : planArrival(node, service))
+  const domain = newDomain ?? (await findDomain(service))
+  await requirePackages({
+    tar: 'tar',
+    ...(config.contract.sandbox.mode !== 'off' && { bwrap: 'bubblewrap' }),
+    ...(domain !== null && { caddy: 'caddy' })
+  })
+  // For a node that is in its place, a drop-in may allow more, and a failed start costs nothing.
+  if (node.path !== service.dir) {
+    await requireUnprivilegedPorts(config)
+    await checkPorts(config)
+  }
+  return [
+    ...(await planAccount()),
+    ...placing,
+    ...(domain === null ? [] : planProxySetting(service, config)),
+    ...(await planUnits(service, searchPath)),
+    {
+      says: `enable the start at boot, and the nightly backup into ${service.backups}`,
+      run: () => enableUnits(service)
+    },
+    {
+      says: `${isRunning ? 'restart' : 'start'} ${service.unit}`,
+      run: async () => startNode(service, await requireAccount())
+    },
+    ...(domain === null ? [] : [await planSite(service, domain, config.users)])
+  ]
+}
+
+export async function installService(given: string, options: InstallOptions): Promise<void> {
+  const service = serviceOf(given)
+  const domain = options.domain === undefined ? null : readDomain(options.domain)
+  // The working directory may be the one that moves.
+  const dir = resolve(given)
+  await carryOut(() => {
+    process.chdir('/')
+    return plan(dir, service, domain)
+  }, options)
+  if (options.dryRun) return
+  printLine(`\nThe node runs as a service, in ${service.dir}. Give commands with sudo, as in \`sudo hp-p2p status\`.`)
+  if (domain !== null)
+    printLine(`Caddy gets a certificate once ${domain} leads to this machine, and its ports 80 and 443 are open.`)
+  printLine('')
+  await runDoctor(service.dir, {})
+}

@@ -1,0 +1,43 @@
+/** `hp-p2p service remove` takes back the units and the site. The node's directory, its backups and the account stay. */
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { exists } from '../../base/files.js'
+import { warnOfStandstill } from '../commands/stop.js'
+import { CliError } from '../errors.js'
+import { printLine, printNote } from '../terminal/output.js'
+import { sitePathOf } from './caddy.js'
+import { examineFile } from './own-files.js'
+import { type Service, serviceOf, UNITS } from './places.js'
+import { carryOut, type PlanOptions, type Step } from './plan.js'
+import { runTool } from './tools.js'
+import { showUnit, unitsOf } from './units.js'
+
+async function plan(service: Service): Promise<Step[]> {
+  const steps: Step[] = []
+  // The timer goes first, so that it starts no further backup.
+  for (const unit of unitsOf(service).reverse()) {
+    if (await exists((await showUnit(unit, 'FragmentPath')) || join(UNITS, unit)))
+      steps.push({ says: `stop and disable ${unit}`, run: () => runTool('systemctl', 'disable', '--now', unit) })
+  }
+  const site = sitePathOf(service)
+  for (const path of [...unitsOf(service).map((unit) => join(UNITS, unit)), site]) {
+    const { kind } = await examineFile(path)
+    if (kind === 'foreign') printNote(`note: ${path} stays, because somebody else has written or edited it`)
+    if (kind !== 'own') continue
+    steps.push({ says: `delete ${path}`, run: () => rm(path) })
+    if (path === site && (await showUnit('caddy', 'ActiveState')) === 'active')
+      steps.push({ says: 'reload Caddy', run: () => runTool('systemctl', 'reload', 'caddy') })
+  }
+  if (steps.length === 0 && !(await exists(service.dir)))
+    throw new CliError(`there is no service named ${service.name}: \`systemctl list-units 'hp-p2p@*'\` lists them`)
+  await warnOfStandstill(service.dir)
+  return [...steps, { says: 'reload systemd', run: () => runTool('systemctl', 'daemon-reload') }]
+}
+
+export async function removeService(dir: string, options: PlanOptions): Promise<void> {
+  const service = serviceOf(dir)
+  await carryOut(() => plan(service), options)
+  if (options.dryRun) return
+  printLine(`\nThe node's key and data stay in ${service.dir}, and its backups in ${service.backups}.`)
+  printLine(`\`sudo hp-p2p service install ${service.dir}\` starts it again.`)
+}

@@ -1,0 +1,103 @@
+/** What must hold before a node can run under the unit. These checks come before the first change of the machine. */
+import { lstat, readFile, realpath, stat } from 'node:fs/promises'
+import { dirname, isAbsolute, join } from 'node:path'
+import { ifThere } from '../../base/files.js'
+import { PACKAGE_DIR } from '../../base/package.js'
+import { shellWord } from '../../base/shell-word.js'
+import { contractPaths, findInPath, type NodeConfig } from '../../config/index.js'
+import { requireSpare } from '../../system/disk-reserve.js'
+import { CliError } from '../errors.js'
+import { isHidden, isWithin, NODES, type Service } from './places.js'
+import { runTool, SYSTEM_PATH } from './tools.js'
+
+const INSTALLERS = ['apt-get install', 'dnf install', 'zypper install', 'pacman -S']
+
+async function requireOpenToAll(path: string, remedy: string): Promise<void> {
+  if (isHidden(path)) throw new CliError(`a service sees no home or temporary folder, and so not ${path}: ${remedy}`)
+  for (let part = path; part !== '/'; part = dirname(part)) {
+    if (((await stat(part)).mode & 0o001) === 0)
+      throw new CliError(`${part} is closed to the service's account: after \`umask 022\`, ${remedy}`)
+  }
+}
+
+/** Returns a PATH on which the unit finds this very Node.js and this very hp-p2p, and makes it this process's own. */
+export async function useServicePath(): Promise<string> {
+  const installNode = 'install Node.js for all users, as under /usr'
+  const installPackage = 'install hp-p2p from its tarball, with `sudo npm install --global`'
+  const programs = [
+    ['node', process.execPath, process.execPath, installNode],
+    ['hp-p2p', process.argv[1] ?? '', join(PACKAGE_DIR, 'dist/cli/bin.cjs'), installPackage]
+  ] as const
+  const leadsTo = async (name: string, file: string) => (await realpath((await findInPath(name)) ?? '/')) === file
+  process.env.PATH = SYSTEM_PATH
+  for (const [name, started, file, remedy] of programs) {
+    await requireOpenToAll(file, remedy)
+    // Other characters have a meaning in a unit or in a PATH.
+    const isUsable = /^[\w/.+@-]+$/.test(started) && !isHidden(started)
+    if (isUsable && !(await leadsTo(name, file))) process.env.PATH = `${dirname(started)}:${process.env.PATH}`
+  }
+  for (const [name, , file, remedy] of programs)
+    if (!(await leadsTo(name, file))) throw new CliError(`a service would not find ${file} as \`${name}\`: ${remedy}`)
+  return process.env.PATH
+}
+
+/** @param packages the name of each package, by the program that it brings */
+export async function requirePackages(packages: Record<string, string>): Promise<void> {
+  const missing: string[] = []
+  for (const [program, name] of Object.entries(packages)) if ((await findInPath(program)) === null) missing.push(name)
+  if (missing.length === 0) return
+  const lack = `this machine lacks ${missing.join(' and ')}`
+  for (const installer of INSTALLERS) {
+    if ((await findInPath(installer.replace(/ .*/, ''))) !== null)
+      throw new CliError(`${lack}: run \`sudo ${installer} ${missing.join(' ')}\`, and repeat this command`)
+  }
+  throw new CliError(`${lack}: install that from your system's packages, and repeat this command`)
+}
+
+/** Refuses paths in hp.cfg that the unit hides, or that the move would break. */
+export async function requireVisiblePaths(dir: string, settings: Record<string, unknown>): Promise<void> {
+  for (const key of ['binary', 'pubcert', 'pubkeyfile', 'sandboxpaths']) {
+    for (const path of [settings[key]].flat()) {
+      if (typeof path !== 'string') continue
+      const whole = isAbsolute(path) ? path : join(dir, path)
+      const real = (await ifThere(realpath(whole))) ?? whole
+      const isLost = isAbsolute(path)
+        ? [path, real].some((each) => isHidden(each) || isWithin(dir, each))
+        : !isWithin(dir, whole) || (!isWithin(dir, real) && isHidden(real))
+      if (isLost)
+        throw new CliError(
+          `hp.cfg: ${key}: the service would not find ${path}: name a place outside all homes, temporary folders and ${dir}, or a relative path within that directory`
+        )
+    }
+  }
+}
+
+export async function requireUnprivilegedPorts({ network, users, admin }: NodeConfig): Promise<void> {
+  const first = Number((await ifThere(readFile('/proc/sys/net/ipv4/ip_unprivileged_port_start', 'utf8'))) ?? 1024)
+  const low = [network.wsPort, network.tcpPort, users.port, users.hpPort, admin?.port].find(
+    (port) => port && port < first
+  )
+  if (low)
+    throw new CliError(`a service may not open port ${low}: choose one from ${first} on in hp.cfg; --domain serves 443`)
+}
+
+/** A copy would leave linked parts behind, and would empty the disk of a mounted part. */
+export async function requireMovable(dir: string, service: Service): Promise<void> {
+  const byHand = `move ${shellWord(dir)} to ${service.dir} yourself, and install that ("A large node" in docs/deployment.md)`
+  const { bin, cfg, config, hist, ledgers, log, state } = contractPaths(dir)
+  for (const part of [bin, cfg, config, hist, ledgers, log, state])
+    if ((await ifThere(lstat(part)))?.isSymbolicLink()) throw new CliError(`${part} is a link: ${byHand}`)
+  if ((await lstat(config)).nlink > 1)
+    throw new CliError(`${config} has a hard link, which would be a second copy of the node's key: delete that link`)
+  for (const line of (await readFile('/proc/self/mounts', 'utf8')).split('\n')) {
+    const point = (line.split(' ')[1] ?? '').replace(/\\(\d{3})/g, (_, code) =>
+      String.fromCharCode(Number.parseInt(code, 8))
+    )
+    if (isWithin(dir, point)) throw new CliError(`${point} is a mount point: ${byHand}`)
+  }
+  const bytes = Number.parseInt(await runTool('du', '--summarize', '--block-size=1', dir), 10)
+  requireSpare((await ifThere(realpath(NODES))) ?? dirname(NODES), bytes, {
+    what: 'a copy of the node',
+    otherwise: byHand
+  })
+}

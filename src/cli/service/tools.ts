@@ -1,0 +1,89 @@
+/** Runs the system's programs for `hp-p2p service`, never through a shell. */
+import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { stat } from 'node:fs/promises'
+import { pipeline } from 'node:stream/promises'
+import { asUser, ROOT, type User } from '../../system/credentials.js'
+import { CliError } from '../errors.js'
+
+/** The PATH that systemd gives a service. */
+export const SYSTEM_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+const NO_GROUP = 65534
+const COMPLAINT_MAX = 1000
+
+export class ToolError extends CliError {
+  constructor(
+    message: string,
+    readonly status: number | null
+  ) {
+    super(message)
+  }
+}
+
+function start([tool = '', ...args]: string[], user?: User) {
+  const env = { PATH: SYSTEM_PATH, LC_ALL: 'C', HOME: '/nonexistent' }
+  return spawn(tool, args, { cwd: '/', env, uid: user?.uid, gid: user?.gid })
+}
+
+async function waitForSuccess(child: ChildProcess): Promise<void> {
+  let complaint = ''
+  child.stderr?.on('data', (chunk: Buffer) => {
+    complaint = (complaint + chunk).slice(-COMPLAINT_MAX)
+  })
+  await once(child, 'close')
+  if (child.exitCode === 0) return
+  const why = complaint.trim() || (child.signalCode ?? `exit ${child.exitCode}`)
+  throw new ToolError(`\`${child.spawnargs.slice(0, 2).join(' ')}\` has failed: ${why}`, child.exitCode)
+}
+
+/** Returns the standard output. @throws ToolError */
+export async function runTool(...command: string[]): Promise<string> {
+  const child = start(command)
+  child.stdin.end()
+  const [chunks] = await Promise.all([child.stdout.toArray(), waitForSuccess(child)])
+  return Buffer.concat(chunks).toString().trim()
+}
+
+export interface Account extends User {
+  home: string
+}
+
+/** Looks a user up by name or number. Returns null if there is none. */
+export async function findAccount(key: string | number): Promise<Account | null> {
+  try {
+    const [, , uid, gid, , home = '/'] = (await runTool('getent', 'passwd', String(key))).split(':')
+    return { uid: Number(uid), gid: Number(gid), home }
+  } catch (error) {
+    if (error instanceof ToolError && error.status === 2) return null
+    throw error
+  }
+}
+
+/** A file's group may be root's, so the group comes from its owner's account. */
+export async function findOwner(path: string): Promise<Account> {
+  const { uid } = await stat(path)
+  return (await findAccount(uid)) ?? { uid, gid: NO_GROUP, home: '/nonexistent' }
+}
+
+export interface OwnedFolder {
+  path: string
+  owner: User
+}
+
+/**
+ * Copies a folder's content into an existing folder, with modes, times and links. Each side runs as its owner, so that
+ * no link on either side can reach what its owner could not.
+ */
+export function copyBetweenUsers(from: OwnedFolder, to: OwnedFolder, leftOut: string[] = []): Promise<void> {
+  return asUser(ROOT, async () => {
+    const excludes = ['--anchored', ...leftOut.map((path) => `--exclude=./${path}`)]
+    const at = ({ path }: OwnedFolder) => ['--file=-', '--no-unquote', '--directory', path]
+    const reader = start(['tar', '--create', '--format=posix', '--sparse', ...excludes, ...at(from), '.'], from.owner)
+    const writer = start(['tar', '--extract', '--same-permissions', '--no-same-owner', ...at(to)], to.owner)
+    // The exit codes tell of a broken pipe, with its cause.
+    pipeline(reader.stdout, writer.stdin).catch(() => {})
+    const ends = await Promise.allSettled([reader, writer].map(waitForSuccess))
+    const failures = ends.flatMap((end) => (end.status === 'rejected' ? [(end.reason as Error).message] : []))
+    if (failures.length > 0) throw new CliError(`${from.path} could not be copied: ${failures.join('; ')}`)
+  })
+}

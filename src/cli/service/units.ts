@@ -1,0 +1,69 @@
+/**
+ * Writes and starts a node's systemd units. Each node gets its own copies of the templates in cfg/, so that installing
+ * or removing one never changes another. An operator's changes go into drop-ins, which stay untouched.
+ */
+import { lstat, readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { adminRequest } from '../../admin/index.js'
+import { ifThere } from '../../base/files.js'
+import { PACKAGE_DIR } from '../../base/package.js'
+import { asUser, type User } from '../../system/credentials.js'
+import { CliError } from '../errors.js'
+import { printableLines, printNote } from '../terminal/output.js'
+import { readOwnFile, writeOwnFile } from './own-files.js'
+import { type Service, UNITS } from './places.js'
+import type { Step } from './plan.js'
+import { runTool } from './tools.js'
+
+const POLL_MS = 500
+const START_MS = 300_000
+/** After this time, `doctor` says what the node still waits for. */
+const SYNC_MS = 30_000
+
+export const unitsOf = ({ unit, backupUnit, timer }: Service): string[] => [unit, backupUnit, timer]
+
+export const showUnit = (unit: string, property: string): Promise<string> =>
+  runTool('systemctl', 'show', '--value', `--property=${property}`, unit)
+
+export async function planUnits(service: Service, searchPath: string): Promise<Step[]> {
+  const steps: Step[] = []
+  for (const unit of unitsOf(service)) {
+    const [path, template] = [join(UNITS, unit), unit.replace(`@${service.name}`, '@')]
+    const remedy = `put any changes of yours into \`sudo systemctl edit ${unit}\`, delete the file, and repeat this command`
+    const before = await readOwnFile(path, remedy)
+    // The new unit would take precedence, and so silently drop whatever the operator has changed there.
+    if (before === null && (await ifThere(lstat(join(UNITS, template)))) !== null)
+      throw new CliError(`${join(UNITS, template)} was installed by hand: ${remedy} for each node`)
+    const shipped = await readFile(join(PACKAGE_DIR, 'cfg', template), 'utf8')
+    const text = shipped.replace('[Service]\n', `[Service]\nEnvironment=PATH=${searchPath}\n`)
+    if (text !== before) steps.push({ says: `write ${path}`, run: () => writeOwnFile(path, text) })
+  }
+  return steps
+}
+
+export async function enableUnits({ unit, timer }: Service): Promise<void> {
+  await runTool('systemctl', 'daemon-reload')
+  // --force replaces a link to a template that the operator has deleted.
+  await runTool('systemctl', 'enable', '--force', unit, timer)
+  await runTool('sync', '--file-system', UNITS)
+  await runTool('systemctl', 'restart', timer)
+}
+
+/** Starts or restarts the node, and waits until it answers. If it ends instead, this prints its log and throws. */
+export async function startNode({ unit, dir }: Service, account: User): Promise<void> {
+  await runTool('systemctl', 'restart', unit)
+  const pid = await showUnit(unit, 'MainPID')
+  const startMs = performance.now()
+  while (pid !== '0' && (await showUnit(unit, 'MainPID')) === pid) {
+    const status = await asUser(account, () => adminRequest(dir, '/v1/status').catch(() => null))
+    const waitedMs = performance.now() - startMs
+    if (status !== null && (status.sync === 'synced' || waitedMs > SYNC_MS)) return
+    if (waitedMs > START_MS)
+      throw new CliError(`the node is still starting: watch \`sudo journalctl -fu ${unit}\`, and repeat this command`)
+    await delay(POLL_MS)
+  }
+  await runTool('journalctl', '--sync')
+  printNote(printableLines(await runTool('journalctl', '--unit', unit, '--lines=10', '--output=cat')))
+  throw new CliError(`the node in ${dir} does not start: mend what its log says above, and repeat this command`)
+}

@@ -1,0 +1,51 @@
+/**
+ * Lets a process of root act as another user, and return. Root then never has to follow a path that the other user
+ * controls, and leaves no files of its own there.
+ *
+ * The real and the effective user both change, and root stays only as the saved user. execve(2) overwrites that, so no
+ * child can become root again. `process.seteuid` would leave root as every child's real user.
+ *
+ * The change holds for all threads: no file operation may be under way while the user changes.
+ */
+import { constants } from 'node:os'
+import { systemError } from './libc/binding.js'
+import { openLibrary } from './libc.js'
+
+export interface User {
+  uid: number
+  gid: number
+}
+
+export const ROOT: User = { uid: 0, gid: 0 }
+
+let current = ROOT
+
+/** True while a process of root acts as another user. */
+export const hasLeftRoot = (): boolean => current.uid !== 0
+
+function setIds(call: 'setresuid' | 'setresgid', id: number): void {
+  const c = openLibrary()
+  if (c === null) throw systemError(call, constants.errno.ENOSYS)
+  if (c.func(`int ${call}(uint32_t real, uint32_t effective, uint32_t saved)`)(id, id, 0) !== 0)
+    throw systemError(call, c.errno())
+}
+
+/** Throws a system error unless this process was started by root. */
+export function becomeUser({ uid, gid }: User): void {
+  setIds('setresuid', 0)
+  process.setgroups?.([gid])
+  setIds('setresgid', gid)
+  setIds('setresuid', uid)
+  current = { uid, gid }
+}
+
+/** Runs `work` as `user`. Calls may be nested, but must not overlap otherwise. */
+export async function asUser<T>(user: User, work: () => Promise<T>): Promise<T> {
+  const before = current
+  becomeUser(user)
+  try {
+    return await work()
+  } finally {
+    becomeUser(before)
+  }
+}
