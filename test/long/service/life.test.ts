@@ -1,0 +1,202 @@
+/** The life of a service on one machine with a real systemd. Each test goes on where the one before it has ended. */
+import { mkdir, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { beforeAll, describe, expect, it } from 'vitest'
+import { makeTempDir } from '../../helpers/cluster.js'
+import { type Machine, NEEDS_MACHINES } from '../../helpers/machines.js'
+import { buildRelease, OLD_RELEASES } from '../../helpers/old-release.js'
+import { run } from '../../helpers/pack.js'
+import { waitUntil } from '../../helpers/wait.js'
+import { fetchHttps, SETUP_MS, startMachines, waitForSync } from './setup.js'
+
+const DIR = '/var/lib/hp-p2p/node'
+const UNIT = '/etc/systemd/system/hp-p2p@node.service'
+const INSTALL = 'sudo hp-p2p service install node --domain north.orders.example'
+const INSTALL_PACKAGE = 'sudo npm install --global ./hp-p2p-*.tgz'
+const SERVER = `const fs = require('node:fs')
+require('node:http').createServer((request, response) => {
+  if (request.method !== 'POST') return response.end('first')
+  fs.appendFileSync('count', 'x')
+  const seesKey = ['../cfg/hp.cfg', '${DIR}/cfg/hp.cfg'].some(fs.existsSync)
+  response.end(JSON.stringify({ count: fs.statSync('count').size, seesKey }))
+}).listen(process.env.PORT, '127.0.0.1')`
+const CONTRACT = {
+  name: 'app',
+  adapter: 'http',
+  binary: 'node',
+  binargs: ['bin/server.cjs'],
+  build: ['sh', '-c', 'grep -E "^(Uid|Gid|CapPrm)" /proc/self/status > builder']
+}
+
+describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
+  let north: Machine
+  let count = 0
+  const expectNextCount = async () =>
+    expect(JSON.parse(await fetchHttps(north, '/', '-d x'))).toEqual({ count: ++count, seesKey: false })
+  const refuses = async (command: string, words: string) =>
+    expect(await north.attempt(command)).toEqual({
+      code: expect.toBeOneOf([1, 2, 3]),
+      output: expect.stringContaining(words)
+    })
+  const listKeys = () => north.run('sudo find /home /var/lib -name hp.cfg')
+  const mainPid = () => north.run('systemctl show --value -p MainPID hp-p2p@node')
+
+  beforeAll(async () => {
+    north = (await startMachines('north'))[0] as Machine
+    const app = join(await makeTempDir(), 'app')
+    await mkdir(join(app, 'bin'), { recursive: true })
+    await writeFile(join(app, 'bin/server.cjs'), SERVER)
+    await writeFile(join(app, 'contract.json'), JSON.stringify(CONTRACT))
+    await north.receive(app)
+    await north.run(`${INSTALL_PACKAGE}; hp-p2p new node --binary app --closed`)
+  }, SETUP_MS)
+
+  it('changes nothing in a dry run, or if something stands in the way', async () => {
+    const look = () => north.run("sudo find /etc /var/lib node -type f -printf '%p %T@ %u\\n' | sort | sha256sum")
+    const before = await look()
+    expect(await north.run(`${INSTALL} --dry-run`)).toContain(`move /home/olga/node to ${DIR}`)
+    await refuses('hp-p2p service install node', 'put `sudo` before it')
+    await north.run('sudo mv /usr/bin/{bwrap,caddy} /opt')
+    await refuses(INSTALL, '`sudo apt-get install bubblewrap caddy`')
+    await north.run(`sudo mv /opt/{bwrap,caddy} /usr/bin; echo mine | sudo tee ${UNIT}`)
+    await refuses(INSTALL, `${UNIT} was written or edited by somebody else`)
+    await north.run(`sudo rm ${UNIT}; cp /usr/local/bin/node own-node`)
+    await refuses('sudo ./own-node /usr/local/bin/hp-p2p service install node', 'install Node.js for all users')
+    expect(await look()).toBe(before)
+  })
+
+  it('takes no node that still runs', async () => {
+    await north.run('hp-p2p run node > run.log 2>&1 &')
+    await waitForSync(north, 'node')
+    await refuses(INSTALL, 'end it with `hp-p2p stop`')
+    await north.run('hp-p2p stop node; cp -a node /tmp/twin')
+  })
+
+  it('runs an adapted server in the sandbox, under the hardened unit and behind Caddy', async () => {
+    const printed = await north.run(`umask 077; ${INSTALL}`)
+    expect(printed).toMatch(/^ok +sandbox +bubblewrap/m)
+    expect(printed).not.toContain('agreed world')
+    expect(await north.run(`cat /proc/${await mainPid()}/status`)).toMatch(
+      /CapBnd:\t0+\n.*NoNewPrivs:\t1\nSeccomp:\t2/s
+    )
+    expect(await listKeys()).toBe(`${DIR}/cfg/hp.cfg`)
+    expect(JSON.parse(await north.run(`sudo cat ${DIR}/cfg/hp.cfg`)).pubproxies).toEqual(['127.0.0.1'])
+    await expectNextCount()
+    expect(await north.run('curl -sI http://north.orders.example')).toContain('Location: https://north.orders.example/')
+    await refuses('sudo hp-p2p service install /tmp/twin', 'has the same key')
+  })
+
+  it('takes commands under sudo, and builds as the owner of the project', async () => {
+    await refuses('hp-p2p status', 'put `sudo` before the command')
+    await refuses('sudo hp-p2p status node', `a service in ${DIR}`)
+    await refuses('sudo hp-p2p run', 'systemctl start hp-p2p@node')
+    await north.run('sudo hp-p2p peers; sudo hp-p2p logs; sudo hp-p2p query --files')
+    await north.run('sed -i s/first/second/ app/bin/server.cjs; rm app/builder')
+    expect(await north.run('sudo hp-p2p deploy app --dry-run')).toContain("ran on a copy of this node's state")
+    await north.run('cd app; sudo hp-p2p deploy . --wait')
+    expect(await north.run('cat app/builder')).toMatch(/^Uid:(\t1000){4}\nGid:(\t1000){4}\nCapPrm:\t0+$/)
+    await expectNextCount()
+    await waitUntil('the new program', async () => (await fetchHttps(north, '/')) === 'second')
+  })
+
+  it("writes and reads the operator's files, which the service cannot see", async () => {
+    expect(await north.run('sudo hp-p2p backup node.hpb')).toContain('/home/olga/node.hpb')
+    await refuses('sudo hp-p2p backup node.hpb', 'is there already')
+    await refuses('sudo hp-p2p backup /tmp --keep 3', '/var/lib/hp-p2p-backups/node')
+    await north.run('hp-p2p restore node.hpb /tmp/restored; sudo hp-p2p backup - > piped.hpb; test -s piped.hpb')
+    await north.run('sudo hp-p2p ledger export /tmp/ledgers; mv /tmp/ledgers .')
+    expect(await north.run('sudo hp-p2p stop')).toContain('starts again with the machine')
+    await north.run('sudo hp-p2p ledger import ledgers; sudo hp-p2p ledger verify')
+    expect(await north.attempt('systemctl is-active hp-p2p@node')).toMatchObject({ output: 'inactive' })
+    expect(await north.run('sudo find /var/lib/hp-p2p ! -user hp-p2p')).toBe('')
+  })
+
+  it('comes back after a reboot, and after a kill', async () => {
+    await north.halt('shutdown')
+    await north.boot()
+    await expectNextCount()
+    const pid = await mainPid()
+    await north.run(`sudo sh -c 'kill -9 ${pid}'`)
+    await waitUntil('the restart', async () => !['0', pid].includes(await mainPid()))
+    await expectNextCount()
+  })
+
+  it('is backed up by its timer, which makes up for a missed night', async () => {
+    const stamp = '/var/lib/systemd/timers/stamp-hp-p2p-backup@node.timer'
+    const dropIns = '/etc/systemd/system/hp-p2p-backup@node.timer.d'
+    await north.run(`sudo mkdir ${dropIns}; printf '[Timer]\\nRandomizedDelaySec=0\\n' | sudo tee ${dropIns}/now.conf`)
+    await north.run(`sudo touch -d '2 days ago' ${stamp}`)
+    await north.halt('shutdown')
+    await north.boot()
+    const find = async () => (await north.run("sudo find /var/lib/hp-p2p-backups -name '*.hpb'")) || null
+    const file = await waitUntil('the backup', find, {
+      everyMs: 1000,
+      describe: () => north.run("sudo journalctl -b -u 'hp-p2p*'")
+    })
+    await north.run(`sudo hp-p2p restore ${file} /tmp/nightly`)
+    expect(await north.run('sudo cat /tmp/nightly/state/count')).toHaveLength(count)
+    await expectNextCount()
+  })
+
+  it("leaves Caddy's settings as they were if it refuses a site", async () => {
+    await north.run("printf 'www.orders.example {\\n respond mine\\n}\\n' | sudo tee -a /etc/caddy/Caddyfile")
+    const look = () => north.run('cat /etc/caddy/Caddyfile /etc/caddy/hp-p2p/*')
+    const before = await look()
+    await refuses('sudo hp-p2p service install node --domain www.orders.example', 'ambiguous site definition')
+    expect(await look()).toBe(before)
+    await expectNextCount()
+  })
+
+  it('shows the log of a node that does not start, and can be repeated', async () => {
+    await north.run(`sudo sed -i 's/"pubport": 8080/"pubport": 2019/' ${DIR}/cfg/hp.cfg`)
+    await refuses(INSTALL, 'is taken by another program')
+    await north.run(`sudo sed -i 's/"pubport": 2019/"pubport": 8088/' ${DIR}/cfg/hp.cfg`)
+    await north.run('sudo hp-p2p service install node')
+    await expectNextCount()
+  })
+
+  it('keeps the data when it is removed, and finishes an interrupted move', async () => {
+    await north.run('sudo hp-p2p service remove; sudo hp-p2p service remove node')
+    expect(await north.run("find /etc/systemd /etc/caddy ! -type d -name '*node.*'")).toBe('')
+    expect(await mainPid()).toBe('0')
+    // Its owner cannot delete this folder, so the move fails halfway through deleting the original.
+    await north.run(`sudo mv ${DIR} .; sudo chown -R olga: node; sudo mkdir -p node/notes/old`)
+    await refuses(INSTALL, 'node/notes/old')
+    expect(await listKeys()).toBe(`${DIR}/cfg/hp.cfg`)
+    await refuses('hp-p2p run node', 'was interrupted')
+    expect(await north.run(`sudo rm -r node/notes; ${INSTALL}; test ! -e node`)).toContain('finish moving')
+    await expectNextCount()
+  })
+
+  it('takes over a node that the operator has moved into place', async () => {
+    await north.run(`sudo hp-p2p service remove; sudo chown -R olga: ${DIR}; ${INSTALL}`)
+    await expectNextCount()
+    await north.run('sudo hp-p2p service remove')
+  })
+
+  it('updates a service that was set up by hand with release 0.6', async () => {
+    const { commit } = OLD_RELEASES.find(({ name }) => name === 'release 0.6') ?? expect.fail()
+    const old = join(await makeTempDir(), 'old')
+    buildRelease(commit, old)
+    await writeFile(join(old, 'hp-p2p@.service'), await run('.', 'git', 'show', `${commit}:cfg/hp-p2p@.service`))
+    await north.receive(old)
+    await north.run(`sudo cp -r old/dist /usr/local/lib/node_modules/hp-p2p; sudo cp old/*.service /etc/systemd/system
+      sudo hp-p2p new /var/lib/hp-p2p/mynode --binary app --closed; sudo chown -R hp-p2p: /var/lib/hp-p2p
+      sudo systemctl daemon-reload; sudo systemctl enable --now hp-p2p@mynode`)
+    await refuses('hp-p2p service', 'unknown command')
+    const { publicKey } = await waitForSync(north, '/var/lib/hp-p2p/mynode')
+    count = JSON.parse(await north.run('curl -fsS -d x http://127.0.0.1:8080/')).count
+
+    const install = INSTALL.replace('node', 'mynode')
+    await north.run(INSTALL_PACKAGE)
+    await refuses(install, 'was installed by hand')
+    expect(await north.run(`sudo rm /etc/systemd/system/hp-p2p@.service; ${install}`)).toContain(
+      'restart hp-p2p@mynode'
+    )
+    expect(await waitForSync(north)).toMatchObject({ publicKey })
+    await expectNextCount()
+    await north.halt('shutdown')
+    await north.boot()
+    await expectNextCount()
+  })
+})
