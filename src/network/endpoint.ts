@@ -3,6 +3,7 @@
  * an address is reachable, and to list the addresses on which this node listens.
  */
 
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { needsRelay, publicFirst } from './addresses/addresses.js'
@@ -68,8 +69,10 @@ export class Endpoint {
     }
   }
 
-  #open(address: Multiaddr, options: Parameters<Libp2p['dial']>[1]): Promise<Connection> {
-    return this.#context.dialGate.whileDialling(address, () => this.node.dial(address, options))
+  async #open(address: Multiaddr, options: Parameters<Libp2p['dial']>[1]): Promise<Connection> {
+    // An aborted dial stays in libp2p's queue until this turn ends. The peer's next address would join it, and fail untried.
+    await nextTurn()
+    return await this.#context.dialGate.whileDialling(address, () => this.node.dial(address, options))
   }
 
   /** The addresses that this node listens on or announces, without relayed addresses. */

@@ -11,7 +11,7 @@ import {
 import type { Libp2pEvents, PeerId, Transport, TypedEventTarget } from '@libp2p/interface'
 import { internalsOf } from '../../base/internals.js'
 import type { NetworkLimits } from '../limits.js'
-import { interceptStreams } from '../wire/registrar.js'
+import { interceptStreams, withOverrides } from '../wire/registrar.js'
 import { addBackpressure } from './relay-backpressure.js'
 
 /** A week; with two hours, the timer that renews a reservation fails after the second time. */
@@ -90,13 +90,20 @@ export interface ReservationStore {
  *
  * Fault: libp2p shuns a relay after one failed attempt, and accepts relayed connections from any peer.
  * Repair: its filter is off, and a relay needs a reservation of ours to bring a connection.
- * Test: relay-client.test.ts.
+ *
+ * Fault: libp2p tags a relay to be redialled when it is lost, at its old addresses, and our own dials wait for that one.
+ * Repair: the transport's tags are not stored.
+ *
+ * Test: relay-client.test.ts, common-relays.test.ts.
  */
 export function createRelayClient(
   components: CircuitRelayTransportComponents,
   limits: NetworkLimits
 ): { transport: Transport; store: ReservationStore } {
-  const guarded = interceptStreams(components, (handler, stream, connection) => {
+  const peerStore = withOverrides(components.peerStore, {
+    merge: (peer, { tags: _, ...data }, options) => components.peerStore.merge(peer, data, options)
+  })
+  const guarded = interceptStreams(withOverrides(components, { peerStore }), (handler, stream, connection) => {
     if (!store.hasReservation(connection.remotePeer)) throw new Error('no place was asked for')
     return handler(stream, connection)
   })
