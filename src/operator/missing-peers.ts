@@ -18,7 +18,7 @@ const FOUND: Record<Exclude<DialOutcome, 'no-route'>, string> = {
   'no-answer': 'no answer: the machine is off, or a firewall or NAT is in the way',
   certificate: 'its TLS certificate is not accepted',
   'not-a-node': 'another service answers on that port',
-  'broken-off': 'the connection ended during the handshake'
+  'broken-off': 'the connection failed before the handshake was complete'
 }
 
 const CONNECT = '`hp-p2p peers connect <dir> <host:port>`'

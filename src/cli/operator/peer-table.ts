@@ -83,7 +83,9 @@ function explain(peer: PeerRow, names: NodeNames, width: number): string[] {
   const details = diagnosis === undefined ? [] : [...new Set(tried.sort()), `-> ${diagnosis.remedy}`]
   return [
     ...wrapText(printable(`${nameOf(peer.publicKey, names)}: ${trouble}`), width, true),
-    ...details.flatMap((detail) => wrapText(printable(detail), width - 2, true)).map((line) => `  ${line}`)
+    ...details.flatMap((detail) =>
+      wrapText(printable(detail), width - 4, true).map((line, index) => `${index === 0 ? '  ' : '    '}${line}`)
+    )
   ]
 }
 

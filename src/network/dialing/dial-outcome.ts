@@ -17,7 +17,7 @@ const CAUSES = [
   ['not-a-node', /Unexpected server response|Parse Error|EPROTO/]
 ] as const
 
-/** `broken-off`: something answered, and the connection ended before hello was complete. */
+/** `broken-off`: any other failure before hello was complete. */
 export type DialOutcome = (typeof CAUSES)[number][0] | 'broken-off'
 
 /** The last failed dial of one address. */

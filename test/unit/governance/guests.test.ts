@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 
 import { createKeyPair } from '../../../src/crypto/index.js'
 import { Guests } from '../../../src/governance/guests.js'
 import { Invitations } from '../../../src/governance/invitations.js'
-import { type ClaimStage, createClaim, encodeClaim } from '../../../src/governance/join/claims.js'
+import { type ClaimStage, createClaim, encodeClaim, encodeIntroduction } from '../../../src/governance/join/claims.js'
 import { GuestLists, OBSERVERS_MAX, saveInviter } from '../../../src/governance/join/guest-lists.js'
 import { ConfigDates } from '../../../src/ledger/config-dates.js'
 import { WIRE } from '../../../src/model/wire.js'
@@ -277,4 +277,71 @@ it('finds the peers that admit strangers', async () => {
   await pass(70)
   expect(host.guests.openPeers).toEqual([other.key])
   expect(JSON.stringify(examineExposure(host.view))).toContain('strangers may connect to')
+})
+
+describe('a relay of the inviter', () => {
+  async function show(relay: Node, inviter: Node, from: string, claim = dedupKeyOf(from)): Promise<void> {
+    await Promise.all([relay.guests.introduce(encodeIntroduction(inviter.key, claim), from), pass(1)])
+  }
+
+  it.each(['validator', 'observer'] as const)(
+    'admits one invited %s at a time, until the line is revoked',
+    async (role) => {
+      const { host, other, admitting } = await createPair(role)
+      await show(other, host, ann)
+      expect(admitting(ann)).toEqual([true, true])
+      await show(other, host, bob)
+      expect([...admitting(ann), ...admitting(bob)]).toEqual([false, false, true, true])
+      await host.invitations.revoke()
+      await show(other, host, bob)
+      expect(admitting(bob)).toEqual([false, false])
+    }
+  )
+
+  it('drops its visitor when another one comes to the inviter directly', async () => {
+    const { host, other, admitting } = await createPair('validator')
+    await show(other, host, ann)
+    host.guests.enter(dedupKeyOf(bob), bob)
+    await pass()
+    expect([...admitting(ann), ...admitting(bob)]).toEqual([false, false, true, false])
+  })
+
+  it('passes on nothing of a made-up, copied, malformed or used claim, and asks once for a crowd', async () => {
+    const { host, other, take, admitting } = await createPair('validator')
+    const calls = vi.spyOn(host, 'call')
+    const madeUp = encodeClaim(createClaim({ ...secret, seed: Buffer.alloc(32, 8) }, networkId, bob), 'check')
+    const crowd = Array.from({ length: 100 }, () => other.guests.introduce(encodeIntroduction(host.key, madeUp), bob))
+    await Promise.all([...crowd, pass(1)])
+    for (const claim of [dedupKeyOf(ann), Buffer.from('nonsense')]) await show(other, host, bob, claim)
+    expect(calls.mock.calls.map(([name, body]) => [name, body.length])).toEqual([['invitations', 0]])
+    await take(ann)
+    await show(other, host, bob)
+    expect(calls.mock.calls.map(([name]) => name)).not.toContain('introduce')
+    expect(admitting(bob)).toEqual([false, false])
+  })
+
+  it('cannot make the inviter admit a node without a claim of its own', async () => {
+    const { host, other, admitting } = await createPair('validator')
+    await expect(host.call('introduce', encodeIntroduction(bob, dedupKeyOf(ann)), other.key)).rejects.toThrow(
+      /not valid/
+    )
+    expect(admitting(bob)).toEqual([false, false])
+  })
+
+  it.each([
+    ['for a minute more, even across a restart', [ann], true],
+    ['no longer if it is a removed validator', [ann, bob], false]
+  ])('is admitted by the new node while that catches up, and %s', async (_, earlier, hasGrace) => {
+    const node = new Node(new Set())
+    onTestFinished(() => node.stop())
+    await saveInviter(node.ledgers, ann, 2, bob)
+    await node.start()
+    expect(node.guests.has(bob)).toBe(true)
+    for (const unl of [earlier, [ann, newKey()]]) await node.changeValidators(unl)
+    await pass(50)
+    await node.start()
+    expect(node.guests.has(bob)).toBe(hasGrace)
+    await pass(12)
+    expect(node.guests.has(bob)).toBe(false)
+  })
 })

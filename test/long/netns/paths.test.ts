@@ -1,0 +1,44 @@
+import { expect, it } from 'vitest'
+import { playTopology, type Story } from '../../../scripts/nat-lab/story.js'
+import type { Machine } from '../../../scripts/nat-lab/topology.js'
+import { describeLab } from '../../netns/setup.js'
+
+const V4 = { ip4: 'public', ip6: false } as const
+const OPEN = { isClosed: false, delayMs: 0 }
+
+describeLab('where a path exists', () => {
+  it('a validator behind NAT invites, and its printed address can be joined', async () => {
+    const machines: Machine[] = [
+      { name: 'a', ...V4 },
+      { name: 'b', ip4: 'cone', ip6: false, inviter: 'a' },
+      { name: 'c', ...V4, inviter: 'b' },
+      { name: 'd', ip4: 'symmetric', ip6: false, inviter: 'b', isObserver: true }
+    ]
+    await playTopology({ ...OPEN, machines })
+  })
+
+  it.each([
+    ['over IPv6', { ip6: true }],
+    ['within its private network', { ip6: false, sentry: 'a' }]
+  ])('a node that is reachable only %s meets one with only IPv4', async (where, place) => {
+    const machines: Machine[] = [
+      { name: 'b', ...V4 },
+      { name: 'a', ip4: 'public', ip6: true, inviter: 'b', isObserver: true },
+      { name: 'c', ip4: null, ...place, inviter: 'a', isObserver: true }
+    ]
+    const whenFormed = (story: Story) =>
+      expect
+        .poll(async () => (await story.type('c', 'doctor', 'c')).printed, { interval: 3000, timeout: 60_000 })
+        .toContain(`${where}, as peers found, and otherwise through relays`)
+    await playTopology({ ...OPEN, machines }, { whenFormed })
+  })
+
+  it('the guest of a closed network relays for an inviter and its new node', async () => {
+    const machines: Machine[] = [
+      { name: 'a', ...V4 },
+      { name: 'b', ip4: 'public', ip6: true, inviter: 'a', isObserver: true },
+      { name: 'c', ip4: null, ip6: true, inviter: 'a', isObserver: true }
+    ]
+    await playTopology({ isClosed: true, delayMs: 0, machines, event: { kind: 'restart', name: 'c' } })
+  })
+})
