@@ -20,6 +20,8 @@ export interface RequestText {
   bytes: number
   /** Present if `text` leaves out the end. */
   isCut?: true
+  /** The message as its user would have written it, if it came as an upload, a form, BSON, or with escapes. */
+  decoded?: RequestText
 }
 
 export interface LoggedLine {

@@ -81,7 +81,8 @@ async function listOfFile(file: string, options: RequestsOptions): Promise<Liste
 }
 
 /** Each further line is indented, so that a user's text cannot pass for another request or another field. */
-function formatText(label: string, { text, bytes, isCut }: RequestText): string {
+function formatText(label: string, sent: RequestText): string {
+  const { text, bytes, isCut } = sent.decoded ?? sent
   const rest = isCut || text.length > SHOWN_LENGTH ? `… (${formatBytes(bytes)})` : ''
   const lines = text.slice(0, SHOWN_LENGTH).split(/\r?\n/).map(printable)
   return `  ${label.padEnd(8)}${lines.join(`\n${' '.repeat(10)}`)}${rest}`

@@ -53,7 +53,7 @@ export const TEMPLATES = {
     ...TYPESCRIPT,
     base: 'typescript',
     setup: ['npm run admin-link -- "My organization"', "the first administrator's link"],
-    ignored: [...TYPESCRIPT.ignored, '/public/'],
+    ignored: [...TYPESCRIPT.ignored, '/public/', '/trial.json'],
     page:
       'The page is in `web/`, and uses React. The build puts it into `public/`, which every node serves.\n' +
       'To see each edit without a reload, also run `npx vite`. `docs/web-application.md` in the hp-p2p package builds an application from here.'

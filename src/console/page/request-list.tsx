@@ -38,7 +38,7 @@ const TONES: Record<RequestOutcome, Tone> = {
 }
 const BRIEF_LENGTH = 140
 /** The headers of an adapted server's messages would crowd out the body. The dialog has them. */
-const HTTP_HEADERS = /^(?:([A-Z]+ \/\S*) HTTP\/1\.1|(HTTP \d{3}))(?:\n.+)*/
+const HTTP_HEADERS = /^(?:([A-Z]+ \/.*) HTTP\/1\.1|(HTTP \d{3}))(?:\n.+)*/
 const FOLLOW_MS = 500
 /** A ledger's outcome comes with the next one, and a slow node stores the answers later still. */
 const UNSETTLED_LEDGERS = 10
@@ -46,16 +46,26 @@ const UNSETTLED_LEDGERS = 10
 const keyOf = ({ ledger, index }: RequestRow): string => `${ledger} ${index}`
 const restOf = ({ isCut, bytes }: RequestText): string => (isCut ? `… (${formatBytes(bytes)})` : '')
 
-function brief(content: RequestText): string {
+function brief(sent: RequestText): string {
+  const content = sent.decoded ?? sent
   const line = content.text.replace(HTTP_HEADERS, '$1$2 ').replace(/\s+/g, ' ')
   return line.length > BRIEF_LENGTH ? `${visible(line.slice(0, BRIEF_LENGTH))}…` : visible(line) + restOf(content)
 }
 
 function Text({ title, of }: { title: string; of: RequestText }) {
+  const show = (content: RequestText) => (
+    <div class="log mono">{content.text.split(/\r?\n/).map(visible).join('\n') + restOf(content)}</div>
+  )
   return (
     <section aria-label={title}>
       <h3>{title}</h3>
-      <div class="log mono">{of.text.split(/\r?\n/).map(visible).join('\n') + restOf(of)}</div>
+      {show(of.decoded ?? of)}
+      {of.decoded && of.text !== '' && (
+        <details>
+          <summary>As it was sent</summary>
+          {show(of)}
+        </details>
+      )}
     </section>
   )
 }

@@ -1,10 +1,10 @@
 /** Turns one ledger into rows of the list of requests, and filters them. Stores and exported files both go through here. */
-import { isUtf8 } from 'node:buffer'
 import type { LoggedLine, RequestFilter, RequestOutcome, RequestRow, RequestText } from '../../admin/request-list.js'
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import { isoTime } from '../../ledger/views.js'
 import type { Ledger, LedgerHeader, UserOutput } from '../../model/index.js'
 import { hasEffect } from '../../model/retry.js'
+import { decodeMessage, isText } from './decoding.js'
 import { assignLines } from './logged-lines.js'
 import { type Interface, type Pair, pairRequests } from './pairs.js'
 
@@ -23,15 +23,23 @@ export interface ExecutedLedger {
 }
 
 /** Of binary content, this keeps the lines of text at its start, such as the head of an HTTP message. */
-function readText(content: Uint8Array): RequestText {
-  const bytes = Buffer.from(content.buffer, content.byteOffset, content.length)
-  if (isUtf8(bytes) && !bytes.includes(0)) return { text: bytes.toString().replace(/\r?\n$/, ''), bytes: bytes.length }
+function readAsSent(bytes: Buffer): RequestText {
+  if (isText(bytes)) return { text: bytes.toString().replace(/\r?\n$/, ''), bytes: bytes.length }
   const head = /^[\t\n\r -~]*\n/.exec(bytes.toString('latin1', 0, 4096))?.[0] ?? ''
   return { text: head.trimEnd(), bytes: bytes.length, isCut: true }
 }
 
+function readText(content: Uint8Array): RequestText {
+  const bytes = Buffer.from(content.buffer, content.byteOffset, content.length)
+  const sent = readAsSent(bytes)
+  const text = decodeMessage(bytes)?.replace(/\r?\n$/, '') ?? sent.text
+  return text === sent.text ? sent : { ...sent, decoded: { text, bytes: bytes.length } }
+}
+
 function shorten(whole: RequestText, length: number): RequestText {
-  return whole.text.length <= length ? whole : { ...whole, text: whole.text.slice(0, length), isCut: true }
+  const short: RequestText =
+    whole.text.length <= length ? whole : { ...whole, text: whole.text.slice(0, length), isCut: true }
+  return whole.decoded === undefined ? short : { ...short, decoded: shorten(whole.decoded, length) }
 }
 
 function shortenLine(line: LoggedLine): LoggedLine {
@@ -64,7 +72,12 @@ export function* rowsOf(
   const { shared, ownOf } = assignLines(lines, pairs, ledger)
   const time = isoTime(ledger.header.timeMs)
   const wanted = filter.text?.toLowerCase()
-  const has = ({ text }: { text: string }): boolean => wanted === undefined || text.toLowerCase().includes(wanted)
+  // Within JSON, a quote or a backslash that a user has typed is escaped.
+  const spellings = wanted === undefined ? [] : [...new Set([wanted, JSON.stringify(wanted).slice(1, -1)])]
+  const has = ({ text, decoded }: Pick<RequestText, 'text' | 'decoded'>): boolean =>
+    wanted === undefined ||
+    spellings.some((spelling) => text.toLowerCase().includes(spelling)) ||
+    (decoded !== undefined && has(decoded))
   const isAllFound = has({ text: time }) || has({ text: time.replace('T', ' ') }) || shared.some(has)
   // Thousands of requests may share one large answer, which is examined once.
   const examined = new Map<Pair['answer'], ReturnType<typeof examine>>()

@@ -8,16 +8,20 @@ import { LedgerLogs } from '../../logs/index.js'
 import type { Ledger } from '../../model/index.js'
 import { CLOCK_KEY } from '../../model/jobs.js'
 import { workOf } from '../../model/retry.js'
-import { type ExecutedLedger, rowsOf } from './rows.js'
+import type { ExecutedLedger } from './rows.js'
 
 /** One search reads no more than this, so that its caller can give up, and a long history cannot occupy the node. */
 const SEARCHED = { ledgers: 2000, bytes: 8 * 1024 * 1024, ms: 2000 }
 /** This bounds a node's answer. A file is read by the command itself, which cuts nothing. */
 const TEXT_LENGTH = 4096
 
+/** The decoders bring the library for BSON, which would cost every node memory and time at its start. */
+const loadRows = () => import('./rows.js')
+
 /** @param dir the node's directory, which has the contract's logs */
 export async function searchRequests(store: LedgerStore, dir: string, search: RequestSearch): Promise<RequestsFound> {
   const { from, count = REQUESTS_LISTED.usual, after = 0, user = '' } = search
+  const { rowsOf } = await loadRows()
   const config = store.getGenesis()?.config ?? {}
   const logs = new LedgerLogs(contractPaths(dir).log)
   const requests: RequestRow[] = []
@@ -61,6 +65,7 @@ export async function searchRequests(store: LedgerStore, dir: string, search: Re
 /** Verifies the whole file before it returns anything. A file holds no logs. @throws ArchiveError */
 export async function searchExportedRequests(path: string, search: RequestSearch, options: ReadOptions) {
   const { from, count = REQUESTS_LISTED.usual } = search
+  const { rowsOf } = await loadRows()
   let found: RequestRow[] = []
   const add = (executed: Omit<ExecutedLedger, 'lines'>): void => {
     if (executed.ledger.header.seq > (from?.ledger ?? Infinity)) return

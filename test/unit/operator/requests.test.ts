@@ -102,6 +102,14 @@ describe('the list of requests', () => {
     expect(row).toMatchObject({ outcome: 'error', call: { isCut: true }, answer: { text: 'HTTP 500', isCut: true } })
   })
 
+  it('finds a call by what its user has typed, and by what was sent', () => {
+    const sent = 'post "\\"M\\u00fcller\\""'
+    for (const text of ['müller', '"Müller"', 'u00fc']) {
+      const rows = list([[ADA, sent]], [], { filter: { text } })
+      expect(rows).toMatchObject([{ call: { text: sent, decoded: { text: 'post "\\"Müller\\""' } } }])
+    }
+  })
+
   it('gives a logged error to its request alone, and marks all other lines as shared', () => {
     const head = (user: string) =>
       `2026-01-01T00:00:00.000Z ${describeRequest(user, '1', 'x', false)} failed in ledger ${HASH}:\n`
