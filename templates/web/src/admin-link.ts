@@ -1,26 +1,19 @@
 /**
- * `npm run admin-link -- ORGANIZATION [ADDRESS]` adds an organization, and prints a link that makes one administrator of it.
- * The link's public half becomes part of the program, which changes only when the operators approve. So no stranger can
- * claim an organization by coming first, and one that has lost all its administrators can get a new one.
+ * `npm run admin-link -- ORGANIZATION [ADDRESS]` adds an organization for `hp-p2p dev`, and prints a link that makes one
+ * administrator of it. No real network ever gets such a trial link.
  */
-import { readFileSync, writeFileSync } from 'node:fs'
-import { makeLink } from './links.js'
+import { devAddress, fail, readSettings, TRIAL, writeSettings } from '../settings.mjs'
+import { isLocal, makeAdminLink } from './links.js'
 
-const FILE = new URL('organizations.json', import.meta.url)
-const DAYS = 7
-
-const [organization = '', page = 'http://localhost:8080/', ...rest] = process.argv.slice(2)
-if (!/^\p{L}[^/\p{C}]{0,49}$/u.test(organization) || !/^https?:\/\/./.test(page) || rest.length > 0) {
-  console.error('Usage: npm run admin-link -- "ORGANIZATION" [https://ADDRESS]')
-  console.error('The name begins with a letter, and has up to 50 characters and no slash.')
-  process.exit(2)
+const [name, page = devAddress(), ...rest] = process.argv.slice(2)
+if (name === undefined || !/^https?:/.test(page) || !URL.canParse(page) || rest.length > 0) {
+  fail('Usage: npm run admin-link -- "ORGANIZATION" [http://localhost:PORT]')
 }
+const { origin, hostname } = new URL(page)
+if (!isLocal(hostname)) fail('This makes trial links for `hp-p2p dev`. For a real network, run `npm run deployment`.')
 
-const { address, key } = await makeLink(page)
-const organizations = JSON.parse(readFileSync(FILE, 'utf8'))
-organizations[organization] = { key, expires: Math.floor(Date.now() / 1000) + DAYS * 86_400 }
-writeFileSync(FILE, `${JSON.stringify(organizations, null, 2)}\n`)
-console.log(
-  `This link makes one administrator of ${organization}, within ${DAYS} days, once the nodes run this program:`
-)
-console.log(address)
+const trial = readSettings(TRIAL)
+const { address, link } = await makeAdminLink(origin)
+trial.organizations[name] = { address: origin, link }
+writeSettings(TRIAL, trial)
+console.log(`Under \`hp-p2p dev\`, this trial link makes one administrator of ${name}, within seven days:\n${address}`)

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { makeLink, parseLink, signLink } from './links.js'
+import { webKeyTools } from 'hp-p2p/client'
+import { makeLink, parseLink, signLink, signNewKey } from './links.js'
 import type { Role } from './roles.js'
 import { startWith } from './testing.js'
 
@@ -77,4 +78,25 @@ test("an administrator's links end with the role, the key or the account", async
     if (end === 'account') await as('ada').request('removeMember', id)
     await assert.rejects(join('al again', address), /used or replaced/)
   }
+})
+
+test('a sole administrator replaces their own key, but only with a key that agrees', async () => {
+  const { network, as, invite, join, me } = await start()
+  const { address } = await invite('sam')
+  const next = await webKeyTools.createKeyPair()
+  const input = await signNewKey(next, network.user('sam').key)
+  await assert.rejects(as('ada').request('replaceKey', input), /has not signed/)
+  await as('sam').request('replaceKey', input)
+  assert.equal(await me('sam'), null)
+  assert.equal((await as('sam').read('session')).replacedBy, next.publicKey)
+  await assert.rejects(as('sam').request('replaceKey', input), /Only members/)
+  await assert.rejects(as('ada').request('replaceKey', await signNewKey(next, network.user('ada').key)), /used before/)
+  await assert.rejects(join('thief', address), /used or replaced/)
+})
+
+test('the members of a removed organization have no access', async () => {
+  const { as } = await startWith({ ada: ['North', 'admin'], sam: ['South', 'admin'] }, ['North'])
+  assert.equal((await as('ada').read('members')).length, 1)
+  await assert.rejects(as('sam').read('members'), /Only members/)
+  assert.equal((await as('sam').read('session')).isRevoked, true)
 })

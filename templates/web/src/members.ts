@@ -4,24 +4,21 @@
  * - An account has a key or a link that waits to be used, and never both. A new link thus revokes the key at once.
  * - Every key is remembered, so that none is accepted twice. Each kind has its own list, because an administrator can
  *   name any key as a link, and could otherwise use up another organization's link, or the key of somebody who joins.
- * - Administrators cannot change their own account, so an organization always keeps one.
+ * - Administrators cannot demote or remove themselves, so an organization always keeps one. Every member can replace
+ *   their own key, in one step that never leaves the account without a key.
+ * - Keys and links count only while the program lists their organization. The accounts stay, because data names them.
  *
  * Store a member's `id` in your own data, because the key changes after a lost device.
  */
 import { createPublicKey, verify } from 'node:crypto'
 import { type Ledger, Refusal } from 'hp-p2p/contract'
 import * as v from 'valibot'
+import { built, type Link } from './built.js'
 import { call, text } from './calls.js'
-import listed from './organizations.json' with { type: 'json' }
 import { hasRole, ROLE_NAMES, ROLES, type Role } from './roles.js'
 
 const LINK_SECONDS = 7 * 86_400
 const MEMBERS_MAX = 5000
-
-interface Link {
-  key: string
-  expires: number
-}
 
 export interface Member {
   id: string
@@ -33,8 +30,9 @@ export interface Member {
   link: (Link & { by: string }) | null
 }
 
-const ADMIN_LINKS: Record<string, Link> = listed
+const ADMIN_LINKS = built.adminLinks
 export const ORGANIZATIONS = Object.keys(ADMIN_LINKS)
+const isListed = (organization: string) => Object.hasOwn(ADMIN_LINKS, organization)
 
 const Id = text(100)
 const Name = text(100)
@@ -44,6 +42,7 @@ const Signature = v.pipe(v.string(), v.regex(/^[0-9a-f]{128}$/, 'a signature has
 export const memberById = ({ state }: Ledger, id: string) => state.get<Member>(`member/${id}`)
 
 export function membersOf({ state }: Ledger, organization: string): Member[] {
+  if (!isListed(organization)) return []
   return state.range<Member>({ prefix: `member/${organization}/`, limit: MEMBERS_MAX }).entries.map(([, one]) => one)
 }
 
@@ -57,10 +56,11 @@ type Kind = 'key' | 'link' | 'admin-link'
 
 const isUsed = ({ state }: Ledger, kind: Kind, key: string) => state.get(`${kind}/${key}`) !== undefined
 
-/** The account that has or had this key. */
+/** The account that has or had this key, unless its organization was removed. */
 function ownerOf(ledger: Ledger, kind: Kind, key: string): Member | undefined {
   const id = ledger.state.get<string>(`${kind}/${key}`)
-  return id === undefined ? undefined : memberById(ledger, id)
+  const member = id === undefined ? undefined : memberById(ledger, id)
+  return member && isListed(member.organization) ? member : undefined
 }
 
 function findMember(ledger: Ledger, user: string): Member | null {
@@ -134,16 +134,22 @@ function openLink(ledger: Ledger, key: string): { organization: string; member?:
   return { organization, member }
 }
 
-function hasSigned(link: string, user: string, signature: string): boolean {
-  const x = Buffer.from(link, 'hex').toString('base64url')
+function hasSigned(signer: string, text: string, signature: string): boolean {
+  const x = Buffer.from(signer, 'hex').toString('base64url')
   const key = createPublicKey({ format: 'jwk', key: { kty: 'OKP', crv: 'Ed25519', x } })
-  return verify(null, Buffer.from(`join ${user}`), key, Buffer.from(signature, 'hex'))
+  return verify(null, Buffer.from(text), key, Buffer.from(signature, 'hex'))
 }
 
 export const memberCalls = {
   session: call(v.undefined(), (_, ledger, { user }) => {
     const me = findMember(ledger, user)
-    return { me, isRevoked: me === null && isUsed(ledger, 'key', user), organizations: ORGANIZATIONS }
+    return {
+      me,
+      isRevoked: me === null && isUsed(ledger, 'key', user),
+      replacedBy: ledger.state.get<string>(`replaced-key/${user}`) ?? null,
+      organizations: ORGANIZATIONS,
+      version: built.version
+    }
   }),
 
   invitation: call(Key, (link, ledger) => {
@@ -154,11 +160,22 @@ export const memberCalls = {
   // The link has signed the user's key, and that key has signed this request. So nobody can enrol another's key.
   join: call(v.object({ link: Key, signature: Signature, name: v.optional(Name) }), (input, ledger, { user }) => {
     const { organization, member } = openLink(ledger, input.link)
-    if (!hasSigned(input.link, user, input.signature)) throw new Refusal('This link is damaged. Copy it again.')
+    if (!hasSigned(input.link, `join ${user}`, input.signature))
+      throw new Refusal('This link is damaged. Copy it again.')
     const account = member ?? addMember(ledger, organization, input.name ?? ROLE_NAMES.admin, 'admin')
     if (member === undefined) claim(ledger, 'admin-link', input.link, account.id)
     claim(ledger, 'key', user, account.id)
     store(ledger, { ...account, key: user, link: null })
+  }),
+
+  // The new key has signed the old one, so a member can take neither another's key nor one that nobody has.
+  replaceKey: call(v.object({ key: Key, signature: Signature }), ({ key, signature }, ledger, { user }) => {
+    const member = authorize(ledger, user, ROLES[0])
+    if (!hasSigned(key, `replace ${user}`, signature)) throw new Refusal('The new key has not signed this request.')
+    claim(ledger, 'key', key, member.id)
+    if (member.role === 'admin') cancelLinksBy(ledger, member)
+    ledger.state.set(`replaced-key/${user}`, key)
+    store(ledger, { ...member, key })
   }),
 
   members: call(v.undefined(), (_, ledger, { user }) =>

@@ -7,6 +7,7 @@ import { Account } from './account.js'
 import { useLive } from './live.js'
 import { Members } from './members.js'
 import { Problem, Progress } from './parts.js'
+import { hasSeenPhrase } from './session.js'
 import { BadLink, Join, SignIn } from './welcome.js'
 
 /** What each page gets: the member who is signed in, and the names of all organizations. */
@@ -56,6 +57,13 @@ function App({ pages }: { pages: Pages }) {
           {isLink && (
             <p>
               You are signed in as <bdi>{me.name}</bdi>. To use a link for another account, sign out first.
+            </p>
+          )}
+          {Page !== Account && !hasSeenPhrase() && (
+            <p>
+              <small>
+                <a href={hashOf('Account')}>Write down your recovery phrase</a>, so that you can always sign in.
+              </small>
             </p>
           )}
           <Title name={name} />

@@ -1,24 +1,66 @@
 /** The page's connection. The browser keeps the user's key, and the client signs each request with it. */
-import { HotPocketClient, type KeyPair, loadOrCreateStoredKey } from 'hp-p2p/client'
-
-/** The network's full id, from `hp-p2p status`. With it, the client verifies the answer to every request. */
-const NETWORK: string | undefined = undefined
-/** The client moves to these nodes when the page's own node fails. An address is like `wss://north.app.example`. */
-const OTHER_NODES: string[] = []
-/**
- * The domain that all nodes' names share, like `app.example`. Without it, a passkey works only at the name where it was
- * made. Set it before members join, because their passkeys cannot move to another domain.
- */
-export const PASSKEY_DOMAIN: string | undefined = undefined
+import { HotPocketClient, HotPocketClientError, type KeyPair, loadOrCreateStoredKey } from 'hp-p2p/client'
+import { settings, settingsOf } from './settings.js'
 
 /** The key's name in `localStorage`. Signing out removes all entries that begin with it. */
 export const KEY_NAME = 'member'
+const RETRY_MS = 3000
 
-// Under `npx vite`, the page comes from Vite's server, and talks to the first node of `hp-p2p dev`.
-const ownNode = import.meta.env.DEV ? 'ws://127.0.0.1:8080' : location.origin.replace('http', 'ws')
+const { isTrial, network, recoveries, ownNode = location.origin, nodes = [] } = settings
+const urls = [...new Set([ownNode, ...nodes])].map((address) => address.replace('http', 'ws'))
 
-export const connect = (keyPair: KeyPair) =>
-  HotPocketClient.connect([ownNode, ...OTHER_NODES], { keyPair, network: NETWORK, sign: true, maxDelayMs: 3000 })
+export async function connect(keyPair: KeyPair): Promise<HotPocketClient> {
+  // The program that founds a network cannot know the network's id, and so could verify no answer.
+  if (!isTrial && !network) {
+    throw new Error('This application is not open yet. It opens once its operators have run "hp-p2p deploy".')
+  }
+  return await HotPocketClient.connect(urls, { keyPair, network, recoveries, sign: true, maxDelayMs: RETRY_MS })
+}
+
+/** Says why the client refuses a node that answers, or returns null for any other error. */
+export function explainRefusal(error: HotPocketClientError): string | null {
+  const codes = (Array.isArray(error.cause) ? error.cause : [error]).map(({ code }) => code)
+  if (codes.includes('unaccepted_recovery')) {
+    return 'The network was recovered after a failure. This page works again once the operators have deployed it anew. Then check your last actions, which may have been lost.'
+  }
+  return codes.includes('wrong_network') ? 'This page was made for another network. Tell its operators.' : null
+}
+
+function explainFailure(error: Error): string {
+  if (!(error instanceof HotPocketClientError) || ['unsupported', 'bad_key'].includes(error.code)) return error.message
+  return explainRefusal(error) ?? 'The network cannot be reached. This page keeps trying.'
+}
+
+/** React starts only with a connection, so this writes into the page itself. */
+function showFailure(text: string): void {
+  const main = document.querySelector('#app main')
+  if (main === null || main.querySelector('p')?.textContent === text) return
+  const make = (tag: string, properties: object) => Object.assign(document.createElement(tag), properties)
+  main.replaceChildren(
+    make('h1', { textContent: document.title }),
+    make('p', { textContent: text, role: 'alert' }),
+    make('button', { textContent: 'Try again', onclick: () => location.reload() })
+  )
+}
+
+async function isReplaced(): Promise<boolean> {
+  const response = await fetch('/', { signal: AbortSignal.timeout(RETRY_MS) })
+  const served = settingsOf(new DOMParser().parseFromString(await response.text(), 'text/html'))
+  return served !== null && served.version !== settings.version
+}
+
+async function start(): Promise<{ keyPair: KeyPair; client: HotPocketClient }> {
+  for (;;) {
+    try {
+      const keyPair = await loadOrCreateStoredKey(KEY_NAME)
+      return { keyPair, client: await connect(keyPair) }
+    } catch (error) {
+      showFailure(explainFailure(error as Error))
+      await new Promise((done) => setTimeout(done, RETRY_MS))
+      if (await isReplaced().catch(() => false)) await new Promise(() => location.reload())
+    }
+  }
+}
 
 // Passkeys need a name, and work at no IP address. The page stops here until the browser has left it.
 if (location.hostname === '127.0.0.1') {
@@ -26,5 +68,4 @@ if (location.hostname === '127.0.0.1') {
 }
 
 /** A visitor who is not signed in has a key too, which belongs to no member. */
-export const keyPair = await loadOrCreateStoredKey(KEY_NAME)
-export const client = await connect(keyPair)
+export const { keyPair, client } = await start()

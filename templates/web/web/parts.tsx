@@ -1,6 +1,7 @@
 /** The parts that most pages need: a form, a dialog, a date and a download. */
 import { type ReactNode, useEffect, useId, useRef, useState } from 'react'
-import { dismissOutcome, explain, useProgress } from './actions.js'
+import { dismissOutcome, explain, runAction, useProgress } from './actions.js'
+import { useOutdated } from './outdated.js'
 
 interface FormProps {
   button: string
@@ -21,7 +22,7 @@ export function Form({ button, run, quiet = false, children }: FormProps) {
     setBusy(true)
     setProblem('')
     try {
-      await run(Object.fromEntries([...data].map(([name, value]) => [name, String(value)])), data)
+      await runAction(() => run(Object.fromEntries([...data].map(([name, value]) => [name, String(value)])), data))
       form.reset()
     } catch (error) {
       setProblem(explain(error))
@@ -57,16 +58,25 @@ export function Form({ button, run, quiet = false, children }: FormProps) {
 
 export const Problem = ({ children }: { children?: string }) => (children ? <p role="alert">{children}</p> : null)
 
-/** Says that an action is late, and then what has become of it. */
+/** Says that an action is late, and then what has become of it. It also says that the page is outdated. */
 export function Progress() {
-  const { isWaiting, giveUp, outcome } = useProgress()
+  const { isWaiting, needsPage, giveUp, outcome } = useProgress()
+  const outdated = useOutdated()
   return (
     // A screen reader announces changes only in an element that was there before.
     <div role="status" className="progress">
+      {outdated && (
+        <p>
+          {outdated}
+          <button type="button" className="outline contrast" onClick={() => location.reload()}>
+            Reload
+          </button>
+        </p>
+      )}
       {isWaiting && (
         <p>
-          Waiting for the network to confirm your last action. Do not repeat it: you will see the outcome here, also if
-          you come back later.
+          Waiting for the network to confirm your last action. Do not repeat it
+          {needsPage ? ', and keep this page open.' : ': you will see the outcome here, also if you come back later.'}
           {giveUp && (
             <button type="button" className="outline contrast" onClick={giveUp}>
               Stop waiting

@@ -1,20 +1,51 @@
-/** Joining, signing in and signing out. Each changes the stored key, and then loads the page again as that user. */
-import { fromPasskey, fromRecoveryPhrase, type KeyPair, storeKey, webKeyTools } from 'hp-p2p/client'
+/** Joining, signing in and out, and replacing a key. Each changes the stored key, and loads the page again as that user. */
+import {
+  fromPasskey,
+  fromRecoveryPhrase,
+  type KeyPair,
+  loadOrCreateStoredKey,
+  storeKey,
+  webKeyTools
+} from 'hp-p2p/client'
 import { message } from '../src/api.js'
-import { signLink } from '../src/links.js'
-import { act } from './actions.js'
-import { connect, KEY_NAME, keyPair, PASSKEY_DOMAIN } from './network.js'
+import { signLink, signNewKey } from '../src/links.js'
+import { act, api, runAction } from './actions.js'
+import { connect, KEY_NAME, keyPair } from './network.js'
+import { refuseIfOutdated } from './outdated.js'
+import { settings } from './settings.js'
 
 type Method = 'passkey' | 'phrase'
 
+export interface NewKey {
+  user: KeyPair
+  by: Method
+}
+
 const methodEntry = (user: KeyPair) => `${KEY_NAME}/method/${user.publicKey}`
+const provenEntry = (user: KeyPair) => `${KEY_NAME}/proven/${user.publicKey}`
+const nextEntry = (publicKey: string) => `${KEY_NAME}/next/${publicKey}`
+/** This one outlasts signing out, so that a member is reminded once. */
+const notedEntry = (user: KeyPair) => `phrase-seen/${user.publicKey}`
 
 /** What brings this key back on another device. It is null for a visitor who has not tried to sign in. */
 export const method = localStorage.getItem(methodEntry(keyPair)) as Method | null
 
-function keep(user: KeyPair, by: Method): void {
+/** True if a passkey has given this key at a sign-in. Earlier versions of this page stored a key without trying that. */
+export const isPasskeyProven = localStorage.getItem(provenEntry(keyPair)) !== null
+
+export const hasSeenPhrase = () => localStorage.getItem(notedEntry(keyPair)) !== null
+export const notePhrase = (user: KeyPair) => localStorage.setItem(notedEntry(user), '')
+
+function keep({ user, by }: NewKey, entry = KEY_NAME): void {
   localStorage.setItem(methodEntry(user), by)
-  storeKey(user, KEY_NAME)
+  if (by === 'passkey') localStorage.setItem(provenEntry(user), '')
+  storeKey(user, entry)
+}
+
+async function askPasskey(create?: string): Promise<NewKey> {
+  // An outdated page may name another domain than the present one.
+  await refuseIfOutdated()
+  return { user: await fromPasskey({ create, domain: settings.passkeyDomain }), by: 'passkey' }
 }
 
 /** It never resolves, so that the form stays busy. The link leaves the address bar. */
@@ -24,12 +55,14 @@ function reload(hash: string): Promise<never> {
 }
 
 export async function signInWithPasskey(): Promise<void> {
-  keep(await fromPasskey({ domain: PASSKEY_DOMAIN }), 'passkey')
+  keep(await askPasskey())
   await reload('')
 }
 
 export async function signInWithPhrase(phrase: string): Promise<void> {
-  keep(fromRecoveryPhrase(phrase), 'phrase')
+  const user = fromRecoveryPhrase(phrase)
+  notePhrase(user)
+  keep({ user, by: 'phrase' })
   await reload('')
 }
 
@@ -45,19 +78,55 @@ addEventListener('storage', ({ key, newValue }) => {
 // A page that the Back button restores still holds its key, and has missed such events.
 addEventListener('pageshow', ({ persisted }) => persisted && location.reload())
 
-/** A second attempt to join takes the passkey of the first, so that the user is not left with two. */
-let newPasskey: KeyPair | undefined
+/** The time tells a new passkey from one that it replaces. A second attempt in this page gets the same name. */
+const OPENED = new Date().toLocaleString(undefined, { dateStyle: 'short', timeStyle: 'short' })
+export const passkeyName = (member: string, organization: string) => `${member} (${organization}), ${OPENED}`
 
-/** Joins with a new passkey of the name `passkey`, or else with a key that only this browser has. */
+/** A second attempt takes the key of the first, whose request may yet run. Nor is the user left with two passkeys. */
+const made: Partial<Record<Method, NewKey>> = {}
+
+/** Makes a key from a new passkey of the name `passkey`, or else one that only this browser has. */
+export async function makeKey(passkey: string | null): Promise<NewKey> {
+  const by = passkey === null ? 'phrase' : 'passkey'
+  const key =
+    made[by] ?? (passkey === null ? { user: await webKeyTools.createKeyPair(), by } : await askPasskey(passkey))
+  made[by] = key
+  return key
+}
+
 export async function join(link: KeyPair, name: string, passkey: string | null): Promise<void> {
-  if (passkey !== null) newPasskey ??= await fromPasskey({ create: passkey, domain: PASSKEY_DOMAIN })
-  const user = (passkey !== null && newPasskey) || (await webKeyTools.createKeyPair())
-  const request = message('join', { ...(await signLink(link, user.publicKey)), name })
-  const client = await connect(user)
-  await act((options) => {
-    // The key is stored before the request leaves, so that a reload cannot lose the account.
-    keep(user, passkey === null ? 'phrase' : 'passkey')
-    return client.request(request, options)
-  }, user.publicKey).finally(() => client.close())
+  const key = await makeKey(passkey)
+  const { publicKey } = key.user
+  const request = message('join', { ...(await signLink(link, publicKey)), name })
+  const client = await connect(key.user)
+  await runAction(() =>
+    act((options) => {
+      // The key is stored before the request leaves, so that a reload cannot lose the account.
+      keep(key)
+      return client.request(request, options)
+    }, publicKey)
+  ).finally(() => client.close())
   await reload(passkey === null ? '#Account' : '')
+}
+
+let replacing: Promise<unknown> | undefined
+
+/** The browser keeps both keys, and uses the old one until the contract says that it was replaced. */
+export async function replaceKey(next: NewKey): Promise<void> {
+  const input = await signNewKey(next.user, keyPair.publicKey)
+  keep(next, nextEntry(input.key))
+  notePhrase(next.user)
+  replacing = runAction(() => api.request('replaceKey', input))
+  await replacing
+  await switchTo(input.key)
+}
+
+/** True if `replaceKey` has stored this key here, perhaps before a reload. */
+export const canSwitchTo = (publicKey: string) => localStorage.getItem(nextEntry(publicKey)) !== null
+
+export async function switchTo(publicKey: string): Promise<void> {
+  // A read can tell of the new key a moment before the request's answer comes.
+  await replacing?.catch(() => {})
+  if (canSwitchTo(publicKey)) storeKey(await loadOrCreateStoredKey(nextEntry(publicKey)), KEY_NAME)
+  await reload('#Account')
 }

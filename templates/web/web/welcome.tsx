@@ -1,18 +1,36 @@
 /** What a visitor sees who is not signed in. */
 import type { KeyPair } from 'hp-p2p/client'
-import { useState } from 'react'
+import { useEffect, useState } from 'react'
 import type { Answer } from '../src/api.js'
 import { useLive } from './live.js'
 import { Form, Problem } from './parts.js'
-import { join, method, signInWithPasskey, signInWithPhrase } from './session.js'
+import { canSwitchTo, join, method, passkeyName, signInWithPasskey, signInWithPhrase, switchTo } from './session.js'
+import { settings } from './settings.js'
 
-export function SignIn({ isRevoked, organizations }: Answer<'session'>) {
-  const isStranger = method !== null && !isRevoked
+const ADDS_ORGANIZATION = settings.isTrial ? 'npm run admin-link -- "Name"' : 'npm run deployment'
+
+function explainStranger({ isRevoked, replacedBy }: Answer<'session'>): string | undefined {
+  if (replacedBy) {
+    return 'This key was replaced. Use your newer passkey or phrase. If you did not replace it, tell your administrator.'
+  }
+  if (isRevoked) return 'Your access has ended or was replaced. Ask your administrator for a new link.'
+  if (method === 'passkey') {
+    return 'That passkey leads to no account here. Some passkeys give another key on another device or in another browser, and your account is not harmed by that. Sign in with your recovery phrase, which you find under Account on the device where you joined. Or try another passkey.'
+  }
+  return method === 'phrase' ? 'That phrase belongs to no member. Try another one.' : undefined
+}
+
+export function SignIn(session: Answer<'session'>) {
+  const { organizations, replacedBy } = session
+  const next = replacedBy && canSwitchTo(replacedBy) ? replacedBy : null
+  useEffect(() => {
+    if (next !== null) void switchTo(next)
+  }, [next])
+  if (next !== null) return <p aria-busy>Signing in with your new key…</p>
   return (
     <article className="narrow">
       <h1>Sign in</h1>
-      {isRevoked && <Problem>Your access has ended or was replaced. Ask your administrator for a new link.</Problem>}
-      {isStranger && <Problem>{`That ${method} belongs to no member. Try another one.`}</Problem>}
+      <Problem>{explainStranger(session)}</Problem>
       <p>Use the passkey that you made when you joined.</p>
       <Form button="Sign in with a passkey" run={signInWithPasskey} />
       <details>
@@ -28,7 +46,7 @@ export function SignIn({ isRevoked, organizations }: Answer<'session'>) {
       <footer>
         {organizations.length > 0
           ? 'Are you new here, or have you lost your device? Ask your administrator for a link.'
-          : 'This application has no organization yet. In its folder, run: npm run admin-link -- "Name"'}
+          : `This application has no organization yet. In its folder, run: ${ADDS_ORGANIZATION}`}
       </footer>
     </article>
   )
@@ -41,8 +59,7 @@ export function Join({ link }: { link: KeyPair }) {
   if (invitation === undefined && value !== undefined) setInvitation(value)
   if (invitation === undefined) return problem ? <BadLink problem={problem} /> : <p aria-busy>Checking your link…</p>
   const { organization, name } = invitation
-  // The date tells a new passkey from one that it replaces.
-  const label = (member: string) => `${member} (${organization}), ${new Date().toLocaleDateString()}`
+  const label = (member: string) => passkeyName(member, organization)
   const nameField = name === null && (
     <label>
       Your name <input name="name" autoComplete="name" maxLength={100} pattern=".*\S.*" required />
@@ -62,7 +79,8 @@ export function Join({ link }: { link: KeyPair }) {
             Welcome, <bdi>{name}</bdi>.
           </>
         )}{' '}
-        You will sign in with a passkey, which your fingerprint, face or PIN unlocks.
+        You will sign in with a passkey, which your fingerprint, face or PIN unlocks. Your device asks twice: to make
+        the passkey, and to try it.
       </p>
       <Form button="Join with a passkey" run={(fields) => join(link, nameIn(fields), label(nameIn(fields)))}>
         {nameField}

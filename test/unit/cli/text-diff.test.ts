@@ -62,8 +62,8 @@ it.each([
 })
 
 it.each([
-  ['Vite', '//#region ../'],
-  ['esbuild', '// ']
+  ['an older Vite', '//#region ../'],
+  ['esbuild or Vite', '// ']
 ])("shows the author's lines although %s has put a new library into their bundle", async (_, mark) => {
   const module = (name: string, text: string) => `${mark}${name}\n${text}`
   const [first, second] = [module('web/a.ts', 'a\n'), module('web/b.ts', 'b\n')]

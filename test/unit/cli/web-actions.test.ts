@@ -10,6 +10,7 @@ import { HotPocketClientError } from '../../../src/client/errors.js'
 type Send = (options: { onTicket(ticket: string): void }) => Promise<unknown>
 interface Actions {
   act(send: Send): Promise<unknown>
+  runAction(run: () => unknown): Promise<void>
   useProgress(): { isWaiting: boolean; outcome?: { isDone: boolean } }
 }
 
@@ -18,7 +19,7 @@ const [CODE] = buildSync({
   bundle: true,
   write: false,
   format: 'cjs',
-  external: ['react', 'hp-p2p/client', './network.js']
+  external: ['react', 'hp-p2p/client', './network.js', './outdated.js']
 }).outputFiles
 
 function startBrowser() {
@@ -41,6 +42,7 @@ function startBrowser() {
     }
     const imported = {
       HotPocketClientError,
+      refuseIfOutdated: async () => {},
       useSyncExternalStore: (_: unknown, get: () => unknown) => get(),
       client: { publicKey: 'ada', outcome: () => answered }
     }
@@ -50,16 +52,17 @@ function startBrowser() {
     const mayLeave = () => tab.dispatchEvent(new Event('beforeunload', { cancelable: true }))
     return { ...module.exports, mayLeave }
   }
-  return { open, answer, answered }
+  const send: Send = ({ onTicket }) => {
+    onTicket('ticket')
+    return answered
+  }
+  return { open, answer, answered, send }
 }
 
 it('a tab that is open already takes no action while that of another is late', async () => {
-  const { open, answer, answered } = startBrowser()
+  const { open, answer, send } = startBrowser()
   const [first, second] = [open(), open()]
-  const acting = first.act(({ onTicket }) => {
-    onTicket('ticket')
-    return answered
-  })
+  const acting = first.runAction(() => first.act(send))
   await vi.runAllTimersAsync()
   await expect(second.act(async () => {})).rejects.toThrow('Please wait')
   answer()
@@ -72,12 +75,44 @@ it('asks before the page is left with a late action that has no ticket yet', asy
   const { open, answered } = startBrowser()
   const tab = open()
   let sign = (_: string): void => {}
-  void tab.act(({ onTicket }) => {
-    sign = onTicket
-    return answered
-  })
+  void tab.runAction(() =>
+    tab.act(({ onTicket }) => {
+      sign = onTicket
+      return answered
+    })
+  )
   await vi.runAllTimersAsync()
   expect(tab.mayLeave()).toBe(false)
   sign('ticket')
   expect(tab.mayLeave()).toBe(true)
+})
+
+it('calls an action of several steps carried out only when its code has ended', async () => {
+  const { open, answer, send } = startBrowser()
+  // The other tab knows only the ticket, as this one would after a reload.
+  const [tab, other] = [open(), open()]
+  let goOn = (): void => {}
+  const acting = tab.runAction(async () => {
+    await tab.act(send)
+    await new Promise<void>((resolve) => (goOn = resolve))
+    await tab.act(send)
+  })
+  await vi.runAllTimersAsync()
+  expect(tab.mayLeave()).toBe(false)
+  answer()
+  await vi.runAllTimersAsync()
+  expect(tab.useProgress().outcome).toBeUndefined()
+  expect(other.useProgress().outcome).toMatchObject({ isDone: false, text: expect.stringContaining('one step') })
+  goOn()
+  await acting
+  expect(tab.useProgress().outcome).toMatchObject({ isDone: true })
+})
+
+it('says that a part has run if a later step fails', async () => {
+  const tab = startBrowser().open()
+  const acting = tab.runAction(async () => {
+    await tab.act(async () => {})
+    await tab.act(() => Promise.reject(new HotPocketClientError('no_effect', '')))
+  })
+  await expect(acting).rejects.toThrow('Only a part of this action was carried out')
 })

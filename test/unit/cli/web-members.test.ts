@@ -1,5 +1,5 @@
-// The web template's own tests run without an organization, and so cannot try the links of the program.
-import { cpSync, writeFileSync } from 'node:fs'
+// The web template's own tests do not try the links of the program.
+import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { buildSync } from 'esbuild'
 import { expect, it } from 'vitest'
@@ -12,12 +12,12 @@ async function start(links: Record<string, KeyPair>) {
   const dir = await makeTempDir()
   cpSync(join(PACKAGE_DIR, 'templates/web/src'), dir, { recursive: true })
   const listed = Object.entries(links).map(([name, { publicKey }]) => [name, { key: publicKey, expires: 2 ** 40 }])
-  writeFileSync(join(dir, 'organizations.json'), JSON.stringify(Object.fromEntries(listed)))
   const outfile = join(dir, 'contract.mjs')
   buildSync({
     entryPoints: [join(dir, 'contract.ts')],
     outfile,
     bundle: true,
+    define: { 'globalThis.BUILT': JSON.stringify({ version: '', adminLinks: Object.fromEntries(listed) }) },
     format: 'esm',
     platform: 'node',
     alias: { 'hp-p2p/contract': join(PACKAGE_DIR, 'dist/sdk/contract.js') },

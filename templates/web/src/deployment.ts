@@ -1,0 +1,77 @@
+/**
+ * `npm run deployment` keeps the real network's organizations in deployment.json, and prints their administrators' links.
+ * A link's public half becomes part of the program, which changes only when the operators approve. So no stranger can
+ * claim an organization by coming first, and one that has lost all its administrators can get a new one.
+ */
+import { domainToASCII } from 'node:url'
+import { parseArgs } from 'node:util'
+import { DEPLOYMENT, fail, readSettings, writeSettings } from '../settings.mjs'
+import { isLocal, makeAdminLink } from './links.js'
+
+const USAGE = `Usage: npm run deployment -- COMMAND
+  add [--domain DOMAIN] NAME[=ADDRESS]...   Adds organizations. North's address is https://north.DOMAIN by default.
+  link NAME[=ADDRESS]...                    Makes a new link for an administrator.
+  remove NAME...                            Ends the access of all their members.`
+
+const deployment = readSettings(DEPLOYMENT)
+const organizations = new Map(Object.entries(deployment.organizations))
+
+function readArguments() {
+  try {
+    return parseArgs({ allowPositionals: true, options: { domain: { type: 'string' } } })
+  } catch {
+    return fail(USAGE)
+  }
+}
+
+function setDomain(typed: string): void {
+  const domain = domainToASCII(typed) || fail(`"${typed}" is no domain. Give one like app.example.`)
+  if (domain !== deployment.passkeyDomain && organizations.size > 0) {
+    fail("Members' passkeys cannot move to another domain. If nobody has joined yet, remove all organizations first.")
+  }
+  deployment.passkeyDomain = domain
+}
+
+function usualAddress(name: string): string {
+  const domain = deployment.passkeyDomain ?? fail(`Give --domain, or an address as in "${name}=https://app.example".`)
+  return `${name.match(/[\p{L}\p{M}\p{N}]+/gu)?.join('-')}.${domain}`
+}
+
+function checkAddress(typed: string): string {
+  const address = typed.includes('://') ? typed : `https://${typed}`
+  if (!URL.canParse(address)) fail(`"${typed}" is no address. Give one like https://north.app.example.`)
+  const { protocol, hostname, origin, pathname } = new URL(address)
+  const domain = deployment.passkeyDomain
+  if (protocol !== 'https:' && !isLocal(hostname)) fail(`${typed} must begin with https://, which passkeys need.`)
+  if (pathname !== '/') fail(`${typed} must have no path.`)
+  if (domain !== null && !`.${hostname}`.endsWith(`.${domain}`)) fail(`${typed} must lie in the domain ${domain}.`)
+  return origin
+}
+
+/** Returns a line for the user. */
+async function apply(command: string, word: string): Promise<string> {
+  const [name = '', typed] = word.split(/=(.*)/)
+  const known = organizations.get(name)
+  if (command === 'add' && known) fail(`${name} is listed already. The command \`link\` makes a new link.`)
+  if (command !== 'add' && !known)
+    fail(`${name} is not among the organizations: ${[...organizations.keys()].join(', ')}`)
+  if (command === 'remove') {
+    organizations.delete(name)
+    return `${name}: removed. Its accounts are kept, and work again if you add this name again.`
+  }
+  const page = checkAddress(typed ?? known?.address ?? usualAddress(name))
+  const { address, link } = await makeAdminLink(page)
+  organizations.set(name, { address: page, link })
+  return `${name}: ${address}`
+}
+
+const { values, positionals } = readArguments()
+const [command = '', ...words] = positionals
+if (!['add', 'link', 'remove'].includes(command) || words.length === 0) fail(USAGE)
+if (values.domain !== undefined) setDomain(values.domain)
+const lines: string[] = []
+for (const word of words) lines.push(await apply(command, word))
+writeSettings(DEPLOYMENT, { ...deployment, organizations: Object.fromEntries(organizations) })
+console.log(lines.join('\n'))
+if (command !== 'remove') console.log('Each link makes one administrator, within seven days. Send it privately.')
+console.log(`This takes effect with the next \`hp-p2p deploy\`. Commit ${DEPLOYMENT}, which holds no secret.`)

@@ -1,0 +1,60 @@
+/**
+ * Notices that an open page has outlived its program or its network. Its calls and settings may then mean something else,
+ * so it takes no more actions. It does not reload by itself, because the user would lose what is typed.
+ */
+import { useSyncExternalStore } from 'react'
+import type { Answer } from '../src/api.js'
+import { client, explainRefusal } from './network.js'
+import { settings } from './settings.js'
+
+/** A deploy emits no event, so the page must ask. */
+const POLL_MS = 30_000
+const PATIENCE_MS = 2000
+
+let reason: string | null = null
+let checking: Promise<void> | null = null
+const listeners = new Set<() => void>()
+
+function report(news: string | null): void {
+  reason = news
+  for (const listener of listeners) listener()
+}
+
+function listen(listener: () => void) {
+  listeners.add(listener)
+  return () => void listeners.delete(listener)
+}
+
+function judge(version = ''): string | null {
+  if (settings.isTrial && !version.startsWith('trial-')) {
+    return 'This page is for development, but its node belongs to a real network. Start "hp-p2p dev".'
+  }
+  if (settings.version === null || settings.version === version) return null
+  return 'This application has been updated. Copy what you have typed, and reload the page.'
+}
+
+/** Callers share one read, and so go on in the order in which they came. Without an answer, the last verdict stays. */
+function check(): Promise<void> {
+  checking ??= client
+    .read<Answer<'session'>>('session', { timeoutMs: PATIENCE_MS })
+    .then(({ version }) => report(judge(version)))
+    .catch(() => {})
+    .finally(() => {
+      checking = null
+    })
+  return checking
+}
+
+/** Says why this page must be loaded again, or returns null. */
+export const useOutdated = () => useSyncExternalStore(listen, () => reason)
+
+export async function refuseIfOutdated(): Promise<void> {
+  await check()
+  if (reason !== null) throw new Error(reason)
+}
+
+const checkIfSeen = () => document.hidden || check()
+setInterval(checkIfSeen, POLL_MS)
+addEventListener('focus', checkIfSeen)
+client.on('open', () => void check())
+client.on('error', (error) => report(explainRefusal(error) ?? reason))

@@ -1,0 +1,109 @@
+/** Clicks through the application of docs/web-application.md in Chromium. */
+import { spawnSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import type { Browser, Locator, Page } from 'playwright-core'
+import { expect } from 'vitest'
+import { addAuthenticator } from './browser.js'
+import { PATIENCE_MS, waitUntil } from './wait.js'
+import { PAGE } from './web-guide.js'
+
+export const ITEM = '<img src=x onerror=alert(1)> Ü'
+export const SECRET = 'Nobody else may read these terms.'
+export const TERMS = Buffer.concat([Buffer.from(SECRET), randomBytes(200_000)])
+
+/** A name that the page prints in bold. */
+export function bold(name: string): string {
+  expect(PAGE).toContain(`**${name}**`)
+  return name
+}
+
+export const button = (within: Page | Locator, name: string) =>
+  within.getByRole('button', { name: bold(name), exact: true })
+/** A button that the page does not name. */
+export const click = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click()
+export const see = (page: Page, text: string | RegExp) => page.getByText(text).first().waitFor()
+export const goTo = (page: Page, name: string) => page.getByRole('link', { name, exact: true }).click()
+export const find = (pattern: RegExp, text: string) =>
+  pattern.exec(text)?.[1] ?? expect.fail(`no ${pattern} in ${text}`)
+export const linksIn = (printed: () => string): string[] => printed().match(/http\S+#join=\w+/g) ?? []
+export const linkIn = (printed: () => string) => linksIn(printed)[0] ?? expect.fail(printed())
+
+export const filesWith = (text: string, dir: string) => String(spawnSync('grep', ['-rlsF', text, dir]).stdout)
+
+/** Each person has a storage and an authenticator of their own. */
+export async function newDevice(browser: Browser, faults: string[], hasPrf = true): Promise<Page> {
+  const page = await browser.newPage()
+  await addAuthenticator(page, { hasPrf })
+  page.setDefaultTimeout(2 * PATIENCE_MS)
+  page.on('pageerror', ({ message }) => faults.push(message))
+  page.on('dialog', (dialog) => {
+    if (dialog.type() === 'beforeunload') return void dialog.accept()
+    faults.push("a user's text ran as a script")
+    void dialog.dismiss()
+  })
+  return page
+}
+
+/** Nodes switch to a new program one after another, so this waits until the node serves a file with this text. */
+export async function waitForServed(port: number | string, text: string, path = '/assets/index.js'): Promise<void> {
+  const served = async () => (await fetch(`http://127.0.0.1:${port}${path}`)).text()
+  await waitUntil(`the page with ${text}`, async () => (await served().catch(() => '')).includes(text))
+}
+
+export async function joinBy(page: Page, link: string, name?: string): Promise<void> {
+  if (page.url() !== link) await page.goto(link)
+  const form = page.getByRole('form', { name: 'Join with a passkey' })
+  if (name !== undefined) await form.getByLabel(bold('Your name')).fill(name)
+  await button(form, 'Join with a passkey').click()
+  await page.waitForURL((url) => url.hash === '')
+  await page.getByRole('link', { name: 'Account' }).waitFor()
+}
+
+/** Closes the dialog with a new link by the keyboard, and returns to the first page. */
+export async function takeLink(page: Page): Promise<string> {
+  const link = await page.getByRole('textbox', { name: 'Link' }).inputValue()
+  await page.keyboard.press('Escape')
+  await page.getByRole('navigation').getByRole('link').first().click()
+  return link
+}
+
+export async function invite(page: Page, name: string, role: string): Promise<string> {
+  await goTo(page, bold('Members'))
+  await page.getByLabel(bold('Name')).fill(name)
+  await page.getByLabel(bold('Role')).selectOption(role)
+  await button(page, 'Invite').click()
+  return takeLink(page)
+}
+
+export async function order(page: Page, item: string): Promise<void> {
+  await page.getByLabel(bold('Item')).fill(item)
+  await button(page, 'Order').click()
+}
+
+export async function attach(page: Page | Locator): Promise<void> {
+  await page.getByLabel(bold('Terms')).setInputFiles({ name: 'a.pdf', mimeType: 'application/pdf', buffer: TERMS })
+  await button(page, 'Attach').click()
+}
+
+export async function download(page: Page, name: string): Promise<Buffer> {
+  const [saved] = await Promise.all([page.waitForEvent('download'), button(page, name).click()])
+  return readFileSync(await saved.path())
+}
+
+export const readPhrase = (within: Page | Locator) => within.getByText(/^(\w+ ){23}\w+$/).innerText()
+
+export async function signInByPhrase(page: Page, phrase: string): Promise<void> {
+  await page.getByText('I have a recovery phrase').click()
+  await page.getByLabel('Recovery phrase').fill(phrase)
+  await click(page, 'Sign in')
+}
+
+/** Begins to replace the member's key on the page Account, and returns the new phrase. */
+export async function replaceKey(page: Page, by: string): Promise<string> {
+  await click(page, by)
+  const phrase = await readPhrase(page.getByRole('dialog'))
+  await page.getByLabel('I have these words').check()
+  await button(page, 'Replace my key').click()
+  return phrase
+}
