@@ -8,7 +8,9 @@ import { patternOf, readSkipped, SkipReporter } from './test/helpers/skip-report
 import { SlowestFirst } from './test/helpers/slowest-first.js'
 import { TIERS, tierOf } from './test/helpers/tiers.js'
 
-// Node.js parses these certificates at every start, which takes longer than the start itself. No test needs them.
+// Node.js parses these certificates at every start, which takes longer than the start itself. Only a test
+// that installs packages needs them, behind a registry with its own authority.
+process.env.HP_REGISTRY_CA_CERTS ??= process.env.NODE_EXTRA_CA_CERTS ?? ''
 delete process.env.NODE_EXTRA_CA_CERTS
 // A real node logs a stray error and goes on. In a test it must fail.
 process.env.HP_P2P_STRICT = '1'

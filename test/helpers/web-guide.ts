@@ -94,7 +94,7 @@ export async function startReader() {
 
   /** The other tests' build of better-sqlite3 saves a compilation. */
   async function installPackages(): Promise<void> {
-    await type('npm install --no-audit --no-fund')
+    await type('NODE_EXTRA_CA_CERTS="$HP_REGISTRY_CA_CERTS" npm install --prefer-offline --no-audit --no-fund')
     if (!process.version.startsWith('v20')) return
     cpSync(await installBetterSqlite(), join(cwd, 'node_modules'), {
       recursive: true,
