@@ -25,6 +25,10 @@ if (!Object.keys({ ...dependencies, ...devDependencies }).every((name) => exists
 const { DEPLOYMENT, TRIAL, fail, readSettings, withPageSettings } = await import('./settings.mjs')
 const { HP_OUT, HP_NETWORK, HP_RECOVERIES } = process.env
 const isTrial = !process.argv.includes('--deploy')
+// Without this key, a deploy would take the program for development.
+if (!readFileSync('contract.json', 'utf8').includes('"deploybuild"')) {
+  fail('contract.json needs "deploybuild": ["node", "build.mjs", "--deploy"]')
+}
 const out = resolve(isTrial ? '.' : HP_OUT || fail('Only `hp-p2p new` and `hp-p2p deploy` can build with --deploy.'))
 const { organizations, passkeyDomain } = readSettings(isTrial ? TRIAL : DEPLOYMENT)
 const adminLinks = Object.fromEntries(Object.entries(organizations).map(([name, { link }]) => [name, link]))
