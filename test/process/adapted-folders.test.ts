@@ -7,6 +7,7 @@ import { skipFor } from '../helpers/needs.js'
 import { findSandboxLack } from '../helpers/sandbox-lack.js'
 
 const NEEDS_SANDBOX = skipFor(await findSandboxLack())
+const NEEDS_LEDGER = expect.stringMatching(/^405 this request changes the state/)
 const SERVER = { adapter: 'http', binary: 'node', binargs: ['bin/app.js'] }
 
 describe('a program that has more files than /tmp can hold', NEEDS_SANDBOX, () => {
@@ -36,7 +37,7 @@ require('http').createServer(({ method, url }, response) => {
     await send([], { continues: false })
     expect(copiedAt()).toBe(first)
     const answers = [await read('GET /scribble'), await read('GET /'), await read('GET /texts/a.json')]
-    expect(answers.map(brief)).toEqual(['200 /a/scribble', '200 /a', '200 text'])
+    expect(answers.map(brief)).toEqual([NEEDS_LEDGER, '200 /a', '200 text'])
   })
 })
 
@@ -57,6 +58,6 @@ it.each([
 ])('a home is replicated, without its caches: %s', NEEDS_SANDBOX, async (path, json) => {
   const { dir, send, read, fileOf } = await openAdapted(json, { 'bin/app.js': KEEPS_NOTES_AT_HOME })
   expect((await send(['POST /a'])).answers.map(brief)).toEqual(['200 /a'])
-  expect([await read('GET /b'), await read('GET /')].map(brief)).toEqual(['200 /a/b', '200 /a'])
+  expect([await read('GET /b'), await read('GET /')].map(brief)).toEqual([NEEDS_LEDGER, '200 /a'])
   expect([fileOf(path), readdirSync(join(dir, 'state'))]).toEqual(['/a', [path.split('/')[0]]])
 })

@@ -307,7 +307,7 @@ describe('a server', () => {
   const needs = NEEDS_PYTHON.skip ? NEEDS_PYTHON : NEEDS_SANDBOX
   it.each([
     ['that it has a copy of', 1000],
-    ['that is too large for a copy', 40_000_000]
+    ['that is too large for /tmp', 40_000_000]
   ])('for reads follows a database in WAL mode %s', needs, async (_, bytes) => {
     const { send, read } = await openAdapted(json, { 'bin/app.py': WAL_SERVER })
     await send([write(`INSERT INTO t VALUES (zeroblob(${bytes}))`)])
