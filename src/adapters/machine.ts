@@ -1,9 +1,9 @@
 /**
  * Inspects the operating system for both adapters: whether they run in the node's sandbox, and the program's
- * processes, threads, open files, locks and listening ports. It reads /proc, and falls back on `ps` where there is
+ * processes, threads, open files, locks and listening ports. It reads /proc, and falls back on `ps` and `lsof` where there is
  * none.
  */
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 
 /** The sandbox has this /etc/hosts only if its network is its own. */
@@ -203,8 +203,21 @@ function listUnixSockets(): string[] {
   return [...inherited, ...Array.from(inodes, ([, inode]) => `socket:[${inode}]`)]
 }
 
-/** Lists the TCP ports on which these processes listen, the lowest first. It finds none without /proc. */
+/** macOS comes with lsof, whose exit code is 1 as soon as one of the processes has no such port. */
+export function askLsof(pids: number[]): TcpListener[] {
+  const args = ['-nP', '-a', '-p', pids.join(), '-iTCP', '-sTCP:LISTEN', '-Fn']
+  const env = { PATH: `${process.env.PATH}:/usr/sbin` }
+  const text = pids.length === 0 ? '' : (spawnSync('lsof', args, { env, encoding: 'latin1' }).stdout ?? '')
+  return [...text.matchAll(/^n\[?(.*?)\]?:(\d+)$/gm)]
+    .flatMap(([, at = '', port]) =>
+      (at === '*' ? ['127.0.0.1', '::1'] : [at]).map((host) => ({ host, port: Number(port) }))
+    )
+    .sort((a, b) => a.port - b.port)
+}
+
+/** Lists the TCP ports on which these processes listen, the lowest first. */
 export function findTcpListeners(pids: number[]): TcpListener[] {
+  if (!HAS_PROC) return askLsof(pids)
   const held = new Set(listOpenFiles(pids)?.map(({ path }) => path))
   // Reading the tables takes milliseconds even if they are empty. The counts in /proc/net/sockstat are no shortcut,
   // because many kernels leave out a Multipath TCP socket on IPv6, which is what a server in Go listens on.

@@ -9,6 +9,7 @@
 import { connect, type Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { running } from '../../sdk/node/ledger-secrets.js'
+import { IS_SANDBOXED } from '../machine.js'
 
 export interface TcpAddress {
   host: string
@@ -33,7 +34,8 @@ const last = { ledger: '', index: -1 }
  * follows from its hash, because a node that has just started does not know how many requests there have been.
  */
 export function withAgreedSource(address: Address): Address {
-  if ('path' in address) return address
+  // Outside a sandbox, another program may have that port.
+  if ('path' in address || !IS_SANDBOXED) return address
   const { first, count } = SOURCE_PORTS
   const ledger = running.facts?.lcl ?? ''
   let index = ledger === last.ledger ? Math.max(0, last.index) : Number.parseInt(ledger.slice(-4), 16) % count

@@ -27,7 +27,8 @@ import { fetchPart, type Part, type Send } from './parts.js'
 import { keepsAccessTimes, PassingWrites } from './passing-writes.js'
 import { DROPPED, encodeNames, encodeNewCookie, judgeRead, type ReadFacts, WROTE } from './read-verdict.js'
 import { describeMiss, ownResponse, toMessage } from './responses.js'
-import { StartFailure, WebServer } from './server.js'
+import { PortClash, StartFailure, WebServer } from './server.js'
+import { findFreePort } from './shared-loopback.js'
 import { type ChangedBlocks, StateCopy } from './state-copy.js'
 import { isExceptedPath } from './writing-paths.js'
 
@@ -43,6 +44,9 @@ const SETTLE_MS = 500
 const REPEAT_SHARE = 0.3
 /** A look at the copy that is younger than this serves the next read too. */
 const LOOK_MS = 100
+/** After a `PortClash`, reads are left to the ledgers for this long. */
+const CLASH_MS = 60_000
+const NO_PORT = 'without a sandbox, reads need a server that starts on the port in the variable PORT: send a request'
 const STILL_STARTING = "the server is starting: ask again. If that lasts, the node's log/reads has its last lines"
 const NEEDS_LEDGER = 'this request changes the state, which a read cannot: send a request'
 
@@ -69,6 +73,7 @@ export class ReadServer {
   #isMirrorChanged = false
   /** True once a read has needed a ledger. From then on, the writes of timers must not be blamed on the next read. */
   #writesData = false
+  #clashEndsMs = 0
 
   /** @param copyDirs the places for the copy, the fastest first. They are replaced. */
   constructor(
@@ -102,6 +107,7 @@ export class ReadServer {
   ): Promise<Buffer> {
     const { timeout } = this.options
     this.noteState(version)
+    if (performance.now() < this.#clashEndsMs) return ownResponse(405, NO_PORT, WRITES)
     await this.#follow()
     const wasListening = this.#passing !== null
     const server = this.#server ?? (await asStart(() => this.#start()))
@@ -114,7 +120,9 @@ export class ReadServer {
       if (!(error instanceof StartFailure)) throw error
       await this.stop()
       markFailedStart(error.message)
-      return ownResponse(503, error.message)
+      if (!(error instanceof PortClash)) return ownResponse(503, error.message)
+      this.#clashEndsMs = performance.now() + CLASH_MS
+      return ownResponse(405, NO_PORT, WRITES)
     }
     if (this.#copy.changed.size > 0) return await this.serve(request, version, cursor, endMs)
     const send: Send = async (asked, filter) =>
@@ -258,7 +266,8 @@ export class ReadServer {
     this.#mirror.attach(dir)
     new LocalFiles(this.options, dir).prepare()
     await nextFileTime()
-    this.#server = new WebServer(this.words, dir, this.folder, { ...this.options, bin: this.#mirror.bin })
+    const freePort = await findFreePort(this.words)
+    this.#server = new WebServer(this.words, dir, this.folder, { ...this.options, bin: this.#mirror.bin, freePort })
     return this.#server
   }
 

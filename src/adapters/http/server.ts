@@ -27,6 +27,7 @@ import type { Address } from './connection.js'
 import { HEAD_BYTES_MAX } from './message.js'
 import { choosePort, findNamedPorts, PORT, type PortRule } from './port-choice.js'
 import { PRELOADS, readOpened } from './preloads.js'
+import { withPort } from './shared-loopback.js'
 
 const POLL_MS = 10
 /**
@@ -45,15 +46,22 @@ const ALL_PORTS = 65_536
 
 const SHARED_NETWORK =
   'the server listens on a TCP port, where others on this machine could reach it: run the node in a sandbox without network, or listen on the unix socket that HP_SOCKET names'
+const FIXED_PORT =
+  'the server has a fixed port, so it cannot run twice without a sandbox: let it listen only on the port that the variable PORT names'
 
 /** The server will not serve. The message is the same on all nodes, and meant for users. */
 export class StartFailure extends Error {}
+
+/** A further server has ignored its free port, or has ended as it would if it found its usual one taken. */
+export class PortClash extends StartFailure {}
 
 interface ServerOptions {
   /** The mirror of bin/, if there is one. */
   bin?: string | undefined
   /** The option `port`. */
   port?: number | undefined
+  /** The only TCP port that this server may open, because another one runs beside it (shared-loopback.ts). */
+  freePort?: number | undefined
   portrule?: PortRule | undefined
   home?: boolean | undefined
   /** A survey only reports the ports, and so takes any. */
@@ -80,6 +88,7 @@ export class WebServer {
   readonly #quiet = new Quiet(() => this.pids())
   #exit: string | null = null
   readonly #namedPort: number | undefined
+  readonly #freePort: number | undefined
   readonly #rule: PortRule | undefined
   /** Where a server with several ports most likely takes requests, the likeliest first. */
   readonly likelyPorts: number[]
@@ -88,19 +97,21 @@ export class WebServer {
 
   /** @param folder a private folder, whose `server` is replaced */
   constructor(words: readonly string[], stateDir: string, folder: string, options: ServerOptions = {}) {
-    const { bin, port, home } = options
+    const { bin, port, home, freePort } = options
+    const usualPort = (port === undefined && freePort) || PORT
     const own = `${folder}/server`
     rmSync(own, { recursive: true, force: true })
     mkdirSync(own, { mode: 0o700 })
     for (const [name, text] of Object.entries(PRELOADS)) writeFileSync(`${own}/${name}`, text)
     this.#socketPath = `${own}/socket`
     this.#namedPort = port
+    this.#freePort = freePort
     this.#rule = options.portrule ?? (options.survey ? 'lowest' : undefined)
-    this.likelyPorts = [PORT, ...findNamedPorts(words)]
+    this.likelyPorts = [...new Set([usualPort, PORT]), ...findNamedPorts(words)]
     const env = {
       HP_SOCKET: this.#socketPath,
       HOST: '127.0.0.1',
-      PORT: String(port ?? PORT),
+      PORT: String(port ?? usualPort),
       // These two are for preloads.ts.
       HP_SWAP_BELOW: String(hasOwnNetwork() ? UNPRIVILEGED_PORTS : ALL_PORTS),
       HP_PORT: String(port ?? ''),
@@ -112,7 +123,7 @@ export class WebServer {
       NODE_ENV: 'production'
     }
     if (options.announce) console.error(ANNOUNCEMENT)
-    this.#child = startProgram(words, {
+    this.#child = startProgram(withPort(words, usualPort), {
       stateDir,
       bin,
       env,
@@ -185,6 +196,10 @@ export class WebServer {
     if (found.length === 0 || this.address === null) return
     const best = this.#choose(found, isDeploy)
     if (placeOf(best) !== placeOf(this.address)) this.address = best
+    if ('port' in best && !IS_SANDBOXED && this.#freePort === undefined)
+      warnOperator(
+        `without a sandbox, whoever reaches the server's port ${best.port} can bypass the node and pose as any user`
+      )
   }
 
   /** @throws StartFailure */
@@ -210,14 +225,16 @@ export class WebServer {
   }
 
   #checkExit(): void {
+    const Failure = this.#freePort === undefined ? StartFailure : PortClash
     if (this.#exit !== null)
-      throw new StartFailure(`the server ${this.#exit} before it was ready: \`hp-p2p logs\` has its last lines`)
+      throw new Failure(`the server ${this.#exit} before it was ready: \`hp-p2p logs\` has its last lines`)
   }
 
   /** Lists where the server listens, the likeliest place for requests first. @throws StartFailure */
   #findAddresses(): Address[] {
     const listeners = findTcpListeners(this.pids())
-    if (listeners.length > 0 && !hasOwnNetwork()) throw new StartFailure(SHARED_NETWORK)
+    if (listeners.length > 0 && IS_SANDBOXED && !hasOwnNetwork()) throw new StartFailure(SHARED_NETWORK)
+    if (listeners.some(({ port }) => port !== (this.#freePort ?? port))) throw new PortClash(FIXED_PORT)
     const socket = existsSync(this.#socketPath) ? [{ path: this.#socketPath }] : []
     if (this.#namedPort !== undefined) return [...listeners.filter(({ port }) => port === this.#namedPort), ...socket]
     return [...socket, ...this.#rank(listeners)]

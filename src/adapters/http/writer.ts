@@ -37,6 +37,7 @@ import { LateWrites } from './late-writes.js'
 import { type HttpRequest, parseResponse } from './message.js'
 import { describeMiss, ownResponse, toMessage } from './responses.js'
 import { StartFailure, WebServer } from './server.js'
+import { findFreePort } from './shared-loopback.js'
 import { StateLogs } from './state-logs.js'
 
 /** At a ledger's end, the server must be idle for this long. That catches deferred work, such as `setTimeout(save)`. */
@@ -257,7 +258,9 @@ export class LedgerServer {
     const beganMs = runningNow()
     const server = new WebServer(this.words, this.stateDir, this.folder, {
       ...this.options,
-      bin: this.#mirror.bin
+      bin: this.#mirror.bin,
+      // `check` runs two nodes at once.
+      freePort: this.options.announce ? await findFreePort(this.words) : undefined
     })
     this.#server = server
     try {

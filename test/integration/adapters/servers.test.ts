@@ -10,7 +10,7 @@ import { flushWarnings } from '../../../src/adapters/program.js'
 import { retries } from '../../../src/adapters/undo-request.js'
 import { readGeneration } from '../../../src/adapters/wal.js'
 import { makeTempDir } from '../../helpers/cluster.js'
-import { NEEDS_LINUX, NEEDS_PYTHON } from '../../helpers/needs.js'
+import { NEEDS_PYTHON } from '../../helpers/needs.js'
 
 const SERVER = ['node', resolve('test/fixtures/web-server.cjs')]
 const PYTHON_SERVER = `
@@ -119,12 +119,6 @@ import time; time.sleep(0.3); open("starts", "a", buffering=1).write("x\\n"); se
   it('tells why it does not start', async () => {
     const { ask } = await open(['sh', '-c', 'exit 3'])
     expect(await ask('GET /')).toMatchObject({ status: 503, text: expect.stringContaining('ended with 3') })
-  })
-
-  it('may not listen where others could reach it', NEEDS_LINUX, async () => {
-    const script = 'require("http").createServer((_, response) => response.end()).listen(0, "127.0.0.1")'
-    const { ask } = await open(['env', 'NODE_OPTIONS=', process.execPath, '-e', script])
-    expect(await ask('GET /')).toMatchObject({ status: 503, text: expect.stringContaining('others on this machine') })
   })
 
   it('leaves only an empty write-ahead log in the state, and readers open its database', NEEDS_PYTHON, async () => {

@@ -1,9 +1,9 @@
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { findTcpListeners } from '../../../src/adapters/machine.js'
-import { NEEDS_LINUX } from '../../helpers/needs.js'
+import { askLsof, findTcpListeners } from '../../../src/adapters/machine.js'
+import { NEEDS_LINUX, needs } from '../../helpers/needs.js'
 
 const readPaths = vi.hoisted((): string[] => [])
 
@@ -24,6 +24,18 @@ it("a server's port is found also if the kernel does not count its socket", NEED
   await once(server, 'listening')
   const { port } = server.address() as AddressInfo
   expect(findTcpListeners([process.pid])).toContainEqual({ host: '127.0.0.1', port })
+})
+
+const NEEDS_LSOF = needs('lsof', spawnSync('lsof', ['-v']).error === undefined)
+
+it('lsof finds the same ports as /proc, also beside a process that has none', NEEDS_LSOF, async () => {
+  const servers = [0, 0].map((port) => createServer().listen(port, '127.0.0.1'))
+  const idle = spawn('cat')
+  onTestFinished(() => void [idle.kill(), servers.map((server) => server.close())])
+  await Promise.all(servers.map((server) => once(server, 'listening')))
+  const pids = [process.pid, idle.pid as number]
+  expect(askLsof(pids)).toEqual(findTcpListeners(pids))
+  expect([askLsof(pids).length >= 2, askLsof([])]).toEqual([true, []])
 })
 
 it('the slow tables are not read for a server that has only Unix sockets so far', NEEDS_LINUX, async () => {
