@@ -23,7 +23,7 @@ export interface Survey {
   sharesPackages?: boolean
   late?: LateSave[]
   /** True if a request was acknowledged, and nothing but logs was written for it while the server ran. */
-  hasTraceless?: boolean
+  hasUnsaved?: boolean
   /**
    * The files that the server wrote when it was stopped. One is doubtful unless nothing else has written it, and some
    * request seems unsaved.

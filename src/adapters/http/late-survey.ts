@@ -39,7 +39,7 @@ interface Server {
 
 export class LateSurvey {
   readonly #acknowledged: HttpRequest[] = []
-  #traceless = 0
+  #unsaved = 0
   /** Some request has at most added lines to text files. Those may be logs, whatever their names. */
   #hasOnlyLogged = false
   /** Such files, as the last request has left them. */
@@ -60,7 +60,7 @@ export class LateSurvey {
     this.#firstNs ??= beganNs
     if (!isAcknowledged(request, status)) return
     this.#acknowledged.push(request)
-    if (this.changes.findDataSince(beganNs) === null) this.#traceless++
+    if (this.changes.findDataSince(beganNs) === null) this.#unsaved++
     const isAppended = this.#listFilesSince(beganNs).map((path) => this.#hasOnlyGrown(path))
     this.#hasOnlyLogged ||= isAppended.every(Boolean)
   }
@@ -68,7 +68,7 @@ export class LateSurvey {
   /** Call this after the last request. */
   async watch(): Promise<void> {
     if (this.#acknowledged.length === 0) return world.isLogical ? world.skip(SHORT_MS) : await world.pass(SHORT_MS)
-    const neverSavesAtOnce = this.#traceless === this.#acknowledged.length
+    const neverSavesAtOnce = this.#unsaved === this.#acknowledged.length
     let measured = 0
     for (const { path, times } of await this.#look()) {
       const [firstMs = 0, lastMs = 0] = [times[0], times.at(-1)]
@@ -83,7 +83,7 @@ export class LateSurvey {
   }
 
   /** Stops the server, and reports what it has saved, and when. */
-  async finish(shutDown: () => Promise<void>): Promise<Pick<Survey, 'late' | 'hasTraceless' | 'atShutdown'>> {
+  async finish(shutDown: () => Promise<void>): Promise<Pick<Survey, 'late' | 'hasUnsaved' | 'atShutdown'>> {
     // The server gets something to save once more, to show whether `shutdown` could replace the wait.
     if (this.#repeatable.length > 0) await this.#repeatAll()
     const written = new Set(this.#firstNs === null ? [] : this.changes.listSince(this.#firstNs).map(databaseOf))
@@ -93,13 +93,13 @@ export class LateSurvey {
     for (const save of this.#repeatable)
       save.isSavedAtEnd = atEnd.some((path) => kindOf(databaseOf(path)) === kindOf(databaseOf(save.path)))
     const isExplained = this.#late.some(({ path, isDoubtful }) => !isDoubtful && !this.changes.isLog(path))
-    const hasTraceless = this.#traceless > 0 && !isExplained
-    const mayBeUnsaved = hasTraceless || (this.#hasOnlyLogged && !isExplained)
+    const hasUnsaved = this.#unsaved > 0 && !isExplained
+    const mayBeUnsaved = hasUnsaved || (this.#hasOnlyLogged && !isExplained)
     const atShutdown = atEnd.flatMap((path) => {
       const isOnlyAtEnd = !written.has(databaseOf(path))
-      return hasTraceless || isOnlyAtEnd ? { path, isDoubtful: !(mayBeUnsaved && isOnlyAtEnd) } : []
+      return hasUnsaved || isOnlyAtEnd ? { path, isDoubtful: !(mayBeUnsaved && isOnlyAtEnd) } : []
     })
-    return { late: this.#late, hasTraceless, atShutdown }
+    return { late: this.#late, hasUnsaved, atShutdown }
   }
 
   #hasOnlyGrown(path: string): boolean {
@@ -111,7 +111,7 @@ export class LateSurvey {
 
   get #watchMs(): number {
     if (world.isLogical) return WATCH_MS.logical
-    return Math.max(this.#traceless > 0 ? WATCH_MS.real : SHORT_MS, this.lingerMs)
+    return Math.max(this.#unsaved > 0 ? WATCH_MS.real : SHORT_MS, this.lingerMs)
   }
 
   /** Returns each kind of path that the server writes by itself, with the times. */
@@ -119,7 +119,7 @@ export class LateSurvey {
     const kinds = new Map<string, { path: string; times: number[] }>()
     let hasSaved = false
     // The kernel runs timers that send a signal or fill a descriptor, so those need real time.
-    const isReal = (afterMs: number) => this.#traceless > 0 && !hasSaved && afterMs < SHORT_MS
+    const isReal = (afterMs: number) => this.#unsaved > 0 && !hasSaved && afterMs < SHORT_MS
     for await (const { paths, afterMs } of this.#follow(STEP_SHARE.look, isReal)) {
       for (const path of paths) {
         const kind = kinds.get(kindOf(path)) ?? { path, times: [] }

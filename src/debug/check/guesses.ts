@@ -74,7 +74,7 @@ export function listGuesses(situation: Situation): Guess[] {
  * errors alone do not speak for a port.
  */
 function guessPorts({ command, before }: Situation): Guess[] {
-  const { ports = [], usedPort = null, likelyPorts = [], hasTraceless } = before.survey ?? {}
+  const { ports = [], usedPort = null, likelyPorts = [], hasUnsaved } = before.survey ?? {}
   const named = command.options.port
   if (named === undefined && ports.length < 2) return []
   const isTrusted = usedPort !== null && (usedPort === named || likelyPorts.includes(usedPort))
@@ -86,8 +86,8 @@ function guessPorts({ command, before }: Situation): Guess[] {
     // The adapter would have chosen this port, had it been open in time.
     const isLate = usedPort !== null && likelyPorts.includes(port)
     if (!isTrusted && (isLate || before.isMisdirected)) return { needs, helps: (after) => !after.isMisdirected }
-    if (named !== undefined || !hasTraceless) return []
-    return { needs, helps: (after) => after.refused === 0 && after.survey?.hasTraceless === false }
+    if (named !== undefined || !hasUnsaved) return []
+    return { needs, helps: (after) => after.refused === 0 && after.survey?.hasUnsaved === false }
   })
 }
 
@@ -145,7 +145,7 @@ function guessIncluded({ hidden = [], settings, before }: Situation): Guess[] {
 
 function guessPackages({ command: { options }, before }: Situation): Guess[] {
   if (!before.survey?.sharesPackages || options.copypackages !== undefined) return []
-  if (before.failed === 0 && !before.survey.hasTraceless && !IN_REAL_BIN.test(before.said)) return []
+  if (before.failed === 0 && !before.survey.hasUnsaved && !IN_REAL_BIN.test(before.said)) return []
   const problem = 'an installed package looks for the data from its own location, or writes into its own folder'
   // A package may hide that it cannot write.
   const countWritten = ({ survey }: Surveyed) => survey?.beside.length ?? 0

@@ -12,7 +12,7 @@ const LOST = 'so an acknowledged write can be lost'
 
 /** @param hasLost a restart has lost something in the check proper */
 export function judgeLateSaves(
-  { beside, late = [], hasTraceless = false, atShutdown = [] }: Survey,
+  { beside, late = [], hasUnsaved = false, atShutdown = [] }: Survey,
   options: Partial<AdapterOptions>,
   hasLost = false
 ): { needs: Need[]; notes: string[] } {
@@ -42,7 +42,7 @@ export function judgeLateSaves(
   if (needs.length > 0 || (options.shutdown && atShutdown.length > 0)) return { needs, notes: [] }
   const doubt = atShutdown.find(isData)
   const notes = [
-    hasTraceless &&
+    hasUnsaved &&
       'an input was acknowledged, and wrote nothing within 5 s: if it should change data, then that change can be lost',
     doubt && `the server writes ${doubt.path} when it is stopped: if it saves data only then, set "shutdown": true`
   ]

@@ -31,7 +31,7 @@ const SURVEY = v.object({
   beside: v.array(v.string()),
   sharesPackages: v.optional(v.boolean()),
   late: v.optional(v.array(LATE_SAVE)),
-  hasTraceless: v.optional(v.boolean()),
+  hasUnsaved: v.optional(v.boolean()),
   atShutdown: v.optional(v.array(v.object({ path: v.string(), isDoubtful: v.boolean() }))),
   ports: v.optional(v.array(v.number())),
   likelyPorts: v.optional(v.array(v.number())),

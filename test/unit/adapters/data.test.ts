@@ -84,12 +84,10 @@ describe('a survey', () => {
     const late = { beside: [], late: [{ path: 'db', afterMs: 1000 }] }
     expect(remediesOf(late, { linger: 500 })).toEqual([expect.stringContaining('"linger": 1500')])
     expect(remediesOf(late, { linger: 1500 })).toEqual([])
-    const atEnd = { beside: [], hasTraceless: true, atShutdown: [{ path: 'db', isDoubtful: false }] }
+    const atEnd = { beside: [], hasUnsaved: true, atShutdown: [{ path: 'db', isDoubtful: false }] }
     expect(remediesOf(atEnd, {})).toEqual([expect.stringContaining('"shutdown": true')])
     expect(judgeSurvey(atEnd, { shutdown: true })).toEqual({ needs: [], notes: [] })
-    expect(judgeSurvey({ beside: [], hasTraceless: true }, {}).notes).toEqual([
-      expect.stringContaining('wrote nothing')
-    ])
+    expect(judgeSurvey({ beside: [], hasUnsaved: true }, {}).notes).toEqual([expect.stringContaining('wrote nothing')])
   })
 
   it('asks for a shutdown if no wait is long enough, and for a wait if a shutdown saves nothing', () => {
