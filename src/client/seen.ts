@@ -39,6 +39,11 @@ export class Seen {
     this.raise(seq)
   }
 
+  /** Discards numbers of a chain that the network has left. */
+  discard(heardBefore: readonly number[]): void {
+    this.#heard = this.#heard.filter((other) => !heardBefore.includes(other))
+  }
+
   /** Forgets all numbers if the network has changed, as it does when `hp-p2p dev` restarts at the same address. */
   enter(network: unknown): void {
     if (this.#network !== undefined && network !== this.#network) this.#heard = []

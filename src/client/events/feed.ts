@@ -52,6 +52,8 @@ export class Feed {
   #isEnded = false
   /** The number of failovers since the subscription was last up to date. */
   #failovers = 0
+  /** What the client had seen when it first connected after the feed's last message. A fork may have undone just that. */
+  #heardBefore: readonly number[] | null = null
 
   constructor(host: FeedHost, options: FeedOptions) {
     this.#host = host
@@ -60,7 +62,11 @@ export class Feed {
   }
 
   start(): void {
-    this.#unfollow = this.#host.line.follow({ up: () => this.reopen(), ended: (error) => this.#options.fail(error) })
+    const up = (): void => {
+      this.#heardBefore ??= this.#host.line.seen.heard
+      this.reopen()
+    }
+    this.#unfollow = this.#host.line.follow({ up, ended: (error) => this.#options.fail(error) })
     if (this.#isEnded) this.#unfollow()
   }
 
@@ -124,6 +130,9 @@ export class Feed {
     if (type === 'event' && this.#cursor !== null) {
       if (!isBefore(parseCursor(this.#cursor) as Cursor, parseCursor(cursor) as Cursor)) return false
     }
+    if (type === 'gap' && message.code === 'forked') this.#host.line.seen.discard(this.#heardBefore ?? [])
+    // A node that cannot check the cursor yet only repeats it.
+    if ((cursor && cursor !== this.#cursor) || (type === 'progress' && message.isLive)) this.#heardBefore = null
     if (type === 'event' || type === 'state') this.#host.line.seen.raise(parseCursor(cursor)?.seq)
     if (type === 'progress' && message.isLive) this.#failovers = 0
     // After a gap without a cursor comes a state. A subscription without a cursor begins with one too.

@@ -103,6 +103,8 @@ def _parse_message(data: bytes) -> dict | None:
         raise _Retry(ClientError("busy", message["reason"]))
     if kind == "event":
         message["event"] = Event(*(fields[name] for name in ("topic", "value", "seq", "index", "timeMs", "cursor")))
+    elif kind == "gap":
+        message["code"] = fields.get("code")
     elif kind == "state":
         message["value"] = base64.b64decode(fields["bytes"]) if "bytes" in fields else fields["value"]
     return message if kind in ("event", "state", "gap", "progress") else None

@@ -115,6 +115,9 @@ class Subscription:
             kind = message["type"]
             if kind in ("state", "event"):
                 self._client._see(self._network, message["cursor"])
+            elif kind == "gap" and message["code"] == "forked":
+                # Reads would wait in vain for the ledgers of a chain that the network has left.
+                self._client._seen.clear()
             if kind == "state" and self._on_state is not None:
                 self._on_state(message["value"])
             elif kind == "gap" and self._on_gap is not None:

@@ -62,7 +62,10 @@ export function createEventsRoute(
       const { address, signal } = exchange
       const after = afterOf(exchange)
       const readState =
-        read === null ? undefined : () => events.readState(user ?? calls.nobodyOf(exchange), read, signal, after)
+        read === null
+          ? undefined
+          : (isForked: boolean) =>
+              events.readState(user ?? calls.nobodyOf(exchange), read, signal, isForked ? 0 : after)
       let written: Promise<unknown> | undefined
       let isWriting = false
       const stopProbing = probeHalfClosed(exchange, () => isWriting)

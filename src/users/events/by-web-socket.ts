@@ -42,7 +42,8 @@ export function createSubscribeCalls(events: EventService): CallService {
       cursor,
       format: JSON_LINES,
       signal,
-      readState: read === null ? undefined : () => events.readState(user, read, signal, after),
+      readState:
+        read === null ? undefined : (isForked: boolean) => events.readState(user, read, signal, isForked ? 0 : after),
       write: (bytes, sent) => void call.sendPart(bytes, sent),
       refuse
     })

@@ -56,6 +56,7 @@ export class ServedSubscription {
   readonly #choice: Choice
   readonly #reader: Reader
   #cursor: Cursor
+  #isForked = false
   /** False until the cursor is known to belong to this node's chain, and not to a fork. */
   #isChecked: boolean
   #needsState: boolean
@@ -191,6 +192,7 @@ export class ServedSubscription {
   /** Records a gap, and continues after the ledger `to`. Consecutive missing ledgers are reported as one gap. */
   #lose(code: GapCode, from: number, to: number): void {
     if (this.#gap?.code !== code) this.#reportGap()
+    this.#isForked ||= code === 'forked'
     this.#gap = { code, from: this.#gap?.from ?? from, to }
     this.#moveTo(to)
     this.#needsState = this.subscriber.readState !== undefined
@@ -224,7 +226,7 @@ export class ServedSubscription {
 
   async #readState(): Promise<void> {
     const { readState, format } = this.subscriber
-    const state = (await readState?.()) as ReadState | Refusal
+    const state = (await readState?.(this.#isForked)) as ReadState | Refusal
     if ('code' in state) return this.#hub.end(this, state)
     const { log } = this.#hub
     const timeMs = log.summaries.timeOf(state.seq) ?? (await log.readTime(state.seq, this.#reader))

@@ -61,7 +61,8 @@ export interface Subscriber {
   format: StreamFormat
   /** Ends the subscription. */
   signal: AbortSignal
-  readState?: (() => Promise<ReadState | Refusal>) | undefined
+  /** After a fork, the read must not wait for the ledger that the subscriber has named. */
+  readState?: ((isForked: boolean) => Promise<ReadState | Refusal>) | undefined
   /** Nothing more is written until `sent` has run. */
   write(bytes: Buffer, sent: () => void): void
   /** The node ends the subscription. */
