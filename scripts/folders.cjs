@@ -173,7 +173,7 @@ const layers = {
     ],
     jobs: {
       driver: 'Drives the core; holds the journal, proposal pool and chain',
-      recovery: 'Knows the accepted recoveries, and keeps peers of another branch out',
+      recovery: 'Knows the accepted recoveries, waits for the newest backup after a restore, and detects another chain',
       forwarding: "Carries observers' inputs to validators",
       fetch:
         'Both sides of the requests between peers; `Fetch`, which chooses the source of everything that is fetched',

@@ -26,6 +26,13 @@ groups:
           summary: "{{ $labels.instance }} has a contract state that differs from the network's"
           description: "The node has not managed to copy the agreed state from its peers. `hp-p2p doctor` says why."
 
+      - alert: HpForked
+        expr: hp_p2p_sync_state{state="forked"} == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} is on another chain than its validators, and serves no users"
+          description: "It may have the only copy of some writes. `hp-p2p doctor` says what to do."
+
       - alert: HpEquivocation
         expr: hp_p2p_validators_equivocating > 0
         labels: { severity: critical }

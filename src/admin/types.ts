@@ -29,10 +29,11 @@ export type NodeRole = 'validator' | 'observer'
 /**
  * `synced`: the node has the newest ledger that it knows of. `catching-up`: it fetches or executes missed ledgers.
  * `waiting-for-quorum`: too few validators are connected. `stalled`: a quorum is connected, but no ledger closes.
- * `diverged`: the node's results differ from the agreed results.
+ * `diverged`: the node's results differ from the agreed results. `forked`: the validators have gone on with another
+ * chain, and the node serves no users.
  */
 export type SyncState =
-  'starting' | 'synced' | 'catching-up' | 'waiting-for-quorum' | 'stalled' | 'diverged' | 'stopping'
+  'starting' | 'synced' | 'catching-up' | 'waiting-for-quorum' | 'stalled' | 'diverged' | 'forked' | 'stopping'
 
 export interface QuorumStatus {
   /** Votes that close a ledger. */

@@ -32,9 +32,10 @@ import { BACKUP_FRAMES, EntryWriter, JSON_BYTES_MAX, PIECE_BYTES_MAX, readEntry,
 import { ArchiveError, toArchiveError } from './errors.js'
 import { importFrames } from './ledger-file.js'
 import { FrameQueue, LedgerFrames, type LedgerProgress, ledgerFrameBytes } from './ledger-frames.js'
+import { isSavedMeta, OBSERVERS_MAX, RESTORED_META } from './metas.js'
 import { findProgramFaults, type ProgramCheck } from './needed-programs.js'
 import { withLedgerStore, withStateStore } from './stores.js'
-import { type Manifest, METAS } from './write-backup.js'
+import type { Manifest } from './write-backup.js'
 
 export interface RestoreOptions extends LedgerProgress, ProgramCheck {
   /** Also restores the ledgers beyond the saved state. The node must then execute them with their agreed results. */
@@ -191,6 +192,7 @@ class Restore {
       const { first, tip, agreeing, warnings } = await this.#restoreLedgers(store, manifest)
       await this.#restoreState(manifest)
       await this.#restoreMetas(store)
+      await store.putMeta(RESTORED_META, Buffer.from(JSON.stringify(manifest.observers)))
       const unl = (await store.configAt(store.tip().seq + 1))?.unl ?? []
       const { networkId, stateRoot, keys } = manifest
       const { seq, timeMs } = agreeing
@@ -205,12 +207,14 @@ class Restore {
   async #readManifest(): Promise<Manifest> {
     const frame = await this.#frames.take(BACKUP_FRAMES.manifest)
     if (frame === null) throw this.#archive.damaged('its description is missing')
-    const { version, networkId, seq, stateRoot, keys } = readJson(this.#archive, frame.payload)
+    const { version, networkId, seq, stateRoot, keys, observers = [] } = readJson(this.#archive, frame.payload)
     const isHash = (value: unknown): value is Hash => typeof value === 'string' && /^[0-9a-f]{64}$/.test(value)
     if (!isHash(networkId) || !isHash(stateRoot) || !Number.isSafeInteger(seq) || (seq as number) < 0) {
       throw this.#archive.damaged('its description is invalid')
     }
-    return { version: String(version), networkId, seq: seq as number, stateRoot, keys: keys === true }
+    if (!Array.isArray(observers) || observers.length > OBSERVERS_MAX || !observers.every(isHash))
+      throw this.#archive.damaged('its list of observers is invalid')
+    return { version: String(version), networkId, seq: seq as number, stateRoot, keys: keys === true, observers }
   }
 
   async #restoreFiles(): Promise<void> {
@@ -289,7 +293,7 @@ class Restore {
   async #restoreMetas(store: LedgerStore): Promise<void> {
     for await (const payload of this.#frames.takeAll(BACKUP_FRAMES.meta)) {
       const { name, value } = readJson(this.#archive, payload)
-      if (typeof name !== 'string' || !METAS.includes(name) || typeof value !== 'string') {
+      if (typeof name !== 'string' || !isSavedMeta(name) || typeof value !== 'string') {
         throw this.#archive.damaged('it holds a value that no node keeps')
       }
       const bytes = Buffer.from(value, 'base64')

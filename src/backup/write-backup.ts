@@ -5,6 +5,7 @@
  * A backup shows the moment at which its state was pinned. Ledgers that close later are left out, because only an
  * execution with the same result could bring the state up to them, and an execution need not be repeatable.
  */
+
 import { open, readdir, readlink, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -15,13 +16,14 @@ import { errorCodeOf } from '../base/thrown.js'
 import { hasWork } from '../codec/index.js'
 import { contractPaths, findOriginalRoot, loadConfig, parseConfigText, readConfigText } from '../config/index.js'
 import { type LedgerStore, verifyChain } from '../ledger/index.js'
-import type { Hash, LedgerHeader } from '../model/index.js'
+import type { Hash, LedgerHeader, PublicKey } from '../model/index.js'
 import { type DirNode, type FileNode, type PinnedState, StateError, type StateStore } from '../state/index.js'
 import { checkLinkTarget } from '../state/tree/tree.js'
 import { type ArchiveWriter, writeArchive } from './archive.js'
 import { BACKUP_FRAMES, checkEntryPath, PIECE_BYTES_MAX, PROGRAMS, writeEntry, writeFileEntry } from './entries.js'
 import { ArchiveError, toArchiveError } from './errors.js'
 import { type LedgerProgress, writeLedgerFrames } from './ledger-frames.js'
+import { OBSERVERS_MAX, savedMetas } from './metas.js'
 import { findProgramFaults, type ProgramCheck } from './needed-programs.js'
 
 /** This many ledgers below the tip are searched for the state's root. */
@@ -30,8 +32,6 @@ const POLL_MS = 25
 const NO_AGREED_STATE =
   'there is no agreed state of a kept ledger here: run the node until it is in sync, and try again'
 const DEPLOYED_MEANWHILE = 'a program was deployed during the backup: try again'
-/** The names of the ledger store's metadata that a backup includes. `wishes` holds the operator's approvals. */
-export const METAS = ['wishes']
 
 /** The open parts of a node, which may stay in use during the backup. */
 export interface BackupParts {
@@ -46,6 +46,8 @@ export interface BackupOptions extends LedgerProgress, ProgramCheck {
   patienceMs?: number | undefined
   /** False leaves the key pair out, and a restore then creates a new pair. The default is true. */
   keys?: boolean | undefined
+  /** The observers that are connected to a running node. */
+  observers?: PublicKey[] | undefined
 }
 
 /** JSON of the manifest frame. */
@@ -57,11 +59,13 @@ export interface Manifest {
   seq: number
   stateRoot: Hash
   keys: boolean
+  /** These nodes may have a newer backup. */
+  observers: PublicKey[]
 }
 
 /**
- * Writes hp.cfg, the contract's programs, the last agreed state, the ledgers and the operator's approvals into one new file,
- * readable by its owner alone.
+ * Writes hp.cfg, the contract's programs, the last agreed state, the ledgers, the approvals and the guests into one new
+ * file, readable by its owner alone.
  *
  * @throws ArchiveError 'exists', 'io', 'missing'
  */
@@ -129,7 +133,8 @@ async function writePinned(
   const keys = options.keys ?? true
   const networkId = (await ledgers.header(0))?.networkId as Hash
   const written = await writeArchive(path, 'backup', async (archive) => {
-    const manifest: Manifest = { version: VERSION, networkId, seq, stateRoot: root, keys }
+    const observers = (options.observers ?? []).slice(0, OBSERVERS_MAX)
+    const manifest: Manifest = { version: VERSION, networkId, seq, stateRoot: root, keys, observers }
     await archive.write(BACKUP_FRAMES.manifest, Buffer.from(JSON.stringify(manifest)))
     const notes = await writeConfigEntry(archive, dir, keys)
     if (last > seq) {
@@ -148,7 +153,7 @@ async function writePinned(
     pinned.release()
     notes.push(...(await writeEarlier(archive, ledgers, options)))
     await writeLedgerFrames(archive, ledgers, { first: Math.min(ledgers.first(), last + 1), last }, options)
-    for (const name of METAS) {
+    for (const name of savedMetas((await ledgers.configAt(seq + 1))?.unl ?? [])) {
       const value = await ledgers.getMeta(name)
       if (value === null) continue
       const text = JSON.stringify({ name, value: Buffer.from(value).toString('base64') })

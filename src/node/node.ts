@@ -70,6 +70,8 @@ import { ProposalTime } from '../replication/inputs/proposal-time.js'
 import { UserInputs } from '../replication/inputs/user-inputs.js'
 import { Lifecycle } from '../replication/lifecycle.js'
 import { Pacemaker } from '../replication/pacemaker.js'
+import { ForkWatch } from '../replication/recovery/fork-watch.js'
+import { RestoreGate } from '../replication/recovery/restore-gate.js'
 import { Events } from '../services/events/events.js'
 import { prepareHpPort } from '../services/hotpocket/index.js'
 import { OutputProofs } from '../services/hotpocket/output-proofs.js'
@@ -168,7 +170,10 @@ async function assemble(
     { ...consensus, tip, journal, abstentionReasons, pool, approvals, maxGossipBytes, wireOf },
     disk.journalRecords.splice(0)
   )
-  const catchUp = createCatchUp({ ...base, driver, recoveries: disk.recoveries })
+  const forks = await ForkWatch.open(baseFor('catch-up'))
+  const admitted = () => [...config.network.observers, ...lists.permanent()]
+  const restoreGate = await RestoreGate.open({ ...consensus, driver, admitted })
+  const catchUp = createCatchUp({ ...base, driver, forks, recoveries: disk.recoveries })
   const closes = new CloseTimes()
   const dedupLog = new DedupLogKeeper({ ...consensus, driver })
 
@@ -244,6 +249,7 @@ async function assemble(
   chain.addListeners(
     joinedId,
     disk.recoveries,
+    forks,
     wire,
     trials,
     closes,
@@ -287,7 +293,8 @@ async function assemble(
   ]
   strayErrors.tolerate({ isFatal: isVitalError, onFlood: (ms) => network.shutOutUntrusted(ms) })
   await joinedId.whenProven(async () => {
-    if (!signal.aborted && !lifecycle.isDraining) await users.listen(source, reads, hpPort, http, calls)
+    if (!signal.aborted && !lifecycle.isDraining && !forks.isAbandoned)
+      await users.listen(source, reads, hpPort, http, calls)
   })
   lifecycle.onStop('user server', () => users.stop())
   lifecycle.onStop('subscriptions', () => events.hub.stop())
@@ -310,6 +317,8 @@ async function assemble(
     startedAtMs,
     strayErrors,
     recoveries: disk.recoveries,
+    forks,
+    restoreGate,
     fastForward,
     approvals,
     wire,

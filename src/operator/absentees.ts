@@ -19,8 +19,11 @@ const ASK_IT = '`hp-p2p doctor` on that node'
 /** Whether ledgers close without the absent validators. */
 type Outlook = 'closes' | 'halted' | 'too-few-remember' | 'halted-until-votes-are-forgotten'
 
-/** @param isStalled true if no ledger has closed for a long time */
-export function findAbsentees(node: VotersView, isStalled: boolean): Absentee[] {
+/**
+ * @param isStalled true if no ledger has closed for a long time
+ * @param mayLackLedgers true if another node may yet bring later ledgers
+ */
+export function findAbsentees(node: VotersView, isStalled: boolean, mayLackLedgers = false): Absentee[] {
   const { unl } = node.chain.agreed
   const size = { validators: unl.length, quorum: node.driver.quorum }
   const voters = new Voters(node, isStalled)
@@ -32,12 +35,15 @@ export function findAbsentees(node: VotersView, isStalled: boolean): Absentee[] 
   const withLostVotes = absent.filter(({ obstacle }) => hasLostVotes(obstacle))
   let outlook: Outlook = absent.length > spare ? 'halted' : 'closes'
   // Forgetting votes risks a fork, so it is advised only when no other validator's return would help.
-  if (withLostVotes.length > spare) outlook = isStalled ? 'halted-until-votes-are-forgotten' : 'too-few-remember'
+  const isStuck = isStalled && !mayLackLedgers
+  const isComplete = absent.every(({ obstacle }) => obstacle.cause === 'self-reported')
+  if (withLostVotes.length > spare)
+    outlook = isStuck && isComplete ? 'halted-until-votes-are-forgotten' : 'too-few-remember'
   return absent.map(({ publicKey, obstacle }) => ({
     publicKey,
     cause: nameCause(obstacle),
     found: describeObstacle(obstacle),
-    remedy: adviseOn(obstacle, outlook)
+    remedy: adviseOn(obstacle, outlook, isStuck && node.driver.isValidator)
   }))
 }
 
@@ -93,14 +99,17 @@ function describeNonVotingReason(reason: NonVotingReason): string {
   }[reason]
 }
 
-function adviseOn(obstacle: Obstacle, outlook: Outlook): string {
+/** @param isHaltSure false while ledgers may soon close, and on an observer, which may merely be cut off */
+function adviseOn(obstacle: Obstacle, outlook: Outlook, isHaltSure: boolean): string {
   switch (obstacle.cause) {
     case 'down': {
+      const start = 'start it with `hp-p2p run`; if it runs, check its address and firewall'
+      if (outlook !== 'closes' && !isHaltSure) return start
       const ifGone =
         outlook === 'closes'
           ? '`hp-p2p unl remove` it'
           : '`hp-p2p restore` its backup, or as a last resort `hp-p2p recover` the network'
-      return `start it with \`hp-p2p run\`; if it runs, check its address and firewall; if it is gone for good, ${ifGone}`
+      return `${start}; if it is gone for good, ${ifGone}`
     }
     case 'unreachable':
       return 'if it still runs, check firewalls and `restrict` between the two nodes; `hp-p2p peers` shows what was tried'
@@ -134,7 +143,7 @@ function adviseOnNonVoting(reason: NonVotingReason, outlook: Outlook): string {
     if (outlook === 'halted')
       return 'it votes again after ledgers have closed without it: bring back the other validators'
     if (outlook === 'too-few-remember')
-      return 'too few validators remember their votes: keep all nodes running; if no ledger closes, the next step appears here'
+      return 'too few validators remember their votes: start all nodes; if no ledger closes then, the next step appears here. If a node is lost, see "Lost votes" in docs/recovery.md'
     return 'too few validators remember their votes: once no node has newer ledgers, stop the validators that abstain, run `hp-p2p forget-votes` on each, and start them'
   }
   if (isAbstentionCause(reason))

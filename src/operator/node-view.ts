@@ -30,7 +30,9 @@ import type { PeerChoice } from '../replication/fetch/peer-choice.js'
 import type { CatchUp } from '../replication/history/catch-up.js'
 import type { Scrub } from '../replication/history/scrub.js'
 import type { UserInputs } from '../replication/inputs/user-inputs.js'
+import type { ForkWatch } from '../replication/recovery/fork-watch.js'
 import type { Recoveries } from '../replication/recovery/recoveries.js'
+import type { RestoreGate } from '../replication/recovery/restore-gate.js'
 import type { ContractReads } from '../services/reads/contract-reads.js'
 import type { StateStore } from '../state/index.js'
 import type { OwnNonVotingReasons } from './own-non-voting-reasons.js'
@@ -43,6 +45,8 @@ export interface NodeView {
   readonly genesis: Genesis
   readonly chain: Chain
   readonly recoveries: Recoveries
+  readonly forks: ForkWatch
+  readonly restoreGate: RestoreGate
   readonly approvals: Approvals
   readonly programs: Programs
   readonly trials: Trials

@@ -133,7 +133,8 @@ async function backup(
 ): Promise<BackupResult> {
   const { config, ledgers, state } = node
   return await writeFile(node, path, asking, async (signal) => {
-    const options = { keys, keep, signal, patienceMs: BACKUP_PATIENCE_MS, isProgramWhole }
+    const observers = node.network.connected().filter((peer) => !node.chain.isValidator(peer))
+    const options = { keys, keep, observers, signal, patienceMs: BACKUP_PATIENCE_MS, isProgramWhole }
     const result = await backUp({ dir: config.dir, ledgers, state }, path, options)
     node.log.info({ path: result.path, bytes: result.bytes, seq: result.seq }, 'a backup is written')
     return result

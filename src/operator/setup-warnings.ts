@@ -5,10 +5,9 @@
 
 import { LOG_EVENT } from '../base/log-events.js'
 import { findWeakValidator } from '../codec/index.js'
-import { describeAbstention } from '../consensus/abstention.js'
 import { BLAKE3_WARNINGS } from '../crypto/index.js'
 import type { ConsensusConfig } from '../model/index.js'
-import { timeAheadMs } from './agreed-time.js'
+import { describeChain, describeOwnAbstention } from './after-restore.js'
 import type { NodeView } from './node-view.js'
 
 /**
@@ -31,9 +30,11 @@ export function setupWarnings(
       `\`unl\` in hp.cfg names this node, but the network's validator list does not: it is an observer and does not vote until a quorum of validators runs \`hp-p2p unl add <dir> ${publicKey}\``
     )
   }
-  if (isMember && !hasOthers && peers.length > 0 && network.connected().length === 0) {
+  // A validator that is left alone by a recovery or a removal still names its former peers, and has made no mistake.
+  const isFounder = genesis.config.unl.join() === publicKey && agreed.recoveredAt === undefined
+  if (isFounder && isMember && !hasOthers && peers.length > 0 && network.connected().length === 0) {
     notes.push(
-      'this node is the only validator of its network, though `peers` in hp.cfg names others, none of which is connected. If they should form one network, stop all nodes. On each, list all their keys in `unl`, move hist/ away, and put the first state back into state/. Then start them again'
+      'this node is the only validator of its network, though `peers` in hp.cfg names others, none of which is connected. If they should form one network, run `hp-p2p invite` on the node that has your data, and let the others `hp-p2p join` in new directories'
     )
   }
   if (hasOthers && peers.length === 0 && network.peers().every(({ address }) => address === null)) {
@@ -64,7 +65,8 @@ export function describeDiverged(node: StateView): string | null {
   const lack = copyFailure === null ? diverged : `${diverged}; the last copy failed: ${copyFailure.message}`
   if (!hasLostState(node)) return lack
   const what = lostFile === null ? 'the state' : `${JSON.stringify(lostFile)} of the state`
-  const remedy = 'check that disk for faults, and `hp-p2p restore` a backup if no peer has the state'
+  const remedy =
+    'check that disk for faults, and `hp-p2p restore` a backup into a new directory if no peer has the state'
   return `${what} is damaged on the disk of ${node.config.dir}, and this node has no sound copy: ${remedy}; ${lack}`
 }
 
@@ -81,7 +83,7 @@ export function logStart(node: NodeView): void {
   if (driver.isValidator && driver.abstentionEndedBy === null) {
     log.warn('the journal (hist/journal) does not belong to these ledgers: earlier votes, if any, are forgotten')
   }
-  if (driver.abstention !== null) log.warn(describeAbstention(driver.abstention, count, timeAheadMs(node) > 0))
+  for (const words of [...describeChain(node), ...describeOwnAbstention(node)]) log.warn(words)
   // An established validator gets no warning about absent peers, which may be down for good reasons.
   const isNew = seq === 0 || !driver.isValidator
   for (const words of isNew ? setupWarnings(node) : describeWeakValidators(agreed)) log.warn(words)

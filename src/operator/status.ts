@@ -7,7 +7,6 @@ import type { AdminSource, NodeStatus, PeerRow, StateView, SyncState } from '../
 import { readBackupStatus } from '../backup/index.js'
 import { VERSION } from '../base/package.js'
 import { contractPaths } from '../config/index.js'
-import { describeAbstention } from '../consensus/abstention.js'
 import { LATE_SAVE_REMEDY } from '../contract/run/late-saves.js'
 import { BLAKE3_WARNINGS } from '../crypto/index.js'
 import { verifyKept } from '../ledger/index.js'
@@ -17,6 +16,7 @@ import { formatFault } from '../programs/known-faults.js'
 import { describeFailures } from '../replication/execution/failures.js'
 import { measureTree, type SyncProgress } from '../state/index.js'
 import { findAbsentees } from './absentees.js'
+import { describeChain, describeOwnAbstention, mayLackLedgers } from './after-restore.js'
 import { describeTimeAhead, timeAheadMs } from './agreed-time.js'
 import { describeUnmetNeeds } from './deploys.js'
 import { describeRisks } from './doctor/risks.js'
@@ -75,7 +75,9 @@ function statusOf(node: NodeView): NodeStatus {
   const served = users.server?.status()
   // The standstill is computed once, so that the sync state and the warnings cannot disagree.
   const standstill = findStandstill(node)
-  const notVoting = findAbsentees(node, standstill !== null)
+  // Seen from an abandoned chain, healthy validators look faulty, and every remedy for them would be wrong.
+  const { isAbandoned } = node.forks
+  const notVoting = isAbandoned ? [] : findAbsentees(node, standstill !== null, mayLackLedgers(node))
   return {
     version: VERSION,
     publicKey: node.publicKey,
@@ -120,7 +122,15 @@ function statusOf(node: NodeView): NodeStatus {
     userUrls: [served?.address ?? [], served?.hotPocketAddress ?? []].flat(),
     addresses: network.addresses(),
     reach: { state: reach.state, relayed: reach.relays.flatMap(({ addresses }) => addresses) },
-    warnings: [...recoveryWarnings(node), ...config.warnings, ...setupWarnings(node), ...warningsOf(node, standstill)]
+    warnings: isAbandoned
+      ? describeChain(node)
+      : [
+          ...describeChain(node),
+          ...recoveryWarnings(node),
+          ...config.warnings,
+          ...setupWarnings(node),
+          ...warningsOf(node, standstill)
+        ]
   }
 }
 
@@ -151,9 +161,7 @@ function warningsOf(node: NodeView, standstill: Standstill | null): string[] {
       key === node.publicKey ? 'another node uses the key of this node' : `two nodes use the key ${key} at once`
     warnings.push(`${who}: ${DUPLICATE_KEY_ADVICE}`)
   }
-  const { abstention } = node.driver
-  if (abstention !== null)
-    warnings.push(describeAbstention(abstention, node.chain.agreed.unl.length, timeAheadMs(node) > 0))
+  warnings.push(...describeOwnAbstention(node))
   const { sandbox, processBound, portable, lacks } = node.runner.capabilities
   warnings.push(...BLAKE3_WARNINGS, ...lacks, ...(node.runner.sandbox.leftOut ?? []))
   const { worldLack, lateSave } = node.runner
@@ -186,12 +194,13 @@ function copyProgress({ phase, totalBytes, doneBytes }: SyncProgress): string {
 
 function syncState(node: NodeView, isStalled: boolean): SyncState {
   if (node.signal.aborted || node.users.pending.isClosed) return 'stopping'
+  if (node.forks.isAbandoned) return 'forked'
   if (node.executor.diverged !== null) return 'diverged'
   if (node.catchUp.active || node.backlog.lagMs > LAG_MS) return 'catching-up'
   if (validatorsPresent(node) < node.driver.quorum) return 'waiting-for-quorum'
   if (isStalled) return 'stalled'
   if (node.closes.isEmpty && node.closes.silenceMs < STALL_MS) return 'starting'
-  return 'synced'
+  return node.restoreGate.awaited.length > 0 ? 'starting' : 'synced'
 }
 
 function peerRows(node: NodeView): PeerRow[] {

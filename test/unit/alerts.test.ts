@@ -13,6 +13,7 @@ const CASES: [alert: string, series: Record<string, [healthy: string, faulty?: s
   ['HpNoLedgers', { 'hp_p2p_sync_state{state="stalled"}': ['0+0', '1+0'] }],
   ['HpNoLedgers', { 'hp_p2p_sync_state{state="waiting-for-quorum"}': ['0+0', '1+0'] }],
   ['HpDiverged', { 'hp_p2p_sync_state{state="diverged"}': ['0+0', '1+0'] }],
+  ['HpForked', { 'hp_p2p_sync_state{state="forked"}': ['0+0', '1+0'] }],
   ['HpEquivocation', { hp_p2p_validators_equivocating: ['0+0', '1+0'] }],
   ['HpBehind', { 'hp_p2p_sync_state{state="catching-up"}': ['0+0', '1+0'] }],
   [

@@ -94,10 +94,13 @@ async function adviceOf(report: RestoreReport): Promise<string[]> {
   const lines = [
     'Never run this node and the original at the same time: two nodes with one key can cast conflicting votes.'
   ]
+  lines.push(
+    `If you restore the whole network, first start the node with the highest ledger, even if it is an observer. This one has ledger ${report.tip}. See "Restore the whole network" in docs/recovery.md.`
+  )
   if (!report.isValidator) return lines
   lines.push(
     report.validators === 1
-      ? `It was the only validator at ledger ${report.tip}, and waits for nodes that have later ledgers. If there are none, let it go on from there: hp-p2p forget-votes ${shellWord(report.dir)}`
+      ? `It was the only validator at ledger ${report.tip}, and waits for nodes that have later ledgers. If no node and no other backup has any, let it go on from there: hp-p2p forget-votes ${shellWord(report.dir)}`
       : 'A backup holds no votes, so this validator abstains from the ledgers that it may have voted on.'
   )
   return lines

@@ -32,7 +32,8 @@ const SYNC_TONES: Record<SyncState, Tone> = {
   'catching-up': 'warn',
   'waiting-for-quorum': 'bad',
   stalled: 'bad',
-  diverged: 'bad'
+  diverged: 'bad',
+  forked: 'bad'
 }
 
 function Figures({ seq, silenceMs, quorum, pace, users, pendingInputs, state }: Overview) {

@@ -117,6 +117,11 @@ export class GuestLists implements LedgerListener {
     })
   }
 
+  /** The guests that stay, unlike the holders of invitations. */
+  permanent(): PublicKey[] {
+    return this.list().flatMap(({ key, untilMs }) => (untilMs === 0 ? [key] : []))
+  }
+
   /** The keys that this node admits besides the validators. */
   admitted(): Set<PublicKey> {
     const keys = new Set(this.list().map(({ key }) => key))

@@ -12,6 +12,7 @@ import { contractPaths } from '../../config/index.js'
 import { DUPLICATE_KEY_ADVICE } from '../../network/index.js'
 import { describeFailures } from '../../replication/execution/failures.js'
 import { FILE_SYSTEM_ADVICE, StateError } from '../../state/index.js'
+import { examineChain } from '../after-restore.js'
 import { describeTimeAhead } from '../agreed-time.js'
 import { examineBackups } from '../backups.js'
 import { adviseOnProgram, describeUnmetNeeds } from '../deploys.js'
@@ -39,10 +40,13 @@ import { examineStrayErrors } from './stray-errors.js'
 /** Examines a running node and its machine, and suggests remedies. `quick` omits the checks that load the disk. */
 export async function examineNode(node: NodeView, status: NodeStatus, { quick = false } = {}): Promise<DoctorReport> {
   const { dir } = node.config
+  // The other checks would blame the validators.
+  if (status.sync === 'forked') return { running: true, checks: [examineSync(status, node), ...examineChain(node)] }
   return {
     running: true,
     checks: [
       examineSync(status, node),
+      ...examineChain(node),
       ...examineQuorum(status),
       ...recoveryWarnings(node).map((words) => check('recovery', 'problem', words)),
       examineTime(status),
@@ -80,6 +84,7 @@ const SYNC_ADVICE: Record<NodeStatus['sync'], string | null> = {
   'catching-up': 'wait: `hp-p2p status` shows how far it is',
   'waiting-for-quorum': 'bring back the validators under "not voting", or make this node reach them (see "reachable")',
   stalled: 'see "not voting"; if no validator is named there, read the log of each validator',
+  forked: 'see "chain"',
   diverged: 'see "state"; if this happens again and again, the contract is not deterministic'
 }
 
@@ -87,15 +92,14 @@ function examineSync({ sync, role, seq, version }: NodeStatus, node: NodeView): 
   const advice =
     sync === 'diverged' && hasLostState(node) ? 'see "state": it is damaged on this disk' : SYNC_ADVICE[sync]
   const found = `hp-p2p ${version} runs as ${role}, ${sync}, ledger ${seq}`
-  const isBad = sync === 'waiting-for-quorum' || sync === 'stalled' || sync === 'diverged'
+  const isBad = sync === 'waiting-for-quorum' || sync === 'stalled' || sync === 'diverged' || sync === 'forked'
   if (advice === null) return check('node', sync === 'synced' ? 'ok' : 'note', found)
   return check('node', isBad ? 'problem' : 'note', found, advice)
 }
 
 function examineTime({ timeAheadMs }: NodeStatus): DoctorCheck {
   if (timeAheadMs === 0) return check('agreed time', 'ok', 'not ahead of the clocks')
-  const advice =
-    'keep all clocks set by NTP; if the contract cannot wait that long, start a new network from this state'
+  const advice = 'keep all clocks set by NTP'
   return check('agreed time', 'warning', describeTimeAhead(timeAheadMs), advice)
 }
 
@@ -110,7 +114,7 @@ function adviceOnState(node: NodeView): string {
     agreed.program === undefined && !hasLostState(node)
       ? 'if the program in bin/ was replaced, put the earlier one back and start the node again; else '
       : ''
-  return `this node is the only validator, so probably no peer has the agreed state: ${own}\`hp-p2p restore\` a backup`
+  return `this node is the only validator, so probably no peer has the agreed state: ${own}\`hp-p2p restore\` a backup into a new directory, and keep this one, which has the later ledgers`
 }
 
 function examineState(node: NodeView): DoctorCheck {

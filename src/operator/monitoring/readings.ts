@@ -26,6 +26,7 @@ const STATES: SyncState[] = [
   'waiting-for-quorum',
   'stalled',
   'diverged',
+  'forked',
   'stopping'
 ]
 

@@ -47,6 +47,8 @@ export class ConsensusDriver {
   /** True before `start` too, so that early events wait in the queue. */
   #working = true
   #isStarted = false
+  #isHolding = false
+  #heldResult: { seq: number; result: ExecutionResult } | null = null
   #stopped = false
   /** The core remembers waiting inputs until it proposes, so one event serves any number of them. */
   #hasAnnouncedInputs = false
@@ -202,7 +204,16 @@ export class ConsensusDriver {
   }
 
   executed(seq: number, result: ExecutionResult): void {
-    this.#push({ type: 'executed', seq, result, measures: this.#effects.measure() })
+    if (this.#isHolding && this.mayVote) this.#heldResult = { seq, result }
+    else this.#push({ type: 'executed', seq, result, measures: this.#effects.measure() })
+  }
+
+  /** While this is set, the core gets no result, and so neither proposes nor attests. It still takes fetched ledgers. */
+  holdProposals(isHolding: boolean): void {
+    const held = this.#heldResult
+    this.#isHolding = isHolding
+    this.#heldResult = null
+    if (held !== null) this.executed(held.seq, held.result)
   }
 
   inputsWaiting(): void {

@@ -1,4 +1,5 @@
 /** Builds the two parts that keep the chain complete: the catch-up for missed ledgers, and the scrub for damaged ones. */
+
 import type { Logger } from 'pino'
 import type { NodeConfig } from '../../config/index.js'
 import type { LedgerStore } from '../../ledger/index.js'
@@ -11,6 +12,7 @@ import type { FastForward } from '../execution/fast-forward.js'
 import type { PeerChoice } from '../fetch/peer-choice.js'
 import { SERVICES } from '../fetch/services.js'
 import type { Lifecycle } from '../lifecycle.js'
+import type { ForkWatch } from '../recovery/fork-watch.js'
 import type { Recoveries } from '../recovery/recoveries.js'
 import { CatchUp } from './catch-up.js'
 import { Scrub } from './scrub.js'
@@ -25,7 +27,9 @@ interface Parts {
   log: Logger
 }
 
-export function createCatchUp(parts: Parts & { config: NodeConfig; chain: Chain; recoveries: Recoveries }): CatchUp {
+export function createCatchUp(
+  parts: Parts & { config: NodeConfig; chain: Chain; recoveries: Recoveries; forks: ForkWatch }
+): CatchUp {
   const { config, ledgers, chain, network, peers, driver, lifecycle, log } = parts
   const { history } = config
   const catchUp = new CatchUp({
@@ -42,10 +46,13 @@ export function createCatchUp(parts: Parts & { config: NodeConfig; chain: Chain;
       return network.requestStream(peer, SERVICES.ledgers, request, options)
     },
     recoveries: ledgers.recoveries,
+    judgeFork: (peer, record) => parts.forks.judge(peer, record),
     votes: driver,
     adopt: (ledger, certificate) => driver.certified(ledger, certificate),
     onBadLedger: (peer, detail) => network.report(peer, 'wrong-answer', detail),
     onGap: async (ahead) => {
+      // Skipping to the peers' chain would overwrite a state that may have the only copy of some writes.
+      if (parts.forks.isAbandoned) return
       const skipped = await skipLostLedgers(ahead, { network, ledgers, chain, history, log, signal: lifecycle.signal })
       if (skipped !== null) lifecycle.restart(skipped)
     },
@@ -56,7 +63,9 @@ export function createCatchUp(parts: Parts & { config: NodeConfig; chain: Chain;
     // A node without other peers has heard no votes.
     if (network.connected().length === 1) catchUp.hear(network.peer(publicKey).seq ?? 0, publicKey, true)
   })
-  network.on('peer:status', ({ publicKey, status }) => catchUp.hear(status.seq, publicKey))
+  network.on('peer:status', ({ publicKey, status }) => {
+    if (!parts.forks.isForeign(publicKey)) catchUp.hear(status.seq, publicKey)
+  })
   return catchUp
 }
 

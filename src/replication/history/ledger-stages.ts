@@ -6,7 +6,7 @@
 
 import { CodecError, type ParsedRecord, parseLedgerRecord } from '../../codec/index.js'
 import { type AcceptedRecoveries, checkClosedLedger, type LedgerLink } from '../../ledger/index.js'
-import type { Certificate, ConsensusConfig, Ledger } from '../../model/index.js'
+import type { Certificate, ConsensusConfig, Ledger, PublicKey } from '../../model/index.js'
 import type { Turn } from '../fetch/race.js'
 
 /** The chain that the ledgers are to extend. */
@@ -17,6 +17,8 @@ export interface ChainEnd {
   link: () => Promise<{ link: LedgerLink; config: ConsensusConfig }>
   /** The recoveries that the operator has named. Default: none. */
   recoveries?: AcceptedRecoveries
+  /** Gets a ledger that does not build on the last one. Returns true if it is of another chain, and no forgery. */
+  judgeFork?: (peer: PublicKey, record: ParsedRecord) => Promise<boolean>
   /**
    * Hands a verified ledger to consensus, and resolves once it is stored. Two sources may bring the same ledger
    * concurrently.
@@ -53,6 +55,8 @@ export function verifyLedgers(chain: ChainEnd, turn: Turn) {
         yield { ledger, certificate: null }
         continue
       }
+      if (ledger.header.prevHash !== link.hash && (await chain.judgeFork?.(turn.source, record)))
+        throw new Error('it is on another chain')
       const certificate = blamingSource(() => record.certificate([...config.unl].sort()))
       const problem = checkClosedLedger(ledger, certificate, link, config, chain.recoveries)
       if (problem !== null) throw new BadLedger(problem)

@@ -28,6 +28,8 @@ import {
   verifyExport,
   writeBackup
 } from '../../../src/backup/index.js'
+import { RESTORED_META } from '../../../src/backup/metas.js'
+import { withLedgerStore } from '../../../src/backup/stores.js'
 import { genesisLedger } from '../../../src/codec/index.js'
 import {
   contractPaths,
@@ -39,6 +41,7 @@ import {
 } from '../../../src/config/index.js'
 import { blake3, createKeyPair } from '../../../src/crypto/index.js'
 import { isProgramWhole } from '../../../src/governance/deploy/store.js'
+import { GuestLists } from '../../../src/governance/join/guest-lists.js'
 import { encodeLinkRecord, type LedgerLink, LedgerStore, verifyChain, verifyKept } from '../../../src/ledger/index.js'
 import type { Genesis, Hash } from '../../../src/model/index.js'
 import { StateStore } from '../../../src/state/index.js'
@@ -665,5 +668,25 @@ describe('a file that is no good backup', () => {
       ),
       { numRuns: 40 }
     )
+  })
+})
+
+it('keeps the guests of all validators, and names the connected observers', async () => {
+  const agreed = makeConfig()
+  const [self, host] = agreed.unl as [string, string]
+  const [own, hosted, observer] = USERS as [string, string, string]
+  const chain = {
+    agreed,
+    isValidator: (key: string) => agreed.unl.includes(key),
+    dates: { validatorsSince: 0, removedAt: () => 0 }
+  }
+  const lists = await GuestLists.open({ self, chain, ledgers: node.ledgers })
+  await lists.setObserver(own, true)
+  await lists.take(host, { guests: [{ key: hosted, untilMs: 0 }], seq: 0, since: 0 })
+  await writeBackup(node, fileOf('guests'), { observers: [observer] })
+  await restoreBackup(fileOf('guests'), fileOf('restored'))
+  await withLedgerStore(fileOf('restored'), async (ledgers) => {
+    expect((await GuestLists.open({ self, chain, ledgers })).permanent()).toEqual([own, hosted])
+    expect(Buffer.from((await ledgers.getMeta(RESTORED_META)) ?? []).toString()).toContain(observer)
   })
 })

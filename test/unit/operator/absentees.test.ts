@@ -50,7 +50,22 @@ it('advises to forget votes only when ledgers stand and no return of a validator
   expect(remedy(true)).toMatch(/bring back the other validators/)
   facts[key(2)] = { nonVotingReasons: ['ledgers-lost'] }
   expect(remedy(false)).not.toMatch(/forget-votes|bring back/)
+  // The absent validator may have the newest backup.
+  expect(remedy(true)).not.toMatch(/forget-votes/)
+  Object.assign(peers, synced(3))
   expect(remedy(true)).toMatch(/forget-votes/)
+  expect(JSON.stringify(findAbsentees(node, true, true))).not.toMatch(/forget-votes/)
+})
+
+it('names a restore or a recovery only to a validator whose network has stood still for a while', async () => {
+  const advises = async (unl: string[], isStill: boolean) => {
+    const { node } = await createRig({ unl, peers: synced(1, 2) })
+    return /restore|recover/.test(JSON.stringify(findAbsentees(node, isStill)))
+  }
+  expect(await advises(unlOf(5), true)).toBe(true)
+  expect(await advises(unlOf(5), false)).toBe(false)
+  expect(await advises(unlOf(4), true)).toBe(false)
+  expect(await advises(unlOf(5).slice(1), true)).toBe(false)
 })
 
 it('names slow validators, which still count as voting, but not one that has just gone', async () => {

@@ -43,7 +43,9 @@ it('is judged by the UNL that the ledgers agree on, not by hp.cfg', () => {
 })
 
 it('is odd for a node that is alone in its UNL although others were to be there', () => {
-  expect(warningsOf({})).toMatch(/the only validator of its network, though `peers` .* list all their keys in `unl`/)
+  expect(warningsOf({})).toMatch(
+    /the only validator of its network, though `peers` .* `hp-p2p join` in new directories/
+  )
   expect(warningsOf({ met: true })).toBe('')
   expect(warningsOf({ peers: [] })).toBe('')
 })
@@ -58,4 +60,9 @@ it('is odd where an earlier version has taken a validator that nobody can be', (
 it('is odd for a node that has nobody to dial', () => {
   expect(warningsOf({ began: [SELF, OTHER], peers: [] })).toMatch(/waits for others to dial it/)
   expect(warningsOf({ began: [SELF, OTHER], peers: [], met: true })).toBe('')
+})
+
+it('is not odd for the only survivor of a network', () => {
+  expect(warningsOf({ began: [OTHER], agreed: [SELF] })).toBe('')
+  expect(warningsOf({ began: [OTHER, SELF], agreed: [SELF] })).toBe('')
 })

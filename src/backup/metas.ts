@@ -1,0 +1,18 @@
+/** The small values of the ledger store that a backup carries: the operator's approvals, and the lists of guests. */
+import type { PublicKey } from '../model/index.js'
+import { prefixOf } from '../model/network-id.js'
+
+const OWN = ['wishes', 'guests', 'guests-pruned', 'inviter']
+const OF_VALIDATOR = /^guests\.[0-9a-f]{1,64}$/
+
+/** `restore` stores the observers of the backup's manifest under this name, for the restored node to wait for. */
+export const RESTORED_META = 'restored-observers'
+/** More than a node lets connect. */
+export const OBSERVERS_MAX = 512
+
+export const savedMetas = (unl: readonly PublicKey[]): string[] => [
+  ...OWN,
+  ...unl.map((key) => `guests.${prefixOf(key)}`)
+]
+
+export const isSavedMeta = (name: string): boolean => OWN.includes(name) || OF_VALIDATOR.test(name)

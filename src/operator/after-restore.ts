@@ -1,0 +1,47 @@
+/** What `status`, `doctor` and the log say while a restored network is not yet, or no longer, on one chain. */
+
+import type { DoctorCheck } from '../admin/index.js'
+import { describeAbstention, explainAbstention } from '../consensus/abstention.js'
+import { timeAheadMs } from './agreed-time.js'
+import { check } from './doctor/check.js'
+import type { NodeView } from './node-view.js'
+
+const NAMED_MAX = 8
+
+type View = Pick<NodeView, 'forks' | 'restoreGate' | 'ledgers' | 'network'>
+
+const nameSome = (keys: string[]): string =>
+  keys.slice(0, NAMED_MAX).join(', ') + (keys.length > NAMED_MAX ? ` and ${keys.length - NAMED_MAX} more` : '')
+
+export function examineChain({ forks, restoreGate: { awaited }, ledgers, network }: View): DoctorCheck[] {
+  if (forks.isAbandoned) {
+    const found = `this node is on another chain than its validators, and serves no users: they have gone on without its ledger ${ledgers.tip().seq}, as they do after a restore from older backups`
+    const advice =
+      'first run `hp-p2p backup`, because this node may have the only copy of some writes; then see "A node on another chain" in docs/recovery.md'
+    return [check('chain', 'problem', found, advice)]
+  }
+  if (awaited.length > 0) {
+    const found = `this validator was restored, and waits for observers that may have a newer backup: ${nameSome(awaited)}`
+    const advice =
+      'start them, and connect them with `hp-p2p peers connect`; if one is lost with its backups, see "Restore the whole network" in docs/recovery.md'
+    return [check('chain', 'warning', found, advice)]
+  }
+  const foreign = network.connected().filter((peer) => forks.isForeign(peer))
+  if (foreign.length === 0) return []
+  return [check('chain', 'warning', `peers are on another chain: ${nameSome(foreign)}`, 'run `hp-p2p doctor` on them')]
+}
+
+export const describeChain = (node: View): string[] =>
+  examineChain(node).map(({ found, advice }) => `${found}; ${advice}`)
+
+/** True while later ledgers may still come from another node. Forgetting votes would abandon them. */
+export const mayLackLedgers = (node: NodeView): boolean => node.restoreGate.awaited.length > 0 || node.catchUp.active
+
+export function describeOwnAbstention(node: NodeView): string[] {
+  const { abstention } = node.driver
+  if (abstention === null) return []
+  const { length } = node.chain.agreed.unl
+  if (length === 1 && mayLackLedgers(node))
+    return [`this validator does not vote: ${explainAbstention(abstention.cause)}`]
+  return [describeAbstention(abstention, length, timeAheadMs(node) > 0)]
+}
