@@ -39,7 +39,7 @@ export async function loadOrCreateStoredKey(name = DEFAULT_NAME): Promise<KeyPai
   }
   const keyPair = parseKey(storage().getItem(name))
   if (keyPair !== null) return keyPair
-  throw new HotPocketClientError('bad_key', `"${name}" in localStorage is not a key: remove it, or use another name`)
+  throw new HotPocketClientError('bad_key', `"${name}" in localStorage is not a key: use another name`)
 }
 
 /** Stores `text` unless something is stored already. Resolves with false while another tab's key is on its way here. */

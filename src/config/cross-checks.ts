@@ -12,7 +12,7 @@ const ORDERED_KEYS = [
 /** Checks the rules that involve several keys: the key pair, bounds and ports. */
 export function crossCheck(raw: RawConfig, report: Report): void {
   if (!isKeyPair(raw.pubkey, Buffer.from(raw.seckey, 'hex'))) {
-    const remedy = 'put back the pair that was made together, or `hp-p2p rekey <dir>`'
+    const remedy = 'put back the pair that was made together, from a copy of hp.cfg'
     report('key-pair', 'seckey', `seckey does not belong to pubkey: ${remedy}`)
   }
   for (const [key, bound, effect] of ORDERED_KEYS) {

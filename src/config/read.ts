@@ -16,13 +16,15 @@ import { nearestWord } from './nearest.js'
 import { contractPaths } from './paths.js'
 import { isJsonObject, showValue, WrongValue } from './specs.js'
 
+const KEY_HINT = 'put it back, or if this node never had a key, `hp-p2p rekey <dir>` makes a key pair'
+
 /** This limit is far above the size of any real hp.cfg. */
 const MAX_FILE_BYTES = 1024 * 1024
 const UNKNOWN_KEYS_SHOWN = 20
 
 const MISSING: Partial<Record<ConfigKey, string>> = {
-  pubkey: '`hp-p2p rekey <dir>` makes a key pair',
-  seckey: '`hp-p2p rekey <dir>` makes a key pair',
+  pubkey: KEY_HINT,
+  seckey: KEY_HINT,
   binary: 'put in the path of the contract\u2019s executable',
   unl: 'put in the public key of every validator, at least your own'
 }

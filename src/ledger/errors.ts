@@ -30,7 +30,7 @@ export class LedgerStoreError extends Error {
 
 /** What an operator can do about a broken store. */
 export const REMEDY_DAMAGED =
-  'Move the directory away and start again: the ledgers are fetched from peers. Keep the old one if no peer has them all.'
+  'Keep it, because it may have the only copy of some ledgers, and see "A damaged ledger store" in docs/recovery.md.'
 
 export function isDamage(error: unknown): error is LedgerStoreError {
   return error instanceof LedgerStoreError && error.code === 'damaged'

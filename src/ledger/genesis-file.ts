@@ -27,7 +27,7 @@ export async function readGenesisFile(storePath: string): Promise<Genesis | null
     return decodeGenesis(bytes)
   } catch (error) {
     if (!(error instanceof CodecError)) throw error
-    const message = `The genesis in ${path} is damaged (${error.message}). Take a copy from another node of the network (hist/ledgers.genesis), or delete the file when this node is to begin a new one.`
+    const message = `The genesis in ${path} is damaged (${error.message}). Take a copy from another node of the network (hist/ledgers.genesis).`
     throw new LedgerStoreError('damaged', message, { cause: error })
   }
 }

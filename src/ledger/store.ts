@@ -188,7 +188,7 @@ export class LedgerStore extends LedgerReader {
       if (this.chain !== null) {
         const stored = this.chain.genesisLedger.header.networkId
         if (stored === networkId) return
-        const message = `The ledger store ${this.db.path} belongs to network ${stored}, the configuration makes ${networkId}. Restore the configuration or move the store away.`
+        const message = `The ledger store ${this.db.path} belongs to network ${stored}, the configuration makes ${networkId}. Put the earlier configuration back, or use a new directory for the other network.`
         throw new LedgerStoreError('other-network', message)
       }
       await writeGenesisFile(this.db.path, genesis, this.db.aside)
@@ -217,7 +217,7 @@ export class LedgerStore extends LedgerReader {
     await this.#exclusive(async () => {
       const chain = this.started()
       if (chain.tip.header.seq > 0) {
-        const message = `The ledger store ${this.db.path} has ledgers already: move the directory away to start without history.`
+        const message = `The ledger store ${this.db.path} has ledgers already: only a new directory can start without history.`
         throw new LedgerStoreError('not-empty', message)
       }
       const { header, hash } = await writeStart(this.db, chain, start, this.recoveries)

@@ -130,7 +130,7 @@ async function loadOrCreateGenesis(
   const difference = findGenesisDifference(stored, contractId, consensus)
   if (difference !== null) {
     log.warn(
-      `${difference} in hp.cfg is not what this network began with, so the node uses the network's value. To change an agreed setting, use \`hp-p2p config set\` or \`hp-p2p unl\`. After \`rekey\`, this warning needs no action. Move hist/ away only to begin another network`
+      `${difference} in hp.cfg is not what this network began with, so the node uses the network's value. To change an agreed setting, use \`hp-p2p config set\` or \`hp-p2p unl\`. After \`rekey\`, this warning needs no action`
     )
   }
   return stored

@@ -245,7 +245,7 @@ export class Faults {
   async #startSpoilt(index: number, node: NodeProcess, kind: FaultKind): Promise<void> {
     const remedies: { words: RegExp; apply: () => Promise<void> }[] = [
       {
-        words: /ledger store .*Move the directory away and start again/s,
+        words: /ledger store .*see .{1,2}A damaged ledger store/s,
         apply: () => rename(contractPaths(node.dir).ledgers, `${contractPaths(node.dir).ledgers}.damaged-${Date.now()}`)
       },
       {

@@ -40,6 +40,12 @@ function collectKeys(text: string, previous: PublicKey[] = []): PublicKey[] {
   return keys
 }
 
+async function adviseOnVotes(dir: string, key: PublicKey, isWritten: boolean): Promise<void> {
+  const { adviseAfterRecovery } = await import('../../operator/offline/forget-votes.js')
+  const advice = await adviseAfterRecovery(dir, key, isWritten)
+  if (advice !== null) printNote(advice)
+}
+
 async function printReport(dir: string, report: RecoveryReport): Promise<void> {
   const { recovery, lastSeq } = report
   printLine(
@@ -85,11 +91,13 @@ async function runMake(dir: string, given: string[], options: RecoverOptions): P
   if (!unl.includes(keys.publicKey)) printNote(`note: --unl lacks this node's key, ${keys.publicKey}: it will not vote`)
   if (options.json) printValue({ dir, ...report })
   else await printReport(dir, report)
+  if (report.isWritten) await adviseOnVotes(dir, keys.publicKey, true)
 }
 
 async function runAccept(dir: string, accepted: Hash[], options: RecoverOptions): Promise<void> {
-  await loadConfig(dir, { checkFiles: false })
+  const { keys } = await loadConfig(dir, { checkFiles: false })
   const report = await (await loadNode()).acceptRecoveries(dir, accepted, options.discard === true)
+  if (report.discardedSeq === null) await adviseOnVotes(dir, keys.publicKey, report.awaited.length === 0)
   if (options.json) return printValue({ dir, ...report })
   printLine(formatFields([['accepted', report.recoveries]]))
   const { awaited, discardedSeq } = report

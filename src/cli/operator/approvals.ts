@@ -31,7 +31,7 @@ const DEFAULT_WAIT_S = 60
 const FORCE_ADVICE = ' (--force does it all the same)'
 /** Every change takes effect through a ledger, so `--force` is of no use without a quorum. */
 const NO_QUORUM_ADVICE =
-  'No change takes effect while the network has no quorum: bring back the missing validators, or, if they are gone for good, `hp-p2p recover` the network'
+  'No change takes effect while the network has no quorum: `hp-p2p status` names the missing validators, and says what to do'
 
 export interface ApprovalOptions {
   force?: boolean
@@ -120,12 +120,15 @@ async function ask(dir: string, approval: ConfigApproval, force: boolean): Promi
 }
 
 async function adviseOnRefusal(dir: string, approval: ConfigApproval): Promise<string> {
-  return approval.kind !== 'add-validator' && (await lacksQuorum(dir)) ? `. ${NO_QUORUM_ADVICE}` : FORCE_ADVICE
+  return approval.kind !== 'add-validator' && (await lacksQuorum(dir, approval))
+    ? `. ${NO_QUORUM_ADVICE}`
+    : FORCE_ADVICE
 }
 
-async function lacksQuorum(dir: string): Promise<boolean> {
+/** A validator that was added a moment ago may not count as present yet, so a change that is in force lacks nothing. */
+async function lacksQuorum(dir: string, approval: ConfigApproval): Promise<boolean> {
   const view = await adminRequest(dir, '/v1/config').catch(() => null)
-  return view !== null && view.quorum.present < view.quorum.needed
+  return view !== null && !isFulfilled(approval, view.agreed) && view.quorum.present < view.quorum.needed
 }
 
 /** Repeats the request until `endMs` while the node refuses it because the new validator is not ready yet. */
@@ -234,7 +237,7 @@ export async function submitApproval(
   if (approval.kind === 'program' && !options.json && needsOthers)
     printLine(`Other operators approve it with: hp-p2p deploy <dir> ${nameProgram(approval.hash)}`)
   const pending = taken.find(({ outcome }) => outcome === 'pending')
-  if (pending !== undefined && (await lacksQuorum(pending.dir))) printNote(`${NO_QUORUM_ADVICE}.`)
+  if (pending !== undefined && (await lacksQuorum(pending.dir, approval))) printNote(`${NO_QUORUM_ADVICE}.`)
   let late: string | null = null
   const isWaited = options.wait !== undefined && taken.length > 0
   if (isWaited) {

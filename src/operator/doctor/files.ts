@@ -65,7 +65,7 @@ export async function examineSetAside(dir: string): Promise<DoctorCheck[]> {
   if (names.length === 0) return []
   const found = `${folder} holds old data from ${formatCount(names.length, 'repair')}`
   const advice =
-    'unless a full disk or a power cut explains it, check the disk for faults; delete the folder once `hp-p2p ledger verify` passes'
+    'unless a full disk or a power cut explains it, check the disk for faults; the node does not need the folder, but it may have the only copy of some ledgers'
   return [check('repairs', 'note', found, advice)]
 }
 

@@ -13,7 +13,7 @@ const LOST_ADVICE = 'check the disk for faults, and connect a node that keeps th
 export async function examineLedgers(store: LedgerStore, lost: number | null = null): Promise<DoctorCheck> {
   const name = 'ledgers'
   const advice =
-    '`hp-p2p ledger verify` checks all of them; to fetch them again from peers, stop the node and move hist/ledgers away'
+    '`hp-p2p ledger verify` checks all of them; before you change anything, see "A damaged ledger store" in docs/recovery.md'
   try {
     const { seq } = store.tip()
     const from = Math.max(store.first(), seq - CHECKED + 1)
@@ -31,7 +31,12 @@ export async function examineLedgers(store: LedgerStore, lost: number | null = n
     const repaired = store.repaired()
     if (repaired === null) return check(name, report.checked === 0 ? 'note' : 'ok', found)
     const repair = 'damaged ones were dropped at the start and fetched again'
-    return check(name, 'warning', `${found}; ${repair}`, `check the disk for faults; ${advice}`)
+    return check(
+      name,
+      'warning',
+      `${found}; ${repair}`,
+      'check the disk for faults; `hp-p2p ledger verify` checks all ledgers'
+    )
   } catch (error) {
     if (!(error instanceof LedgerStoreError)) throw error
     return check(name, 'problem', error.message, isDamage(error) ? advice : adviseOnFiles(error, 'hist/ledgers'))

@@ -8,10 +8,15 @@ import { withStoppedLedgers } from '../../backup/stores.js'
 import { commandLog } from '../../base/command-log.js'
 import { exists } from '../../base/files.js'
 import { SetAside } from '../../base/set-aside.js'
+import { shellWord } from '../../base/shell-word.js'
 import { contractPaths } from '../../config/index.js'
+import { forcesAbstention } from '../../consensus/abstention.js'
+import { quorumOf } from '../../consensus/quorum.js'
 import { LedgerStoreError } from '../../ledger/index.js'
-import { forgetJournal } from '../../replication/driver/journal-note.js'
+import type { PublicKey } from '../../model/index.js'
+import { forgetJournal, hasLostJournal } from '../../replication/driver/journal-note.js'
 import { restoreResultFromFile } from '../../replication/driver/journaled-result.js'
+import { hasLedgers } from '../../system/directory-owner.js'
 
 /**
  * Lets a validator vote again at its next start, whatever it has signed before. This is safe only when no node
@@ -30,5 +35,26 @@ export async function forgetVotes(dir: string): Promise<void> {
     await forgetJournal(ledgers)
     if (await exists(journal))
       await new SetAside(journal, commandLog()).move('journal', journal, 'the votes are forgotten')
+  })
+}
+
+/**
+ * Says whether a survivor needs this command after a recovery. Returns null if it will vote without it.
+ *
+ * @param isWritten false if the node has yet to fetch the recovery, and so does not know the new validators
+ */
+export async function adviseAfterRecovery(dir: string, key: PublicKey, isWritten: boolean): Promise<string | null> {
+  if (!(await hasLedgers(dir))) return null
+  return await withStoppedLedgers(dir, async (ledgers) => {
+    if (ledgers.getGenesis() === null || !(await hasLostJournal(ledgers, contractPaths(dir).journal))) return null
+    const lost = 'This node was restored, or has lost its journal.'
+    const command = `hp-p2p forget-votes ${shellWord(dir)}`
+    const ifHalted = `${lost} If it abstains and no ledger closes once all new validators have the recovery, stop it and run: ${command}`
+    const config = isWritten ? await ledgers.configAt(ledgers.tip().seq + 1) : null
+    if (config === null) return ifHalted
+    const { unl, threshold } = config
+    if (!unl.includes(key) || !forcesAbstention('journal-lost', unl.length, quorumOf(unl.length, threshold)))
+      return null
+    return unl.length > 1 ? ifHalted : `${lost} It closes no ledger unless you first run: ${command}`
   })
 }

@@ -79,7 +79,7 @@ export function checkOwner(record: JournalRecord, networkId: Hash, key: PublicKe
   }
   if (Buffer.from(owner.networkId).toString('hex') !== networkId) {
     throw new JournalError(
-      'the journal (hist/journal) belongs to another network: restore the UNL and parameters of hp.cfg, or move hist/ away to begin a new network'
+      'the journal (hist/journal) belongs to another network: restore the UNL and parameters of hp.cfg, or begin a new network in a new directory'
     )
   }
 }

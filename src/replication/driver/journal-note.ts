@@ -8,6 +8,7 @@
  */
 
 import type { Logger } from 'pino'
+import { exists } from '../../base/files.js'
 import { networkIdOf } from '../../codec/index.js'
 import { type AbstentionReason, CLOCK_MARGIN_MS } from '../../consensus/abstention.js'
 import type { LedgerStore } from '../../ledger/index.js'
@@ -61,6 +62,12 @@ export async function beginJournal(ledgers: LedgerStore, path: string, newKey: P
   await journal.close()
   // A journal that exists already shows that a node has run with the key, and its note holds.
   if (isNew) await trustJournal(ledgers, journal)
+}
+
+/** For a stopped node: true if it was restored, or has lost its journal, and has not voted again since. */
+export async function hasLostJournal(ledgers: LedgerStore, path: string): Promise<boolean> {
+  const note = Buffer.from((await ledgers.getMeta(JOURNAL)) ?? []).toString()
+  return note !== FORGOTTEN && (JOURNAL_NOTE.exec(note)?.[2] !== '0' || !(await exists(path)))
 }
 
 export function abstentionAfterLoss(lostAtMs: number | null): AbstentionReason[] {

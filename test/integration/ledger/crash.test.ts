@@ -95,7 +95,7 @@ async function expectClearAnswer(): Promise<Answer> {
     store = await LedgerStore.open(dir.path, { log })
   } catch (error) {
     expect(error).toBeInstanceOf(LedgerStoreError)
-    expect(error).toMatchObject({ code: 'damaged', message: expect.stringContaining('Move the directory away') })
+    expect(error).toMatchObject({ code: 'damaged', message: expect.stringContaining('A damaged ledger store') })
     return 'refused'
   }
   try {

@@ -328,3 +328,17 @@ describe('doctor', () => {
     expect(out).toMatch(/^problem +hp\.cfg +roundtime must be a number/m)
   })
 })
+
+it('speaks of a missing quorum only while the change still waits, and advises no recovery', async () => {
+  const agreed = { ...CONFIG.agreed }
+  const quorum = { needed: 2, present: 1, validators: 2, missing: [OTHER] }
+  const dir = await startNode('a', { wish: answering({}).wish, config: () => ({ ...CONFIG, agreed, quorum }) })
+  const { err } = await callCli([...SET, dir, 'roundtime', '500'])
+  expect(err).toContain('no quorum')
+  expect(err).not.toContain('recover')
+  agreed.roundtimeMs = 500
+  expect(await callCli([...SET, dir, 'roundtime', '500'])).toMatchObject({
+    code: 0,
+    err: expect.not.stringContaining('no quorum')
+  })
+})

@@ -191,7 +191,13 @@ const mistakes: [string, Record<string, unknown>, ConfigErrorCode, string, RegEx
   ['another version', { hotpocket: '0.2' }, 'wrong-value', 'hotpocket', /hotpocket must be "0.1"/],
   ['another kind of key', { keytype: 'rsa' }, 'wrong-value', 'keytype', /keytype must be "ed25519"; it is "rsa"/],
   ['a short public key', { pubkey: 'ab' }, 'wrong-value', 'pubkey', /pubkey must be 64 hex digits; it is "ab"/],
-  ['no public key', { pubkey: undefined }, 'missing-key', 'pubkey', /pubkey is missing: `hp-p2p rekey/],
+  [
+    'no public key',
+    { pubkey: undefined },
+    'missing-key',
+    'pubkey',
+    /pubkey is missing: put it back, or if this node never had a key, `hp-p2p rekey/
+  ],
   [
     'a short secret key',
     { seckey: 'ab' },
@@ -204,7 +210,7 @@ const mistakes: [string, Record<string, unknown>, ConfigErrorCode, string, RegEx
     { pubkey: other.publicKey },
     'key-pair',
     'seckey',
-    /seckey does not belong to pubkey: .*rekey/
+    /seckey does not belong to pubkey: put back/
   ],
   ['no contract', { binary: undefined }, 'missing-key', 'binary', /binary is missing: put in the path/],
   ['a number as contract', { binary: 5 }, 'wrong-value', 'binary', /binary must be a path of 1 to 4096 bytes; it is 5/],

@@ -105,5 +105,5 @@ it('doctor advises moving the ledgers away only if they are damaged', async () =
     return (await examineLedgers(store)).advice
   }
   expect(await adviceOn('io')).toBeNull()
-  expect(await adviceOn('damaged')).toContain('move hist/ledgers away')
+  expect(await adviceOn('damaged')).toContain('A damaged ledger store')
 })

@@ -21,10 +21,11 @@ import { buildRecovery, LedgerStore, verifyChain } from '../../../src/ledger/ind
 import { KEYS } from '../../../src/ledger/keys.js'
 import type { ExecutionResult, Hash } from '../../../src/model/index.js'
 import type { PeerInfo } from '../../../src/network/index.js'
-import { forgetVotes } from '../../../src/operator/offline/forget-votes.js'
+import { adviseAfterRecovery, forgetVotes } from '../../../src/operator/offline/forget-votes.js'
 import { acceptRecoveries, recover } from '../../../src/operator/offline/recover.js'
 import { rekeyContractDir } from '../../../src/operator/offline/rekey.js'
 import { Journal, openJournalFile } from '../../../src/replication/driver/journal.js'
+import { beginJournal } from '../../../src/replication/driver/journal-note.js'
 import { describeGap, describeJoinGap, findGap } from '../../../src/replication/recovery/gap.js'
 import { listRecoveries, Recoveries } from '../../../src/replication/recovery/recoveries.js'
 import { encodeChallenge } from '../../../src/users/websocket/protocol.js'
@@ -115,6 +116,20 @@ describe('recover', () => {
       expect(await recover(dir, UNL, [])).toMatchObject({ lastSeq: 5, stateRoot: RESULT.stateRoot })
     }
   )
+
+  it('names forget-votes only to a survivor that would abstain', async () => {
+    const keys = SIGNERS.map(({ publicKey }) => publicKey)
+    const self = keys[0] as string
+    const adviceFor = async (validators: number, hasJournal = false) => {
+      const dir = await makeSurvivor(5)
+      if (hasJournal) await withLedgerStore(dir, (store) => beginJournal(store, contractPaths(dir).journal, self))
+      await make(dir, keys.slice(0, validators))
+      return await adviseAfterRecovery(dir, self, true)
+    }
+    expect(await adviceFor(1)).toMatch(/unless you first run: hp-p2p forget-votes/)
+    expect(await adviceFor(4)).toMatch(/If it abstains and no ledger closes .* forget-votes/)
+    expect([await adviceFor(2), await adviceFor(1, true)]).toEqual([null, null])
+  })
 
   it('names the keys that were no validators, which may be typos', async () => {
     const dir = await makeSurvivor(5)

@@ -1,0 +1,55 @@
+/**
+ * Operators do what a message tells them. This is the list of all messages that name a step which can cost ledgers,
+ * state, votes or a key. A new one needs an entry, and a test that it appears only where the step is safe.
+ */
+import { readdirSync, readFileSync } from 'node:fs'
+import { expect, it } from 'vitest'
+
+const RISKY =
+  /hp-p2p (forget-votes|recover|restore|rekey)\b|restore a backup|\bmove .{0,25} away|--discard|--reset makes|\b(delete|remove|wipe) (both|hist\/|state\/|the (folder|directory|journal|store|state|ledgers)\b)/i
+const COMMENT = /^\s*(\/\/|\/?\*)/
+
+/** The number of such lines in each file, and why they are safe. Names in brackets are the tests that show it. */
+const KNOWN: Record<string, [lines: number, why: string]> = {
+  'backup/archive.ts': [1, 'names the command that reads a backup; a restore overwrites nothing [backup]'],
+  'base/storage-format.ts': [1, 'only for a newer format, and into a new directory [storage-format]'],
+  'cli/commands/backup.ts': [3, 'help; forget-votes only for a lone validator, if no backup is newer'],
+  'cli/commands/directory.ts': [2, 'help'],
+  'cli/commands/recover.ts': [6, 'help, and the next steps of a recovery that the operator has begun [lost-quorum]'],
+  'cli/operator/new-key.ts': [1, 'only if the quorum needs a key that is gone [new-key]'],
+  'cli/operator/recovery-option.ts': [1, 'says where a hash comes from'],
+  'cli/project/dev-network.ts': [2, 'concerns only the trial network of `dev`'],
+  'config/keys.ts': [1, 'says where a hash comes from'],
+  'config/read.ts': [2, 'only for a missing key, after the advice to put it back [load]'],
+  'consensus/abstention.ts': [1, 'only for a lone validator that awaits no other node [after-restore]'],
+  'consensus/invariants.ts': [1, 'warns against the step'],
+  'ledger/recovery.ts': [1, 'accepting a recovery removes nothing [recover]'],
+  'network/peers/duplicate-keys.ts': [1, 'only while a second node has the key [duplicate-keys]'],
+  'operator/absentees.ts': [3, 'only after a standstill that no other node can end [absentees, refusals]'],
+  'operator/doctor/running.ts': [1, 'only without the agreed state, and into a new directory'],
+  'operator/offline/forget-votes.ts': [1, 'only after a recovery, and only without a journal [recover]'],
+  'operator/offline/last-votes.ts': [1, 'only for a damaged journal, which is set aside [recover]'],
+  'operator/offline/recover.ts': [1, 'accepting a recovery removes nothing [recover]'],
+  'operator/offline/recovery-plan.ts': [2, 'only if no survivor has what the journal shows [recover]'],
+  'operator/setup-warnings.ts': [1, 'only for a damaged state, and into a new directory [state-scrub]'],
+  'replication/driver/journal-format.ts': [3, 'only for a journal that the node cannot use [journal, rekey]'],
+  'replication/driver/journaled.ts': [1, 'only for a damaged journal; the validator then abstains [journaled]'],
+  'replication/recovery/gap.ts': [2, 'discards only abandoned ledgers, after a backup [recover]'],
+  'replication/recovery/recoveries.ts': [1, 'accepting a recovery removes nothing [recover]'],
+  'users/hotpocket/self-signed.ts': [1, 'only for an unusable certificate that the node has made [hotpocket]']
+}
+
+it('no message advises a risky step without a known reason', () => {
+  const found = readdirSync('src', { recursive: true, encoding: 'utf8' })
+    .filter((path) => /\.tsx?$/.test(path))
+    .flatMap((path) => {
+      const lines = readFileSync(`src/${path}`, 'utf8').split('\n')
+      const { length } = lines.filter((line) => !COMMENT.test(line) && RISKY.test(line))
+      return length === 0 ? [] : [`${path}: ${length}`]
+    })
+  expect(found.sort()).toEqual(
+    Object.entries(KNOWN)
+      .map(([path, [lines]]) => `${path}: ${lines}`)
+      .sort()
+  )
+})
