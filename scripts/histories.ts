@@ -18,7 +18,7 @@ const USAGE = `usage: npm run histories -- [options]
                    ${HISTORY_FAULTS.join(' ')}
   --operations A,B what the operators do, or "none" (default: all)
                    ${OPERATIONS.join(' ')}
-  --validators N   1 or 4 (default: the seed decides)
+  --validators N   1, 2 or 4 (default: the seed chooses 1 or 4)
   --users N        (default: 6)
   --pause MS       the mean pause between a user's steps; 500 is a modest load (default: 100)
   --overload       the users offer more slow requests than the network can run
@@ -64,7 +64,7 @@ const operations = (values.operations?.split(',') ?? OPERATIONS)
   .filter((name) => name !== 'none')
   .map((name) => OPERATIONS.find((each) => each === name) ?? refuse(`--operations takes ${OPERATIONS.join()} or none`))
 const { validators } = values
-if (validators !== undefined && validators !== '1' && validators !== '4') refuse('--validators takes 1 or 4')
+if (validators !== undefined && !['1', '2', '4'].includes(validators)) refuse('--validators takes 1, 2 or 4')
 const settings = {
   operations,
   seconds: readCount(values.seconds, 'seconds'),

@@ -62,14 +62,20 @@ export class LibraryCaller implements Caller {
 
   private constructor(
     readonly name: string,
-    private readonly client: HotPocketClient,
+    readonly client: HotPocketClient,
     private readonly cut: () => void,
     readonly connection: () => string,
     private readonly build: Build
   ) {}
 
   /** @param network the network's id, if the client is to verify receipts */
-  static async connect(name: string, build: Build, urls: string[], random: Random, network?: string): Promise<Caller> {
+  static async connect(
+    name: string,
+    build: Build,
+    urls: string[],
+    random: Random,
+    network?: string
+  ): Promise<LibraryCaller> {
     const open = build.client.wsOpener()
     let socket: WebSocket | undefined
     let connections = 0

@@ -26,6 +26,7 @@ export type Rule =
   | 'lost row'
   | 'lost file'
   | 'lost late save'
+  | 'stuck client'
 
 export interface Finding {
   rule: Rule

@@ -1,6 +1,7 @@
 import { cp, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { AdminError, adminRequest } from '../../../src/admin/index.js'
 import { KEPT_MIN } from '../../../src/ledger/index.js'
 import { waitUntil } from '../../helpers/wait.js'
@@ -16,6 +17,7 @@ import { type Dialect, PLAIN, speaking, WEB } from './dialects.js'
 import { askFinals } from './finals.js'
 import type { Call, History } from './history.js'
 import { checkHistory, type Finding, survivingCalls } from './model.js'
+import { OpenPage } from './open-page.js'
 import { Operators } from './operators.js'
 import {
   drawNetwork,
@@ -35,6 +37,8 @@ const PATIENCE_MS = 600_000
 const CALM_ANSWERS = 2
 /** If all nodes lack the agreed state for so long, none has it to give. */
 const DIVERGED_MS = 60_000
+/** Restored validators that did not wait for the observers would close ledgers within this time. */
+const OBSERVERS_LATE_MS = 4000
 
 export interface HistoryOptions {
   seed: number
@@ -110,6 +114,7 @@ export async function runHistory(options: HistoryOptions): Promise<HistoryOutcom
         keptIn: isKept ? network.dir : null
       }
     } finally {
+      await Promise.all(run.pages.map(({ caller }) => caller.close()))
       await run.watch.stop()
       await network.destroy(isKept)
     }
@@ -124,6 +129,8 @@ class HistoryRun {
   readonly histories: History[] = []
   readonly findings: Finding[] = []
   visits: Visit[] = []
+  /** These clients stay open across the restore, and then work beside the new users. */
+  readonly pages: OpenPage[] = []
   watch: Watch
   moves = 0
   readonly #operators: Operators
@@ -159,7 +166,9 @@ class HistoryRun {
     if (options.variant.store === 'site') return void (await this.#serveVisitors())
     await this.#serve([], async () => {
       await this.#rounds()
-      if (this.#does('restore')) await this.#backUpAll()
+      if (!this.#does('restore')) return
+      await this.#backUpAll()
+      await this.#openPages()
     })
     if (!this.#does('restore')) return
     // A node that was behind has said so, and its backup promises nothing about its answers.
@@ -167,6 +176,20 @@ class HistoryRun {
     const held = survivingCalls(this.histories[0]?.calls ?? [], backups)
     await this.#restore()
     await this.#serve(held, () => this.#untilServed())
+  }
+
+  get #dialect(): Dialect {
+    return this.options.variant.store === 'server' ? WEB : PLAIN
+  }
+
+  async #openPages(): Promise<void> {
+    const urls = this.network.nodes.map(({ userUrl }) => userUrl)
+    for (const [index, own] of [urls, urls.slice(-1)].entries()) {
+      const caller = await LibraryCaller.connect(`page${index}`, this.build, own, new Random(this.options.seed))
+      const page = new OpenPage(caller, this.#dialect)
+      this.pages.push(page)
+      await page.load(PATIENCE_MS)
+    }
   }
 
   #does(operation: Operation): boolean {
@@ -177,8 +200,8 @@ class HistoryRun {
     this.faults.counts.set(operation, (this.faults.counts.get(operation) ?? 0) + 1)
   }
 
-  async #startNodes(): Promise<void> {
-    await Promise.all(this.network.nodes.map((node) => node.start()))
+  async #startNodes(nodes = this.network.nodes): Promise<void> {
+    await Promise.all(nodes.map((node) => node.start()))
     this.watch.start()
   }
 
@@ -189,8 +212,8 @@ class HistoryRun {
    */
   async #serve(before: Call[], work: () => Promise<void>): Promise<void> {
     const { network, watch, options } = this
-    const dialect: Dialect = options.variant.store === 'server' ? WEB : PLAIN
-    const callers: Caller[] = []
+    const dialect = this.#dialect
+    const callers = this.pages.map(({ caller }) => caller)
     const first = this.histories.length * options.users
     const isLone = network.manifest.validators === 1
     const workload = new Workload(
@@ -252,13 +275,17 @@ class HistoryRun {
     await watch.untilInStep(watch.newest, PATIENCE_MS)
   }
 
-  /** Some nodes keep an older backup, since operators do not all make theirs at once. */
+  /** Some nodes keep an older backup, since operators do not all make theirs at once. Mostly an observer has the newest. */
   async #backUpAll(): Promise<void> {
     const random = new Random(this.options.seed)
     for (const node of random.shuffle(this.#indexes)) {
       if (this.#operators.backups.has(node) && random.chance(0.5)) continue
       await waitUntil(`a backup of node ${node}`, () => this.#backUp(node), { timeoutMs: PATIENCE_MS })
     }
+    await this.#untilServed()
+    const observer = this.#indexes.find((node) => !this.network.isValidator(node))
+    if (observer === undefined || this.options.seed % 4 === 0) return
+    await waitUntil("the observer's backup", () => this.#backUp(observer), { timeoutMs: PATIENCE_MS })
     await this.#untilServed()
   }
 
@@ -273,7 +300,10 @@ class HistoryRun {
     const newest = await this.#operators.restoreAll()
     this.#count('restore')
     this.watch = new Watch(this.network, this.timeline)
-    await this.#startNodes()
+    const { nodes, manifest } = this.network
+    await Promise.all(nodes.slice(0, manifest.validators).map((node) => node.start()))
+    if (manifest.observers > 0) await delay(OBSERVERS_LATE_MS)
+    await this.#startNodes(nodes.slice(manifest.validators))
     await this.#untilHealed(newest)
     await this.watch.stopNodes()
     await this.#operators.forgetVotes()
@@ -287,6 +317,7 @@ class HistoryRun {
     }
     await this.watch.until('a ledger of the restored network', goesOn, PATIENCE_MS)
     this.timeline.tell(`the restored network goes on from ledger ${newest}`)
+    for (const page of this.pages) this.findings.push(...(await page.check(newest)))
   }
 
   /** The users take turns: the client, HTTP, and the client that verifies receipts. Every other HTTP user keeps a session. */

@@ -25,7 +25,7 @@ export function drawNetwork(seed: number, override: Partial<Manifest>): Manifest
   const manifest = drawManifest(seed, {
     ...{ validators, threshold: 67, hasWildClocks: false, smallDisks: [], kinds: HISTORY_FAULTS },
     ...{ freezeMaxMs: 15_000, ballastBytes: [BALLAST_BYTES] },
-    ...(validators === 1 && { observers: 1 }),
+    ...(validators < 4 && { observers: 1 }),
     ...(random.chance(0.8) && { roundtimeMs: QUIET_ROUNDTIME_MS }),
     ...override
   })
@@ -49,7 +49,7 @@ export interface RoundOperations {
 export function drawOperations({ seed, validators, observers }: Manifest, round: number): RoundOperations {
   const random = new Random(seed * 4096 - 2048 + round)
   const count = validators + observers
-  const isArchiveAway = validators === 1 || random.chance(0.6)
+  const isArchiveAway = validators < 4 || random.chance(0.6)
   const away = isArchiveAway ? count - 1 : random.between(0, count - 2)
   return {
     absent: round === 0 || random.chance(0.05) ? away : null,
