@@ -2,13 +2,24 @@
  * The queue of closed ledgers that the executor has not run yet. Consensus needs only the ledgers, so execution can
  * fall behind, for example after a restart.
  *
- * The backlog keeps a few ledgers in memory, and times each execution. `CopyOrReplay` uses these times to decide
+ * The backlog keeps a few ledgers in memory, and times each execution. `copyLimitOf` uses these times to decide
  * whether copying a newer state from peers would be quicker than executing the rest.
  */
 
 import { pause } from '../../base/pause.js'
 import type { Ledger } from '../../model/index.js'
-import { CopyOrReplay, FEW_LEDGERS, USUAL_BACKLOG } from './copy-or-replay.js'
+import {
+  afterAbortedCopy,
+  afterCopy,
+  afterExecution,
+  afterRefusal,
+  atBacklog,
+  copyLimitOf,
+  FEW_LEDGERS,
+  type Moment,
+  UNMEASURED,
+  USUAL_BACKLOG
+} from './copy-or-replay.js'
 
 export { USUAL_BACKLOG }
 
@@ -32,7 +43,7 @@ export class Backlog {
   readonly #catchUp: { readonly target: number }
   readonly #signal: AbortSignal
   readonly #recent = new Map<number, Ledger>()
-  readonly #choice = new CopyOrReplay()
+  #measured = UNMEASURED
   #next: number | null = null
   #newest = 0
   #startedMs: number | null = null
@@ -63,7 +74,7 @@ export class Backlog {
   get lagMs(): number {
     if (this.size <= USUAL_BACKLOG) return 0
     const runningMs = this.#startedMs === null ? 0 : performance.now() - this.#startedMs
-    return Math.max(this.size * this.#choice.executionMs, runningMs)
+    return Math.max(this.size * this.#measured.executionMs, runningMs)
   }
 
   startAt(next: number, newest: number): void {
@@ -86,14 +97,14 @@ export class Backlog {
 
   began(): void {
     // A ledger that has to be tried again, as when its program is missing, makes a replay cost that much more.
-    if (this.#startedMs !== null && this.#startedSeq === this.#next)
-      this.#choice.executed(performance.now() - this.#startedMs)
+    if (this.#startedSeq === this.#next) this.#measure(false)
     this.#startedSeq = this.#next
     this.#startedMs = performance.now()
   }
 
-  executed(seq: number): void {
-    if (this.#startedMs !== null) this.#choice.executed(performance.now() - this.#startedMs)
+  /** @param isSkipped the ledger did not need the program */
+  executed(seq: number, isSkipped = false): void {
+    this.#measure(isSkipped)
     this.#startedMs = null
     this.#next = seq + 1
   }
@@ -105,7 +116,7 @@ export class Backlog {
 
   /** True when a copy of the newest state may beat executing the backlog. The executor asks before each ledger. */
   isTooLong(): boolean {
-    return this.#choice.findCopyLimit(this.size, performance.now()) !== null
+    return this.#findCopyLimit() !== null
   }
 
   /**
@@ -117,13 +128,14 @@ export class Backlog {
     await this.#awaitMissedLedgers()
     const from = this.#next ?? 0
     const startMs = performance.now()
-    const limitMs = this.#choice.findCopyLimit(this.size, startMs)
+    const limitMs = this.#findCopyLimit()
     if (limitMs === null) return false
     const limit = new AbortController()
     const timer = setTimeout(() => limit.abort(), Math.min(limitMs, TIMER_MAX_MS))
     const isCopied = await copy(AbortSignal.any([this.#signal, limit.signal])).finally(() => clearTimeout(timer))
-    if (isCopied) this.#choice.copied((this.#next ?? 0) - from, performance.now() - startMs)
-    else if (limit.signal.aborted) this.#choice.gaveUp(this.size, limitMs, performance.now())
+    if (isCopied) this.#measured = afterCopy(this.#measured, (this.#next ?? 0) - from, performance.now() - startMs)
+    else if (limit.signal.aborted) this.#measured = afterAbortedCopy(this.#measured, limitMs, this.#moment)
+    else this.#measured = afterRefusal(this.#measured)
     return isCopied
   }
 
@@ -139,6 +151,20 @@ export class Backlog {
       if (nowMs > this.#catchUpFirstUntilMs) return
       await pause(CATCH_UP_POLL_MS, this.#signal)
     }
+  }
+
+  get #moment(): Moment {
+    return { size: this.size, nowMs: performance.now() }
+  }
+
+  #findCopyLimit(): number | null {
+    this.#measured = atBacklog(this.#measured, this.#moment)
+    return copyLimitOf(this.#measured, this.#moment)
+  }
+
+  #measure(isSkipped: boolean): void {
+    if (this.#startedMs === null) return
+    this.#measured = afterExecution(this.#measured, performance.now() - this.#startedMs, isSkipped, this.#moment)
   }
 
   /** Waits for missed ledgers before a copy, because a state that is copied earlier would already be stale. */

@@ -7,6 +7,11 @@
  * least as much as a replay. After an aborted copy, the next is tried only when the replay has become twice as long,
  * during that copy or after it, or has gained nothing for a long time.
  *
+ * Every try ends a resident program, so the next execution includes its start. That time is a cost of the copy. If it
+ * counted as the cost of a ledger, each copy would make the next one look necessary.
+ *
+ * `copyLimitOf` is the choice. The other functions return the measurements after an event.
+ *
  * For example, 500 ledgers at 20 ms each give a copy 10 s. For 50 such ledgers, no copy is tried.
  */
 
@@ -22,6 +27,10 @@ const BEHIND_MAX_MS = 15_000
 const FIRST_ESTIMATE_MS = 20
 /** The estimate follows about this many executions. */
 const AVERAGED = 8
+/** After a try it follows more, so that one slow execution does not send the node back to copying. */
+const AVERAGED_AFTER_TRY = 64
+/** After a copy, the replay gets this share of the copy's time before it is judged. */
+const REPLAY_SHARE = 1 / 4
 /** After each try of a copy, this many executions show what a replay costs. */
 const PROBES = 4
 /**
@@ -29,67 +38,118 @@ const PROBES = 4
  */
 const REPLAY_TRIAL_FACTOR = 8
 
-export class CopyOrReplay {
+/** A program that has just started is slow for a while, so it gets as long again to warm up, but at most this. */
+const WARM_UP_MAX_MS = 60_000
+
+export interface Measured {
   /** The moving average of what one ledger takes. */
-  executionMs = FIRST_ESTIMATE_MS
-  /**
-   * The cost of the last copy since this node fell behind. A copy that skips fewer ledgers is expected to cost
-   * proportionally less.
-   */
-  #copy: { ms: number; ledgers: number } | null = null
-  /**
-   * Counts the executions since the last copy. No copy is tried until they give a fresh estimate, and this is null
-   * again.
-   */
-  #probes: { count: number; leftMs: number } | null = null
-  #behindSinceMs: number | null = null
-  /** After an aborted copy: the size below which the replay must have brought the backlog, and by when. */
-  #toBeat: { size: number; atMs: number } | null = null
+  readonly executionMs: number
+  /** The executions in that average. It starts over at a try, because it may include a pause of the whole process. */
+  readonly averaged: number
+  /** The cost of the last try since this node fell behind. A copy of fewer ledgers should cost proportionally less. */
+  readonly copy: { ms: number; ledgers: number } | null
+  /** True at first and after each try, until the program has run. */
+  readonly isCold: boolean
+  /** Set until the executions since the last try give a fresh estimate, or have taken as long as the try. */
+  readonly probes: { leftMs: number } | null
+  /** The tries in a row for which no peer had a state. Each doubles the pause, so that starts cannot take all the time. */
+  readonly refusals: number
+  /** No copy is tried before this time. */
+  readonly notBeforeMs: number
+  readonly behindSinceMs: number | null
+  /** After an aborted copy: the backlog on which the replay must gain, and the time that it has for that. */
+  readonly trial: { size: number; sinceMs: number; forMs: number } | null
+}
 
-  executed(tookMs: number): void {
-    const probes = this.#probes
-    // After a copy the average starts over, because the old one may include a pause of the whole process.
-    if (probes !== null) probes.count++
-    this.executionMs += (tookMs - this.executionMs) / (probes === null ? AVERAGED : probes.count)
-    if (probes === null) return
-    probes.leftMs -= tookMs
-    if (probes.count >= PROBES || probes.leftMs <= 0) this.#probes = null
-  }
+/** `size` counts the ledgers in the backlog. */
+export interface Moment {
+  size: number
+  nowMs: number
+}
 
-  /**
-   * Returns the time limit for a copy, or null if the next ledger should be executed instead.
-   *
-   * @param size the number of ledgers in the backlog
-   */
-  findCopyLimit(size: number, nowMs: number): number | null {
-    if (size <= USUAL_BACKLOG) {
-      this.#behindSinceMs = null
-      this.#copy = null
-    } else this.#behindSinceMs ??= nowMs
-    if (this.#toBeat !== null && nowMs > this.#toBeat.atMs && size >= this.#toBeat.size) this.#copy = null
-    const replayMs = size * this.executionMs
-    const isLong = replayMs > (size > FEW_LEDGERS ? REPLAY_MAX_MS : REPLAY_FEW_MAX_MS)
-    const isStuck = nowMs - (this.#behindSinceMs ?? nowMs) > BEHIND_MAX_MS
-    const copyMs = this.#copy === null ? 0 : this.#copy.ms * Math.min(1, size / this.#copy.ledgers)
-    if (!(isLong || isStuck) || this.#probes !== null || replayMs < copyMs) return null
-    return Math.max(replayMs, REPLAY_MAX_MS)
-  }
+export const UNMEASURED: Measured = {
+  executionMs: FIRST_ESTIMATE_MS,
+  averaged: AVERAGED,
+  copy: null,
+  isCold: true,
+  probes: null,
+  refusals: 0,
+  notBeforeMs: 0,
+  behindSinceMs: null,
+  trial: null
+}
 
-  copied(ledgers: number, tookMs: number): void {
-    this.#copy = { ms: tookMs, ledgers }
-    this.#probes = { count: 0, leftMs: tookMs }
-    this.#behindSinceMs = null
-    this.#toBeat = null
-  }
+/** Returns the time limit for a copy, or null if the next ledger should be executed instead. */
+export function copyLimitOf(measured: Measured, { size, nowMs }: Moment): number | null {
+  const { executionMs, copy, probes, notBeforeMs, behindSinceMs, trial } = measured
+  if (probes !== null || nowMs < notBeforeMs) return null
+  const replayMs = size * executionMs
+  const isLong = replayMs > (size > FEW_LEDGERS ? REPLAY_MAX_MS : REPLAY_FEW_MAX_MS)
+  const isStuck = nowMs - (behindSinceMs ?? nowMs) > BEHIND_MAX_MS
+  const hasReplayFailed = trial !== null && nowMs > trial.sinceMs + trial.forMs && size >= trial.size - USUAL_BACKLOG
+  const copyMs = copy === null || hasReplayFailed ? 0 : copy.ms * Math.min(1, size / copy.ledgers)
+  return (isLong || isStuck) && replayMs >= copyMs ? Math.max(replayMs, REPLAY_MAX_MS) : null
+}
 
-  /** @param size the ledgers that wait now */
-  gaveUp(size: number, limitMs: number, nowMs: number): void {
-    this.#toBeat = { size: size - USUAL_BACKLOG, atMs: nowMs + REPLAY_TRIAL_FACTOR * limitMs }
-    const replayMs = size * this.executionMs
-    // A backlog that has doubled during the copy grows faster than a replay works it off, as while missed ledgers still
-    // arrive. No copy can finish before they have, so the next one need not wait for another doubling.
-    const hasDoubled = replayMs >= 2 * limitMs
-    this.#copy = { ms: 2 * (hasDoubled ? limitMs : Math.max(limitMs, replayMs)), ledgers: 0 }
-    this.#probes = { count: 0, leftMs: limitMs }
+/** Notes whether the node is behind. The short backlog right after a copy says nothing, as the start is still to come. */
+export function atBacklog(measured: Measured, { size, nowMs }: Moment): Measured {
+  if (size > USUAL_BACKLOG) return { ...measured, behindSinceMs: measured.behindSinceMs ?? nowMs }
+  return { ...measured, behindSinceMs: null, ...(!measured.isCold && { copy: null, refusals: 0, notBeforeMs: 0 }) }
+}
+
+/** @param isSkipped the ledger did not need the program */
+export function afterExecution(measured: Measured, tookMs: number, isSkipped: boolean, moment: Moment): Measured {
+  const { executionMs, probes, isCold, copy } = measured
+  if (isCold && !isSkipped) return afterStart(measured, tookMs, moment)
+  const averaged = Math.min(measured.averaged + 1, copy === null ? AVERAGED : AVERAGED_AFTER_TRY)
+  const isProbing = probes !== null && averaged < PROBES && probes.leftMs > tookMs
+  return {
+    ...measured,
+    averaged,
+    executionMs: executionMs + (tookMs - executionMs) / averaged,
+    probes: isProbing ? { leftMs: probes.leftMs - tookMs } : null
   }
+}
+
+function afterStart(measured: Measured, tookMs: number, { size, nowMs }: Moment): Measured {
+  const { copy, trial } = measured
+  const pauseMs = Math.max(tookMs, copy?.ledgers ? REPLAY_SHARE * copy.ms : 0)
+  return {
+    ...measured,
+    isCold: false,
+    copy: copy && { ...copy, ms: copy.ms + tookMs },
+    notBeforeMs: nowMs + Math.min(pauseMs, WARM_UP_MAX_MS) * 2 ** measured.refusals,
+    trial: trial && { ...trial, size, sinceMs: nowMs }
+  }
+}
+
+export function afterCopy({ executionMs }: Measured, ledgers: number, tookMs: number): Measured {
+  return {
+    ...UNMEASURED,
+    executionMs,
+    isCold: true,
+    copy: { ms: tookMs, ledgers },
+    averaged: 0,
+    probes: { leftMs: tookMs }
+  }
+}
+
+export function afterAbortedCopy(measured: Measured, limitMs: number, { size, nowMs }: Moment): Measured {
+  const replayMs = size * measured.executionMs
+  // A backlog that has doubled during the copy grows faster than a replay works it off, as while missed ledgers still
+  // arrive. No copy can finish before they have, so the next one need not wait for another doubling.
+  const hasDoubled = replayMs >= 2 * limitMs
+  return {
+    ...measured,
+    isCold: true,
+    copy: { ms: 2 * (hasDoubled ? limitMs : Math.max(limitMs, replayMs)), ledgers: 0 },
+    averaged: 0,
+    probes: { leftMs: limitMs },
+    trial: { size, sinceMs: nowMs, forMs: REPLAY_TRIAL_FACTOR * limitMs }
+  }
+}
+
+/** No peer had a state. That may change at any moment, so it says nothing about the cost of a copy. */
+export function afterRefusal(measured: Measured): Measured {
+  return { ...measured, isCold: true, refusals: measured.refusals + Number(!measured.isCold) }
 }

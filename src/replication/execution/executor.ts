@@ -214,7 +214,7 @@ export class Executor implements LedgerListener {
     this.#unsettled = run
     // Another node may answer well before this one. A user who moves here in between must not be answered again.
     this.#audience = driver.isDeferring ? answers.connectedUsers() : null
-    backlog.executed(seq)
+    backlog.executed(seq, run.isSkipped)
     ledgers.holdFrom(seq)
     if (seq === ledgers.tip().seq) pending.ledgerExecuted()
     pending.time.executed(spentIn(run))

@@ -101,10 +101,26 @@ describe('a node that executes faster than its network', () => {
   })
 
   it('does not go on copying because it was stopped in one execution', async () => {
-    const executionMs = (count: number) => (count === 0 ? 10_000 : 150)
-    const { inStepMs, copies } = await follow({ missed: 2, executionMs, copyMs: link(8, 1) }, 60_000)
+    const executionMs = (count: number) => (count === 1 ? 10_000 : 150)
+    const { inStepMs, copies } = await follow({ missed: 3, executionMs, copyMs: link(8, 1) }, 60_000)
     expect(copies).toBe(1)
     expect(inStepMs).toBeLessThan(30_000)
+  })
+
+  it('does not go on copying because its program starts slowly after each copy', async () => {
+    let startMs = 0
+    const copyMs = () => {
+      startMs = 10_000
+      return 1000
+    }
+    const executionMs = () => {
+      const tookMs = 20 + startMs
+      startMs = 0
+      return tookMs
+    }
+    const { copies, inStepMs } = await follow({ missed: 500, executionMs, copyMs }, 60_000)
+    expect(copies).toBe(1)
+    expect(inStepMs).toBeLessThan(15_000)
   })
 
   it('takes a long copy if it cannot execute the ledgers that it missed', async () => {
