@@ -13,12 +13,13 @@ import { tcp } from '@libp2p/tcp'
 import { createLibp2p, dnsaddrResolver } from 'libp2p'
 import { errorCodeOf } from '../base/thrown.js'
 import { isRelayed, listenAddress } from './addresses/addresses.js'
-import { lookup } from './addresses/dns-lookup.js'
+import { TCP_DIAL_OPTIONS } from './addresses/dns-lookup.js'
 import { toPublicKey } from './addresses/peer-id.js'
 import type { Context } from './context.js'
 import { type BoundService, createBoundService } from './endpoint.js'
 import { NetworkError } from './errors.js'
 import { Gossip } from './gossip/gossip.js'
+import { STREAM_OPEN_MS } from './limits.js'
 import { createLocalDiscovery, createWebRtc } from './optional-services.js'
 import { createHolePunching } from './patches/hole-punching.js'
 import { keepingAddresses } from './patches/interfaces.js'
@@ -37,6 +38,7 @@ import type { NatStatus } from './reach/nat-status.js'
 import type { Relays } from './reach/relays.js'
 import type { PeerScores } from './scores.js'
 import type { NetworkOptions } from './types.js'
+import { HANDSHAKE_SLACK_MAX_MS } from './wire/deadline.js'
 
 export interface NodeParts extends Context {
   peers: Peers
@@ -86,8 +88,6 @@ export async function createNode(
     denyOutboundRelayedConnection: (from: PeerId, to: PeerId) => !mayConnect(from) || !mayConnect(to),
     denyInboundRelayedConnection: (_relay: PeerId, from: PeerId) => !mayConnect(from)
   }
-  // @libp2p/tcp passes `lookup` on to `net.connect`, although its type omits the option.
-  const dialOpts: object = { lookup }
   provideWithResolvers()
   const webrtc = options.webrtc ? [(await createWebRtc(options.stun)) as never] : []
   const node = await createLibp2p({
@@ -99,7 +99,7 @@ export async function createNode(
     nodeInfo: { name: 'hp-p2p', version: options.agentVersion, userAgent: options.agentVersion },
     transports: [
       keepingAddresses(repairedWebSockets()),
-      keepingAddresses(tcp({ dialOpts, ...NO_SOCKET_TIMEOUTS })),
+      keepingAddresses(tcp({ dialOpts: TCP_DIAL_OPTIONS, ...NO_SOCKET_TIMEOUTS })),
       parts.relays.createTransport,
       ...webrtc
     ],
@@ -117,10 +117,10 @@ export async function createNode(
       inboundUpgradeTimeout: limits.upgradeTimeoutMs,
       maxParallelDials: limits.maxParallelDials,
       // Our own deadlines expire first, unless this process is stalled.
-      dialTimeout: limits.dialTimeoutMs * 6,
-      addressDialTimeout: limits.dialTimeoutMs * 6,
-      outboundStreamProtocolNegotiationTimeout: 10_000,
-      inboundStreamProtocolNegotiationTimeout: 10_000,
+      dialTimeout: limits.dialTimeoutMs * 6 + HANDSHAKE_SLACK_MAX_MS,
+      addressDialTimeout: limits.dialTimeoutMs * 6 + HANDSHAKE_SLACK_MAX_MS,
+      outboundStreamProtocolNegotiationTimeout: STREAM_OPEN_MS,
+      inboundStreamProtocolNegotiationTimeout: STREAM_OPEN_MS,
       reconnectRetries: 0,
       resolvers: { dnsaddr: dialGate.guard(dnsaddrResolver) }
     },

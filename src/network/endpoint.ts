@@ -8,7 +8,7 @@ import type { Connection, Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { needsRelay, publicFirst } from './addresses/addresses.js'
 import type { Context } from './context.js'
-import { raceAbort, withDeadline } from './wire/deadline.js'
+import { HandshakeDeadline, raceAbort } from './wire/deadline.js'
 
 /** libp2p's default priority for a dial is 75. */
 const URGENT = 100
@@ -47,11 +47,12 @@ export class Endpoint {
       node.addEventListener(name, () => this.forgetListening())
   }
 
-  dial(address: Multiaddr, parent: AbortSignal, { force, isUrgent }: DialOptions): Promise<Connection> {
-    return withDeadline(this.#context.limits.dialTimeoutMs, parent, (signal) => {
-      this.#context.tasks.throwIfStopped()
-      return raceAbort(this.#open(address, { signal, force, ...(isUrgent ? { priority: URGENT } : {}) }), signal)
-    })
+  async dial(address: Multiaddr, parent: AbortSignal, { force, isUrgent }: DialOptions): Promise<Connection> {
+    this.#context.tasks.throwIfStopped()
+    const deadline = new HandshakeDeadline(this.#context.limits.dialTimeoutMs, parent)
+    const { signal, onProgress } = deadline
+    const opening = this.#open(address, { signal, onProgress, force, ...(isUrgent ? { priority: URGENT } : {}) })
+    return await raceAbort(opening, signal).finally(() => deadline.clear())
   }
 
   /** Tests whether the address leads to the node that it names. The connection is closed immediately. */

@@ -43,4 +43,4 @@ export type {
   Topic,
   TransportName
 } from './types.js'
-export { withDeadline } from './wire/deadline.js'
+export { Deadline, withDeadline } from './wire/deadline.js'

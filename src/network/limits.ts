@@ -1,7 +1,7 @@
 /**
  * All tunable limits and timeouts of the network layer, with their defaults. A "share" is a fraction of this node's
  * time, and its "burst" is how many ms may be used in one go. "Trusted" peers are the validators (the UNL) and the
- * configured peers. protocols/network.md explains the values.
+ * configured peers. protocols/network.md explains the values. On a slow link, peers/delay.ts extends the timeouts.
  */
 
 /** The limits on what a peer may send, open, hold or request, and on how long it may take. */
@@ -116,6 +116,9 @@ export interface NetworkLimits {
   scoreHalfLifeMs: number
 }
 
+/** The time to open a stream, where it cannot follow the peer's round trip. */
+export const STREAM_OPEN_MS = 30_000
+
 const KIB = 1024
 const MIB = 1024 * KIB
 
@@ -153,8 +156,8 @@ export const DEFAULT_LIMITS: Readonly<NetworkLimits> = {
   inboundConnectionsPerSecond: 100,
   maxObservers: 128,
   maxRelayed: 1000,
-  helloTimeoutMs: 10_000,
-  upgradeTimeoutMs: 15_000,
+  helloTimeoutMs: 30_000,
+  upgradeTimeoutMs: 30_000,
 
   maxParallelDials: 128,
   redialMinMs: 250,

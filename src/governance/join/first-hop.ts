@@ -21,17 +21,21 @@ export interface FirstHop {
   relay?: PublicKey
   /** Absent behind a relay, which cannot speak for the peer. */
   isClosed?: boolean
+  /** How long the asking took, which shows how slow the link is. */
+  tookMs: number
 }
 
 /** @throws NetworkError 'bad-address', 'refused' or 'unreachable' */
 export async function askFirstHop(address: string, held: Claim | undefined, options: AskOptions): Promise<FirstHop> {
   const claim = held && encodeClaim(held, 'check')
-  if (!needsRelay(address)) return await askForInvitation(address, { ...options, claim })
+  const startMs = performance.now()
+  const tookMs = () => performance.now() - startMs
+  if (!needsRelay(address)) return { ...(await askForInvitation(address, { ...options, claim })), tookMs: tookMs() }
   const peer = keyIn(address)
   if (peer === null) throw new NetworkError('bad-address', `${address} does not end with the peer id of a node`)
   const introduction = claim && encodeIntroduction(peer, claim)
   const { invitation, peer: relay } = await askForInvitation(withoutCircuit(address), { ...options, introduction })
-  return { invitation, peer, relay }
+  return { invitation, peer, relay, tookMs: tookMs() }
 }
 
 function keyIn(address: string): PublicKey | null {

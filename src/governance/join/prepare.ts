@@ -57,6 +57,8 @@ import { takeStart } from './take-start.js'
 
 const INVITATION_TIMEOUT_MS = 15_000
 const HELLO_TIMEOUT_MS = 20_000
+/** On a slow link, hello also gets this multiple of the time that the first contact took. A relay adds a handshake. */
+const HELLO_FACTOR = 6
 const HELLO_POLL_MS = 20
 
 export interface JoinOptions {
@@ -299,8 +301,8 @@ function connect(
   })
 }
 
-async function waitForPeer(network: Network, { peer, relay }: FirstHop, signal: AbortSignal): Promise<void> {
-  const endMs = performance.now() + HELLO_TIMEOUT_MS
+async function waitForPeer(network: Network, { peer, relay, tookMs }: FirstHop, signal: AbortSignal): Promise<void> {
+  const endMs = performance.now() + HELLO_TIMEOUT_MS + HELLO_FACTOR * tookMs
   for (;;) {
     await pause(HELLO_POLL_MS, signal)
     signal.throwIfAborted()

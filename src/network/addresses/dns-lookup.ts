@@ -126,6 +126,11 @@ function familyNumberOf(family: dns.LookupOptions['family']): 0 | 4 | 6 {
 const names = new NameResolver()
 /** The `lookup` option for `net.connect`. */
 export const { lookup } = names
+/**
+ * @libp2p/tcp passes these on to `net.connect`, although its type omits them. It cannot race a name's addresses, so
+ * each gets the round trip of the slowest link, in place of 250 ms.
+ */
+export const TCP_DIAL_OPTIONS: object = { lookup, autoSelectFamilyAttemptTimeout: 2500 }
 
 function fail(name: string, code: string, why: string): NodeJS.ErrnoException {
   return Object.assign(new Error(`${name} was not found: ${why}`), { code })

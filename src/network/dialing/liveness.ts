@@ -11,10 +11,12 @@ import { activeNow } from '../../base/active-clock.js'
 import { BoundedMap } from '../../base/collections/index.js'
 import type { PublicKey } from '../../model/index.js'
 import type { Context } from '../context.js'
-import { pingConnection } from '../patches/ping.js'
-import type { Peer } from '../peers/link.js'
+import { pingByStream, pingConnection } from '../patches/ping.js'
+import { socketOf } from '../patches/socket.js'
+import { queueingOf, silenceOf, slackOf } from '../peers/delay.js'
+import type { Link, Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
-import { withDeadline } from '../wire/deadline.js'
+import { Deadline, withDeadline } from '../wire/deadline.js'
 import type { Dialer } from './dialer.js'
 
 export interface LivenessParts extends Context {
@@ -33,6 +35,9 @@ const CONNECTING_MS = 1500
 /** A large network gets longer, because its handshakes run concurrently and all finish late. */
 const CONNECTING_MS_PER_VALIDATOR = 250
 
+/** A sign of life only has to leave. Its stream ends before the next check. */
+const SIGN_OF_LIFE_MS = 500
+
 interface Redial {
   sinceMs: number
   /** The earliest time of the next redial, or 0 while the current silence lasts. */
@@ -50,6 +55,8 @@ export class Liveness {
   readonly #redials: BoundedMap<PublicKey, Redial>
   /** When each missing validator is logged next. */
   readonly #logMs = new Map<PublicKey, number>()
+  /** What each link's socket had read at the last check. */
+  readonly #read = new WeakMap<Link, { bytes: number | undefined; atMs: number }>()
 
   constructor(parts: LivenessParts) {
     this.#parts = parts
@@ -77,22 +84,38 @@ export class Liveness {
     const { limits, peers } = this.#parts
     const nowMs = activeNow()
     for (const peer of peers.all()) {
-      if (nowMs - peer.lastHeardMs <= limits.silentPeerTimeoutMs) this.#checkSilence(peer, nowMs)
+      this.#followTransfer(peer, nowMs)
+      if (silenceOf(peer, nowMs) <= limits.silentPeerTimeoutMs) this.#checkSilence(peer, nowMs)
       else peers.disconnect(peer.publicKey, 'silent', 'nothing was heard of the peer')
     }
     this.#logMissing(nowMs)
     return this.#checkReach(nowMs)
   }
 
+  /**
+   * Keeps a link alive while a transfer fills it. The receiver counts bytes as they come, since one encrypted frame can
+   * take many seconds. The sender would hear nothing, because its pings and pongs wait behind its data. So the receiver
+   * opens a stream as a sign of life: yamux allows no second ping.
+   */
+  #followTransfer(peer: Peer, nowMs: number): void {
+    const { limits, tasks } = this.#parts
+    const { connection } = peer.primary
+    const bytes = socketOf(connection)?.bytesRead
+    const before = this.#read.get(peer.primary)
+    this.#read.set(peer.primary, { bytes, atMs: nowMs })
+    if (before !== undefined && bytes !== before.bytes) peer.lastHeardMs = Math.max(peer.lastHeardMs, before.atMs)
+    if (queueingOf(peer) <= 0 || nowMs - (peer.pingedMs ?? nowMs) <= limits.quietPeerAfterMs) return
+    tasks.run(withDeadline(SIGN_OF_LIFE_MS, tasks.signal, (signal) => pingByStream(connection, signal)))
+  }
+
   /** A silent peer is first pinged and then redialled. Only `silentPeerTimeoutMs` disconnects it. */
   #checkSilence(peer: Peer, nowMs: number): void {
     const { limits, log } = this.#parts
     const { publicKey } = peer
-    const silentMs = nowMs - peer.lastHeardMs
-    if (silentMs > limits.quietPeerAfterMs) this.#parts.tasks.run(this.ping(peer))
+    if (nowMs - peer.lastHeardMs > limits.quietPeerAfterMs) this.#parts.tasks.run(this.ping(peer))
     const redial = this.#redials.get(publicKey)
     if (redial !== undefined && nowMs - redial.sinceMs > STABLE_MS) this.#redials.delete(publicKey)
-    if (silentMs <= limits.doubtPeerAfterMs) {
+    if (silenceOf(peer, nowMs) <= limits.doubtPeerAfterMs) {
       // This silence is over, and the pause before the next redial begins.
       if (redial !== undefined && redial.nextMs === 0)
         redial.nextMs = nowMs + REDIAL_INTERVAL_MS * 2 ** (redial.count - 1)
@@ -136,9 +159,10 @@ export class Liveness {
   async #ping(peer: Peer): Promise<number> {
     const { limits, tasks } = this.#parts
     const { connection } = peer.primary
-    peer.latencyMs = await withDeadline(limits.pingTimeoutMs, tasks.signal, (signal) =>
-      pingConnection(connection, signal)
-    )
+    const deadline = new Deadline(limits.pingTimeoutMs, tasks.signal).allowing(() => slackOf(peer))
+    peer.pingedMs ??= activeNow()
+    peer.latencyMs = await pingConnection(connection, deadline.signal).finally(() => deadline.clear())
+    peer.pingedMs = undefined
     peer.lastHeardMs = activeNow()
     return peer.latencyMs
   }
@@ -150,7 +174,7 @@ export class Liveness {
     const unreached = this.#parts.members.validators().filter((key) => {
       if (key === self) return false
       const peer = peers.get(key)
-      return peer === undefined || !peer.ready || nowMs - peer.lastHeardMs > limits.suspectPeerAfterMs
+      return peer === undefined || !peer.ready || silenceOf(peer, nowMs) > limits.suspectPeerAfterMs
     })
     if (unreached.join() === this.#unreached.join()) return false
     this.#unreached = unreached

@@ -9,6 +9,7 @@ import { activeNow } from '../../base/active-clock.js'
 import { BoundedMap } from '../../base/collections/index.js'
 import type { PublicKey } from '../../model/index.js'
 import type { Context } from '../context.js'
+import { slackOf } from '../peers/delay.js'
 import type { Link, Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
 import type { Gossip } from './gossip.js'
@@ -85,7 +86,7 @@ export class GossipMonitor {
     }
     const { noGossipTimeoutMs } = this.#parts.limits
     const doublings = Math.min(this.#muteCuts.get(publicKey) ?? 0, MAX_DOUBLINGS)
-    const muteMs = nowMs - mute.sinceMs
+    const muteMs = nowMs - mute.sinceMs - slackOf(peer)
     if (muteMs > noGossipTimeoutMs * 2 ** doublings) return true
     if (muteMs > noGossipTimeoutMs * REOPEN_AFTER * (mute.reopened + 1)) {
       mute.reopened++

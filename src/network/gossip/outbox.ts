@@ -6,13 +6,12 @@
 
 import type { Connection, Stream } from '@libp2p/interface'
 import { toError } from '../../base/thrown.js'
+import { STREAM_OPEN_MS } from '../limits.js'
 import type { Topic } from '../types.js'
 import type { Chunk } from '../wire/chunks.js'
 import { withDeadline } from '../wire/deadline.js'
 import { encodeSubscriptions, withLength } from './gossip-frame.js'
 import { SendQueue } from './gossip-order.js'
-
-const OPEN_TIMEOUT_MS = 10_000
 
 export interface OutboxOptions {
   protocols: string[]
@@ -56,7 +55,7 @@ export class PeerOutbox {
     this.#opening = connection
     try {
       const { protocols } = this.#options
-      const stream = await withDeadline(OPEN_TIMEOUT_MS, undefined, (signal) =>
+      const stream = await withDeadline(STREAM_OPEN_MS, undefined, (signal) =>
         connection.newStream(protocols, { signal })
       )
       if (this.#opening === connection) this.#adopt(stream, connection)

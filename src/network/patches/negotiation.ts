@@ -84,10 +84,11 @@ export function limitHandshakes(node: Libp2p): void {
 export class NewStreams {
   readonly #lifts = new WeakMap<Stream, () => void>()
 
-  watch(connection: Connection): void {
+  watch(connection: Connection, onStream: () => void): void {
     const { muxer } = internalsOf<{ muxer: StreamMuxer }>('libp2p', connection, ['muxer'])
     const shared = { bytes: NEW_STREAMS_BYTES }
     muxer.addEventListener('stream', ({ detail: stream }) => {
+      onStream()
       if (stream.status !== 'open') return
       stream.addEventListener('close', () => this.release(stream))
       this.#lifts.set(stream, enforce(stream, STREAM, shared))

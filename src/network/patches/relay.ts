@@ -110,7 +110,7 @@ export function createRelayClient(
   const transport = circuitRelayTransport({
     maxInboundStopStreams: MAX_RELAYED,
     maxOutboundStopStreams: MAX_RELAYED,
-    reservationCompletionTimeout: limits.dialTimeoutMs
+    reservationCompletionTimeout: limits.helloTimeoutMs
   })(guarded)
   const { reservationStore } = internalsOf<{ reservationStore: object }>(LIBRARY, transport, ['reservationStore'])
   const store: ReservationStore = internalsOf(LIBRARY, reservationStore, ['addRelay', 'hasReservation', 'relayFilter'])

@@ -16,8 +16,9 @@ import { type WebSocketsComponents, webSockets } from '@libp2p/websockets'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { multiaddrToUri } from '@multiformats/multiaddr-to-uri'
 import { WebSocket, type WebSocketServer } from 'ws'
+import { happyEyeballs } from '../../base/happy-eyeballs.js'
 import { internalsOf } from '../../base/internals.js'
-import { messageOf, toError } from '../../base/thrown.js'
+import { toError } from '../../base/thrown.js'
 import { lookup } from '../addresses/dns-lookup.js'
 
 const LIBRARY = '@libp2p/websockets'
@@ -51,8 +52,13 @@ class PeerSocket extends WebSocket {
   }
 }
 
+interface DialSteps {
+  signal: AbortSignal
+  onProgress?: (event: Event) => void
+}
+
 interface Dialer {
-  _connect(address: Multiaddr, options: { signal: AbortSignal }): Promise<WebSocket>
+  _connect(address: Multiaddr, options: DialSteps): Promise<WebSocket>
 }
 
 export function repairedWebSockets(): (components: WebSocketsComponents) => Transport {
@@ -60,7 +66,7 @@ export function repairedWebSockets(): (components: WebSocketsComponents) => Tran
   return (components) => {
     const transport = create(components)
     const dialer = internalsOf<Dialer>(LIBRARY, transport, ['_connect'])
-    dialer._connect = (address, { signal }) => connect(multiaddrToUri(address), signal)
+    dialer._connect = (address, options) => connect(multiaddrToUri(address), options)
     const dial = transport.dial.bind(transport)
     transport.dial = (address, options) => dial(address, { ...options, upgrader: abortOnFailure(options.upgrader) })
     const createListener = transport.createListener.bind(transport)
@@ -76,9 +82,10 @@ export function repairedWebSockets(): (components: WebSocketsComponents) => Tran
  * Upstream: https://github.com/libp2p/js-libp2p/pull/3625 for the open socket.
  * Repair: this function opens the socket.
  */
-async function connect(url: string, signal: AbortSignal): Promise<WebSocket> {
+async function connect(url: string, { signal, onProgress }: DialSteps): Promise<WebSocket> {
   signal.throwIfAborted()
-  const socket = new PeerSocket(url, [], { ...LIMITS, perMessageDeflate: false, lookup })
+  const createConnection = happyEyeballs(url, signal, () => onProgress?.(new Event('websockets:open-connection')))
+  const socket = new PeerSocket(url, [], { ...LIMITS, perMessageDeflate: false, lookup, createConnection })
   socket.binaryType = 'arraybuffer'
   try {
     await once(socket, 'open', { signal })
@@ -86,8 +93,6 @@ async function connect(url: string, signal: AbortSignal): Promise<WebSocket> {
   } catch (error) {
     socket.terminate()
     if (signal.aborted) throw new ConnectionFailedError(`Could not connect to ${url}`)
-    // A name with several addresses fails with an error that has no message of its own.
-    if (error instanceof AggregateError) throw new Error(error.errors.map(messageOf).join(', '))
     throw error
   }
 }

@@ -22,6 +22,8 @@ export interface Peer {
   clockOffsetMs: number
   /** A time of `activeNow`. */
   lastHeardMs: number
+  /** Since when a pong is awaited, as a time of `activeNow`. */
+  pingedMs?: number | undefined
   /** True once the peer has subscribed to both gossip topics. */
   ready: boolean
 }

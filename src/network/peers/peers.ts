@@ -17,6 +17,7 @@ import { createEmitter } from '../context.js'
 import { localAddressOf } from '../patches/socket.js'
 import type { PeerScores, ScoreRule } from '../scores.js'
 import type { HelloInfo, PeerStatus } from '../types.js'
+import { silenceOf } from './delay.js'
 import { sayGoodbye } from './goodbye.js'
 import { createLink, type Link, type Peer, statusOf } from './link.js'
 import { PeerNotes } from './peer-notes.js'
@@ -131,10 +132,17 @@ export class Peers {
     if (peer !== undefined) peer.lastHeardMs = activeNow()
   }
 
+  /** Notes a sign of life on a peer's primary connection, which may have no socket whose bytes could be counted. */
+  hearOn(connection: Connection): void {
+    const link = this.#links.get(connection.id)
+    const peer = link && this.#peers.get(link.publicKey)
+    if (peer !== undefined && peer.primary === link) peer.lastHeardMs = activeNow()
+  }
+
   /** Whether a connected peer has been silent for so long that its connection may be dead. */
   isStale(publicKey: PublicKey): boolean {
     const peer = this.#peers.get(publicKey)
-    return peer !== undefined && activeNow() - peer.lastHeardMs > this.#parts.limits.doubtPeerAfterMs
+    return peer !== undefined && silenceOf(peer) > this.#parts.limits.doubtPeerAfterMs
   }
 
   /** Closes the connections whose local address this machine has lost. They cannot carry data any more. */

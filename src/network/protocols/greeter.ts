@@ -6,7 +6,6 @@
  */
 
 import type { Connection, Stream } from '@libp2p/interface'
-import { activeNow } from '../../base/active-clock.js'
 import { toError } from '../../base/thrown.js'
 import type { PublicKey } from '../../model/index.js'
 import { toPublicKey } from '../addresses/peer-id.js'
@@ -15,6 +14,7 @@ import type { Context } from '../context.js'
 import type { Dialer } from '../dialing/dialer.js'
 import type { Endpoint } from '../endpoint.js'
 import { remoteOf } from '../patches/socket.js'
+import { silenceOf } from '../peers/delay.js'
 import { DUPLICATE_KEY, DUPLICATE_KEY_ADVICE, DuplicateKeys } from '../peers/duplicate-keys.js'
 import { readGoodbye } from '../peers/goodbye.js'
 import {
@@ -226,7 +226,7 @@ export class Greeter {
       peer !== undefined &&
       peer.hello.instance !== instance &&
       this.duplicateKeys.isDuplicate(publicKey) &&
-      activeNow() - peer.lastHeardMs < this.#parts.limits.suspectPeerAfterMs
+      silenceOf(peer) < this.#parts.limits.suspectPeerAfterMs
     )
   }
 

@@ -17,6 +17,7 @@ import { LIMITS } from '../../codec/limits.js'
 import type { KeyPair } from '../../crypto/index.js'
 import type { PublicKey } from '../../model/index.js'
 import { ipOf, parseAddress } from '../addresses/addresses.js'
+import { TCP_DIAL_OPTIONS } from '../addresses/dns-lookup.js'
 import { toPrivateKey, toPublicKey } from '../addresses/peer-id.js'
 import { NetworkError } from '../errors.js'
 import { limitHandshakes } from '../patches/negotiation.js'
@@ -24,7 +25,7 @@ import { repairedNoise } from '../patches/noise.js'
 import { repairedWebSockets } from '../patches/websockets.js'
 import { provideWithResolvers } from '../patches/with-resolvers.js'
 import { repairedYamux } from '../patches/yamux.js'
-import { Deadline, raceAbort } from '../wire/deadline.js'
+import { Deadline, HANDSHAKE_SLACK_MAX_MS, HandshakeDeadline, raceAbort } from '../wire/deadline.js'
 import { FRAME_ERROR, FRAME_MESSAGE, FrameReader, finishStream, writeFrame } from '../wire/frames.js'
 
 export const JOIN_PROTOCOL = '/hp/join/1'
@@ -37,7 +38,7 @@ export const INTRODUCE_PROTOCOL = '/hp/introduce/1'
 export const MAX_INVITATION_BYTES = LIMITS.genesisBytes + 16
 const MAX_CLAIM_BYTES = 192
 const MAX_REASON_CHARS = 200
-const ANSWER_TIMEOUT_MS = 5000
+const ANSWER_TIMEOUT_MS = 20_000
 /** The rates are low because each new node asks only once. */
 const PER_ADDRESS = { perSecond: 1, burst: 10 }
 const IN_ALL = { perSecond: 50, burst: 200 }
@@ -153,20 +154,21 @@ export async function askForInvitation(
 ): Promise<{ invitation: Uint8Array; peer: string; isClosed: boolean }> {
   parseAddress(address)
   provideWithResolvers()
+  const mostMs = timeoutMs + HANDSHAKE_SLACK_MAX_MS
   const node = await createLibp2p({
     privateKey: toPrivateKey(keyPair),
     addresses: { listen: [] },
-    transports: [repairedWebSockets(), tcp()],
+    transports: [repairedWebSockets(), tcp({ dialOpts: TCP_DIAL_OPTIONS })],
     connectionEncrypters: [repairedNoise()],
     streamMuxers: [repairedYamux()],
     connectionGater: { denyDialMultiaddr: () => false },
     connectionMonitor: { enabled: false },
-    connectionManager: { dialTimeout: timeoutMs, addressDialTimeout: timeoutMs, reconnectRetries: 0 }
+    connectionManager: { dialTimeout: mostMs, addressDialTimeout: mostMs, reconnectRetries: 0 }
   })
   limitHandshakes(node)
-  const deadline = new Deadline(timeoutMs, signal, true)
+  const deadline = new HandshakeDeadline(timeoutMs, signal)
   try {
-    const connection = await node.dial(multiaddr(address), { signal: deadline.signal })
+    const connection = await node.dial(multiaddr(address), { signal: deadline.signal, onProgress: deadline.onProgress })
     const peer = toPublicKey(connection.remotePeer)
     if (peer === null) throw new Error('its key is no ed25519 key of a node')
     // Older relays lack this protocol, and an open network does not need it.

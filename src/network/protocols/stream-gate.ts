@@ -31,7 +31,7 @@ export function gateStreams(parts: Context & { peers: Peers }, node: Libp2p): vo
   }
 
   node.addEventListener('connection:open', ({ detail: connection }) => {
-    newStreams.watch(connection)
+    newStreams.watch(connection, () => peers.hearOn(connection))
     if (!parts.options.restrict) return
     offerOnly(connection, (all) => (isFromStranger(parts, connection) ? all.filter(isForAnybody) : all))
   })

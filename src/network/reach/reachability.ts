@@ -17,12 +17,13 @@ import type { Context } from '../context.js'
 import type { Endpoint } from '../endpoint.js'
 import { RequestError } from '../errors.js'
 import { localPortOf, remoteOf } from '../patches/socket.js'
+import { slackOf } from '../peers/delay.js'
 import type { Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
 import type { RequestClient } from '../requests/client.js'
 import type { RequestServer } from '../requests/server.js'
 import type { ReachabilityInfo } from '../types.js'
-import { Deadline } from '../wire/deadline.js'
+import { Deadline, HANDSHAKE_SLACK_MAX_MS } from '../wire/deadline.js'
 import type { NatStatus } from './nat-status.js'
 import type { PortMapper } from './port-mapping.js'
 
@@ -258,7 +259,9 @@ export class Reachability {
   }
 
   async #tryAddress(text: string, from: PublicKey, remote: string, signal: AbortSignal): Promise<boolean> {
-    const deadline = new Deadline(PROBE_TIMEOUT_MS, signal, true)
+    // A handshake has twice the round trips of a request.
+    const slackMs = () => Math.min(2 * slackOf(this.#parts.peers.get(from)), HANDSHAKE_SLACK_MAX_MS)
+    const deadline = new Deadline(PROBE_TIMEOUT_MS, signal, true).allowing(slackMs)
     try {
       const { transport } = parseAddress(text, this.#parts.limits.maxAddressLength)
       if (needsRelay(transport) || ipOf(transport) === null || ipOf(transport) !== ipOf(remote)) return false

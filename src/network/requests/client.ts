@@ -8,6 +8,7 @@ import type { Stream } from '@libp2p/interface'
 import { Failure } from '../../codec/pb/network.js'
 import type { PublicKey } from '../../model/index.js'
 import { isRequestErrorCode, RequestError } from '../errors.js'
+import { slackOf } from '../peers/delay.js'
 import { Deadline } from '../wire/deadline.js'
 import { printable } from '../wire/decode.js'
 import { FRAME_END, FRAME_ERROR, FRAME_MESSAGE, type Frame, FrameReader, finishStream } from '../wire/frames.js'
@@ -22,8 +23,10 @@ export interface RequestOptions {
     firstByteMs?: number
     /** The longest silence after the first message. */
     silenceMs?: number
-    /** The whole request. A streamed answer has no limit by default. */
+    /** The whole request, unless its answer is still arriving at pace. A streamed answer has no limit by default. */
     totalMs?: number
+    /** The most that a slow link adds to each of these, for a caller who had better ask another peer. */
+    slackMaxMs?: number
   }
   /** The limit for each message of the answer. */
   maxResponseBytes?: number
@@ -31,6 +34,9 @@ export interface RequestOptions {
   /** Called whenever a part of the answer has come: a large message may take long. */
   onBytes?: (count: number) => void
 }
+
+/** Starts the deadline of one phase of a request. */
+type Step = (timeoutMs: number) => Deadline
 
 export class RequestClient {
   readonly #parts: RequestParts
@@ -90,14 +96,18 @@ export class RequestClient {
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const { limits } = this.#parts
     const { timeouts = {} } = options
-    const whole = new Deadline(timeouts.totalMs ?? Number.POSITIVE_INFINITY, options.signal)
+    const slackMs = () =>
+      Math.min(slackOf(this.#parts.peers.get(peer)), timeouts.slackMaxMs ?? Number.POSITIVE_INFINITY)
+    const whole = new Deadline(timeouts.totalMs ?? Number.POSITIVE_INFINITY, options.signal).allowing(slackMs)
+    const step: Step = (ms) => new Deadline(ms, whole.signal).allowing(slackMs)
     let stream: Stream | null = null
     let finished = false
     try {
-      stream = await this.#open(peer, protocolId(this.#parts, name, options.version ?? 1), timeouts.dialMs, whole)
+      stream = await this.#open(peer, protocolId(this.#parts, name, options.version ?? 1), timeouts.dialMs, step)
       // Bytes count as they arrive. On a slow link a large message delays pings, and the peer would seem silent.
       const reader = new FrameReader(stream, (bytes) => {
         this.#parts.peers.count(peer, 'in', bytes)
+        whole.earn(bytes)
         options.onBytes?.(bytes)
       })
       const writing = this.#sendRequest(stream, peer, body, whole.signal)
@@ -105,7 +115,7 @@ export class RequestClient {
       let waitMs = timeouts.firstByteMs ?? limits.firstByteTimeoutMs
       while (true) {
         const maxBytes = options.maxResponseBytes ?? limits.maxResponseBytes
-        const frame = await this.#readAnswer(reader, maxBytes, waitMs, whole)
+        const frame = await this.#readAnswer(reader, maxBytes, waitMs, step)
         if (frame.kind === FRAME_END) break
         yield frame.body
         waitMs = timeouts.silenceMs ?? limits.stallTimeoutMs
@@ -129,10 +139,10 @@ export class RequestClient {
     if (!remote) this.#parts.peers.report(peer, 'wrong-answer', `${name}: ${failure.message}`)
   }
 
-  async #open(peer: PublicKey, protocol: string, dialMs: number | undefined, whole: Deadline): Promise<Stream> {
+  async #open(peer: PublicKey, protocol: string, dialMs: number | undefined, step: Step): Promise<Stream> {
     const connection = this.#parts.peers.connectionOf(peer)
     if (connection === null) throw new RequestError('not-connected', `peer ${peer.slice(0, 16)} is not connected`)
-    const deadline = new Deadline(dialMs ?? this.#parts.limits.dialTimeoutMs, whole.signal)
+    const deadline = step(dialMs ?? this.#parts.limits.dialTimeoutMs)
     try {
       return await connection.newStream(protocol, { signal: deadline.signal, maxOutboundStreams: MAX_STREAMS })
     } catch (error) {
@@ -153,8 +163,8 @@ export class RequestClient {
     await stream.close({ signal })
   }
 
-  async #readAnswer(reader: FrameReader, maxBytes: number, waitMs: number, whole: Deadline): Promise<Frame> {
-    const deadline = new Deadline(waitMs, whole.signal)
+  async #readAnswer(reader: FrameReader, maxBytes: number, waitMs: number, step: Step): Promise<Frame> {
+    const deadline = step(waitMs)
     try {
       const frame = await reader.read(maxBytes, deadline)
       if (frame === null) throw new RequestError('closed', 'the peer ended the stream before its answer was complete')

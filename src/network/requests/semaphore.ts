@@ -14,6 +14,10 @@ export class Semaphore {
     return this.#active === 0 && this.#waiting.length === 0
   }
 
+  get hasWaiters(): boolean {
+    return this.#waiting.length > 0
+  }
+
   /** Returns an idempotent function that releases the permit. Rejects with the signal's reason. */
   async take(signal: AbortSignal): Promise<() => void> {
     signal.throwIfAborted()

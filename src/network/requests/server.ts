@@ -7,12 +7,14 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Connection, Stream } from '@libp2p/interface'
+import { activeNow } from '../../base/active-clock.js'
 import { PeerRates } from '../../base/rates/peer-rates.js'
 import type { TimeShare } from '../../base/rates/time-share.js'
 import { toError } from '../../base/thrown.js'
 import { Failure } from '../../codec/pb/network.js'
 import type { PublicKey } from '../../model/index.js'
 import { RequestError } from '../errors.js'
+import { slackOf } from '../peers/delay.js'
 import { Deadline, raceAbort } from '../wire/deadline.js'
 import { FRAME_END, FRAME_ERROR, FRAME_MESSAGE, FrameReader, finishStream } from '../wire/frames.js'
 import { KeyedSemaphore, Semaphore } from './semaphore.js'
@@ -51,8 +53,9 @@ interface Registration {
   observers: Semaphore
 }
 
-/** A peer that reads very slowly must not hold a permit for ever. */
+/** A peer that reads very slowly loses its permit after this time, once another request waits for it. */
 const PERMIT_TIMEOUT_MS = 180_000
+const PERMIT_CHECK_MS = 1000
 /** A shorter pause is not worth a timer. After the longest pause the budget is checked again. */
 const REST_MIN_MS = 2
 const REST_MAX_MS = 100
@@ -170,6 +173,7 @@ export class RequestServer {
   ): Promise<Uint8Array> {
     // The deadline is fixed, so that a peer that trickles bytes cannot hold a slot for ever.
     const deadline = new Deadline(this.#parts.limits.firstByteTimeoutMs, signal, true)
+    deadline.allowing(() => slackOf(this.#parts.peers.get(peer)))
     try {
       const frame = await reader.read(registration.options.maxRequestBytes, deadline)
       if (frame === null && (await isClosing(connection))) throw new RequestError('closed', 'the peer is gone')
@@ -207,10 +211,14 @@ export class RequestServer {
       return await this.#answer(registration, stream, peer, request, signal)
     }
     const deadline = new Deadline(PERMIT_TIMEOUT_MS, signal, true)
+    const dueMs = activeNow() + PERMIT_TIMEOUT_MS
+    const shared = this.#parts.members.isValidator(peer) ? null : registration.observers
     const ends: (() => void)[] = []
     try {
       ends.push(await registration.perPeer.take(peer, deadline.signal))
-      if (!this.#parts.members.isValidator(peer)) ends.push(await registration.observers.take(deadline.signal))
+      if (shared !== null) ends.push(await shared.take(deadline.signal))
+      // `sendFrame` still ends an answer that stalls.
+      deadline.allowing(() => (shared?.hasWaiters ? 0 : activeNow() - dueMs + PERMIT_CHECK_MS))
       await this.#answer(registration, stream, peer, request, deadline.signal)
     } catch (error) {
       if (deadline.timedOut) throw new RequestError('timeout', 'the answer was not taken in time', error)
@@ -233,7 +241,7 @@ export class RequestServer {
     const onEnd = (): void => controller.abort(signal.reason)
     signal.addEventListener('abort', onEnd, { once: true })
     const timed = async <T>(work: Promise<T>): Promise<T> => {
-      const deadline = new Deadline(handlerTimeoutMs, signal)
+      const deadline = new Deadline(handlerTimeoutMs, signal).allowing(() => slackOf(this.#parts.peers.get(peer)))
       try {
         return await raceAbort(work, deadline.signal)
       } catch (error) {

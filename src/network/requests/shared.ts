@@ -8,6 +8,7 @@ import type { PublicKey } from '../../model/index.js'
 import type { Context } from '../context.js'
 import type { Endpoint } from '../endpoint.js'
 import type { TimeSharing } from '../fairness/time-sharing.js'
+import { slackOf } from '../peers/delay.js'
 import type { Peers } from '../peers/peers.js'
 import { Deadline } from '../wire/deadline.js'
 import { writeFrame } from '../wire/frames.js'
@@ -36,7 +37,7 @@ export async function sendFrame(
   body: Uint8Array,
   signal: AbortSignal
 ): Promise<void> {
-  const deadline = new Deadline(parts.limits.stallTimeoutMs, signal)
+  const deadline = new Deadline(parts.limits.stallTimeoutMs, signal).allowing(() => slackOf(parts.peers.get(peer)))
   try {
     const startMs = performance.now()
     const writing = writeFrame(stream, kind, body, deadline)

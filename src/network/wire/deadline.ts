@@ -5,6 +5,14 @@
 
 import { setMaxListeners } from 'node:events'
 import { activeNow } from '../../base/active-clock.js'
+import { TimeCredit } from '../../base/rates/pace.js'
+
+/** A transfer's earlier bytes pay for a pause of three timeouts, and at most for this. */
+const CREDIT_MAX_MS = 60_000
+/** A step of a handshake may take this many times as long as all steps before it. */
+const STEP_FACTOR = 8
+/** A whole handshake gets at most this much more than its first step. */
+export const HANDSHAKE_SLACK_MAX_MS = 45_000
 
 /** A signal that aborts with its parent or after a time on the active clock. `clear` removes its timer and listener. */
 export class Deadline {
@@ -15,6 +23,8 @@ export class Deadline {
   readonly #fixed: boolean
   #timer: NodeJS.Timeout | undefined
   #dueMs = Number.POSITIVE_INFINITY
+  #slackMs: (() => number) | undefined
+  #credit: TimeCredit | undefined
   timedOut = false
 
   /** `timeoutMs` may be Infinity. A fixed deadline is not moved by `refresh`. */
@@ -40,6 +50,18 @@ export class Deadline {
     this.#timer.refresh()
   }
 
+  /** Adds the time that `slackMs` returns when the deadline is due. */
+  allowing(slackMs: () => number): this {
+    this.#slackMs = slackMs
+    return this
+  }
+
+  /** Keeps the deadline from passing while bytes move at an honest link's pace. */
+  earn(bytes: number): void {
+    this.#credit ??= new TimeCredit(Math.min(3 * this.#timeoutMs, CREDIT_MAX_MS))
+    this.#credit.earn(bytes, activeNow())
+  }
+
   clear(): void {
     clearTimeout(this.#timer)
     this.#parent?.removeEventListener('abort', this.#onParent)
@@ -47,7 +69,7 @@ export class Deadline {
 
   #wait(waitMs: number): void {
     this.#timer = setTimeout(() => {
-      const leftMs = this.#dueMs - activeNow()
+      const leftMs = Math.max(this.#dueMs, this.#credit?.untilMs ?? 0) + (this.#slackMs?.() ?? 0) - activeNow()
       if (leftMs > 1) return this.#wait(leftMs)
       this.timedOut = true
       this.#controller.abort(new Error(`no answer in ${this.#timeoutMs} ms`))
@@ -70,6 +92,23 @@ export async function withDeadline<T>(
     return await work(deadline.signal)
   } finally {
     deadline.clear()
+  }
+}
+
+/**
+ * The deadline of a handshake on a link whose delay is not known yet. Each completed step extends it by a multiple of
+ * the time so far. A dead address thus fails after `timeoutMs`, and a distant one gets what it needs.
+ */
+export class HandshakeDeadline extends Deadline {
+  readonly #startMs = activeNow()
+
+  constructor(timeoutMs: number, parent?: AbortSignal) {
+    super(timeoutMs, parent, true)
+  }
+
+  readonly onProgress = (): void => {
+    const slackMs = Math.min(STEP_FACTOR * (activeNow() - this.#startMs), HANDSHAKE_SLACK_MAX_MS)
+    this.allowing(() => slackMs)
   }
 }
 

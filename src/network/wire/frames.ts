@@ -202,7 +202,8 @@ export async function writeFrame(stream: Stream, kind: number, body: Uint8Array,
   }
 }
 
-const CLOSE_WAIT_MS = 2000
+/** A round trip of the slowest link, with a lost packet. */
+const CLOSE_WAIT_MS = 10_000
 
 /**
  * Closes our side of the stream, waits briefly for the peer to close its side, and otherwise aborts it. A half-closed

@@ -11,6 +11,7 @@ import type { Logger } from 'pino'
 import { pause } from '../../base/pause.js'
 import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import { isDamage, type LedgerStore, orNull } from '../../ledger/index.js'
+import { Deadline } from '../../network/index.js'
 import { readToExecute } from '../driver/read-chain.js'
 import type { PeerChoice } from '../fetch/peer-choice.js'
 import type { Lifecycle } from '../lifecycle.js'
@@ -132,24 +133,20 @@ export class FastForward {
 
   /** @returns the ledgers whose outputs no peer has now */
   async #answerAll(seqs: number[], isLate: boolean, untilMs: number): Promise<number[]> {
-    const fetching = new AbortController()
-    const abort = (): void => fetching.abort()
-    const timer = setTimeout(abort, Math.max(0, untilMs - performance.now()))
-    this.#signal.addEventListener('abort', abort)
+    const fetching = new Deadline(Math.max(0, untilMs - performance.now()), this.#signal)
+    // Only in the background may arriving outputs take longer, because no execution waits for them.
+    const onBytes = isLate ? (count: number) => fetching.earn(count) : undefined
     const answer = async (settlement: Settlement | 'missing' | null): Promise<void> => {
       if (!this.#signal.aborted && settlement !== 'missing' && settlement !== null)
         await this.#options.answers.give(settlement)
     }
     const learn = async (seq: number) => {
-      const settlement = await learnSettlement(this.#options, seq, fetching.signal)
+      const settlement = await learnSettlement(this.#options, seq, fetching.signal, onBytes)
       // A late answer has no order to keep, and must not wait for a slow peer.
       if (isLate) await answer(settlement)
       return settlement
     }
-    const found = await Promise.all(seqs.map(learn)).finally(() => {
-      clearTimeout(timer)
-      this.#signal.removeEventListener('abort', abort)
-    })
+    const found = await Promise.all(seqs.map(learn)).finally(() => fetching.clear())
     if (!isLate) for (const settlement of found) await answer(settlement)
     return seqs.filter((_, index) => found[index] === 'missing')
   }
@@ -165,7 +162,8 @@ export type SettlementSources = Omit<FastForwardOptions, 'answers'>
 export async function learnSettlement(
   { ledgers, peers, lifecycle, log }: SettlementSources,
   seq: number,
-  signal: AbortSignal
+  signal: AbortSignal,
+  onBytes?: (count: number) => void
 ): Promise<Settlement | 'missing' | null> {
   try {
     const ledger = await readToExecute(ledgers, seq)
@@ -177,7 +175,7 @@ export async function learnSettlement(
     if (status === 'state-only') return { status, ledger, stateRoot: agreed.stateRoot }
     if (status === 'failed') return { status, ledger, reason: 'failed on most nodes' }
     const recorded = await ledgers.executions.outputs(seq, outputsRoot)
-    const outputs = recorded ?? (await peers.fetchOutputs(seq, outputsRoot, signal))
+    const outputs = recorded ?? (await peers.fetchOutputs(seq, outputsRoot, signal, onBytes))
     if (outputs === null) return 'missing'
     if (recorded === null) await ledgers.putOutputs(seq, outputs)
     return { status, ledger, outputs, stateRoot: agreed.stateRoot }

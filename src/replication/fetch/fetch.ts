@@ -19,7 +19,7 @@ import type { PublicKey } from '../../model/index.js'
 import type { RequestOptions } from '../../network/index.js'
 import { type Ask, LAP_MS, Race, type Turn } from './race.js'
 
-/** A peer aborts its answer after this long. A shorter limit would only keep a slow link from ever finishing. */
+/** After this long, an answer goes on only while it arrives at an honest link's pace. */
 export const ANSWER_MS_MAX = 180_000
 /** Below this many bytes between two trials, the link is not the bottleneck, so trials need not become rarer. */
 const FEW_BYTES = 4096

@@ -20,7 +20,11 @@ export function fetchOutputs(
   seq: number,
   root: Hash,
   from: PublicKey[],
-  { signal, ...options }: { log: Logger; signal: AbortSignal; demotions?: Demotions }
+  {
+    signal,
+    onBytes,
+    ...options
+  }: { onBytes?: Turn['onBytes'] | undefined; log: Logger; signal: AbortSignal; demotions?: Demotions }
 ): Promise<UserOutput[] | null> {
   const request = pb.OutputsRequest.encode({ seq })
   const fetch = new Fetch({
@@ -29,7 +33,11 @@ export function fetchOutputs(
     onWrongAnswer: (peer, { message }) => network.report(peer, 'wrong-answer', message)
   })
   const ask = async (turn: Turn): Promise<UserOutput[]> => {
-    const limits = optionsOf(turn, LIMITS.outputListBytes, TIMEOUTS)
+    const count = (bytes: number): void => {
+      turn.onBytes(bytes)
+      onBytes?.(bytes)
+    }
+    const limits = optionsOf({ ...turn, onBytes: count }, LIMITS.outputListBytes, TIMEOUTS)
     const outputs = decodeOutputList(await network.request(turn.source, SERVICES.outputs, request, limits))
     if (outputsRootOf(outputs) === root) return outputs
     throw new CodecError('malformed', `outputs of ledger ${seq} that were not agreed`)

@@ -56,8 +56,18 @@ export class PeerChoice implements LedgerListener {
   }
 
   /** Asks every peer, because what a peer has claimed may be seconds old. */
-  fetchOutputs(seq: number, root: Hash, signal: AbortSignal): Promise<UserOutput[] | null> {
-    return fetchOutputs(this.#network, seq, root, this.at(0), { log: this.#log, signal, demotions: this.#demotions })
+  fetchOutputs(
+    seq: number,
+    root: Hash,
+    signal: AbortSignal,
+    onBytes?: (count: number) => void
+  ): Promise<UserOutput[] | null> {
+    return fetchOutputs(this.#network, seq, root, this.at(0), {
+      log: this.#log,
+      signal,
+      onBytes,
+      demotions: this.#demotions
+    })
   }
 
   ledgerClosed({ config }: Ledger): void {

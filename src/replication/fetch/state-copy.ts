@@ -5,6 +5,7 @@
  */
 
 import type { Logger } from 'pino'
+import { travelMsOf } from '../../base/rates/pace.js'
 import { bytesToHex, CodecError, decodeCanonical, HASH_BYTES } from '../../codec/index.js'
 import * as pb from '../../codec/pb/sync.js'
 import type { Hash, PublicKey } from '../../model/index.js'
@@ -14,6 +15,7 @@ import {
   type DiffOptions,
   type DirNode,
   diffState,
+  REQUEST_BYTES_MAX,
   REQUEST_CHUNKS_MAX,
   type StateDiff,
   StateError,
@@ -108,7 +110,7 @@ export async function copyState(root: Hash, options: StateCopyOptions): Promise<
         sources.bad.add(source)
         network.report(source, 'wrong-answer', `state: ${error.message}`)
       },
-      timeoutMs: ANSWER_MS_MAX,
+      timeoutMs: ANSWER_MS_MAX + travelMsOf(REQUEST_BYTES_MAX),
       fetchChunks: (wants, _, requestSignal) => sources.fetch(wants, requestSignal)
     })
   } finally {

@@ -31,6 +31,8 @@ export const FORWARD_SERVICES = { forward: 'forward', fetch: 'forward-batch' } a
 /** The rate for one observer, which makes at most 50 forwards a second and retries some of them. */
 const RATE = { perSecond: 150, burst: 300 }
 const ANSWER_MS = 3000
+/** Validators are asked one after another, so one that feigns a slow link may delay a small forward only this much. */
+const SLACK = { slackMaxMs: 12_000 }
 /** The time in which a validator must fetch and check a large forward. */
 const FETCH_MS = 50_000
 const LARGE_ANSWER_MS = 55_000
@@ -171,7 +173,7 @@ export class Forwarding {
     const answer = await network.request(validator, FORWARD_SERVICES.forward, request, {
       signal,
       maxResponseBytes: wire.FORWARD_ANSWER_BYTES,
-      timeouts: { firstByteMs: waitMs, totalMs: waitMs }
+      timeouts: { firstByteMs: waitMs, totalMs: waitMs, ...(!isLarge && SLACK) }
     })
     try {
       return wire.decodeForwardAnswer(answer)

@@ -15,6 +15,7 @@ import { loggedIdOf } from '../../consensus/dedup-log.js'
 import type { Hash, LedgerInput, LedgerProof } from '../../model/index.js'
 import { isBatch } from '../../model/inputs/index.js'
 import { carriedIn, sortByOutcome } from '../../model/retry.js'
+import { Deadline } from '../../network/index.js'
 import type { Chain } from '../../replication/driver/chain.js'
 import type { Settlement } from '../../replication/execution/answers.js'
 import type { Backlog } from '../../replication/execution/backlog.js'
@@ -167,16 +168,13 @@ export class LedgerResults {
   async #load(seq: number): Promise<void> {
     const { chain, signal, log } = this.#options
     this.#loading.add(seq)
-    const fetching = new AbortController()
-    const abort = (): void => fetching.abort()
-    const timer = setTimeout(abort, RESULT_LIMITS.fetchMs)
-    signal.addEventListener('abort', abort)
-    const found = await learnSettlement(this.#options, seq, fetching.signal).catch((error: unknown) => {
+    const fetching = new Deadline(RESULT_LIMITS.fetchMs, signal)
+    const onBytes = (count: number) => fetching.earn(count)
+    const found = await learnSettlement(this.#options, seq, fetching.signal, onBytes).catch((error: unknown) => {
       if (!signal.aborted) log.warn(`the answers of ledger ${seq} cannot be read: ${messageOf(error)}`)
       return 'missing' as const
     })
-    clearTimeout(timer)
-    signal.removeEventListener('abort', abort)
+    fetching.clear()
     this.#loading.delete(seq)
     if (found === null || found === 'missing')
       this.#announce(seq, { result: this.#unknownOutcomeOf(seq), carried: NONE }, 0)

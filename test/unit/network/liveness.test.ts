@@ -13,7 +13,7 @@ it('reports missing validators once no further one connects, however often a kno
   )
   const liveness = new Liveness(parts)
   const reports = ['a', 'b', 'b'].map((publicKey) => {
-    const peer = { publicKey, ready: true, lastHeardMs: performance.now() } as Peer
+    const peer = { publicKey, ready: true, latencyMs: 0, lastHeardMs: performance.now() } as Peer
     connected.set(publicKey, peer)
     parts.peers.events.emit('connect', peer)
     vi.advanceTimersByTime(1000)
