@@ -110,7 +110,7 @@ const parts = [
     job: "The users' library, which also runs in browsers; `signed/` signs and resends requests, `events/` subscribes, `files/` uploads and signs links, `receipts/` verifies receipts, and `seal.ts` encrypts for named users",
     imports: [
       ...['crypto', 'codec/error', 'codec/frames', 'codec/request-batch', 'codec/events/cursor', 'codec/events/topics'],
-      ...['codec/receipts/answer-hashes', 'codec/receipts/header-summary', 'codec/receipts/receipt'],
+      ...['codec/receipts/answer-hashes', 'codec/receipts/header-summary', 'codec/receipts/receipt', 'codec/transfers'],
       ...['consensus/quorum', 'consensus/unanimity', 'sdk/node/exact-json']
     ]
   },

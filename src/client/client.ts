@@ -35,7 +35,7 @@ import {
   type WithReceipt
 } from './signed/request.js'
 import { Sends } from './signed/sends.js'
-import { type Ending, withDeadline } from './waiting.js'
+import type { Ending } from './waiting.js'
 import { OPEN } from './web-socket.js'
 
 export type { ClientEvents, ClientOptions, Output }
@@ -169,7 +169,7 @@ export class HotPocketClient {
   request<Answer = unknown>(message: Message, options: RequestOptions & { receipt: true }): Promise<WithReceipt<Answer>>
   request<Answer = unknown>(message: Message, options?: RequestOptions): Promise<Answer>
   request(message: Message, options: RequestOptions = {}): Promise<unknown> {
-    return withDeadline(options, async (signal) => {
+    return this.#line.withDeadline(options, async (signal) => {
       const payload = copyMessage(message)
       const { sign } = this.#options
       const isSigned = sign === true || options.receipt === true || options.onTicket !== undefined
@@ -184,7 +184,7 @@ export class HotPocketClient {
 
   /** Runs a signed request whose input and output pass byte for byte. It works with any contract. */
   requestRaw(input: string | Uint8Array, options: RequestOptions = {}): Promise<RawAnswer> {
-    return withDeadline(options, async (signal) =>
+    return this.#line.withDeadline(options, async (signal) =>
       rawResultOf(await this.#post(copyMessage(input), true, null, options, signal), options)
     )
   }
@@ -208,7 +208,10 @@ export class HotPocketClient {
   ): Promise<Executed> {
     const wantsReceipt = options.receipt === true || this.#options.network !== undefined
     const { onTicket } = options
-    return this.#outbox.add({ payload, isRaw, wantsReceipt, lifeMs: lifeOf(options), sendUnsigned, onTicket }, signal)
+    return this.#outbox.add(
+      { payload, isRaw, wantsReceipt, lifeMs: lifeOf(options, payload), sendUnsigned, onTicket },
+      signal
+    )
   }
 
   async #sendUnsigned(payload: Uint8Array, signal: Ending): Promise<Executed> {
@@ -229,7 +232,7 @@ export class HotPocketClient {
 
   /** Like `read`, but input and output pass byte for byte. */
   readRaw(input: string | Uint8Array, options: ReadOptions = {}): Promise<Output> {
-    return withDeadline(options, async (signal) => {
+    return this.#line.withDeadline(options, async (signal) => {
       const bytes = await readAnywhere(this.#readHost, encodeMessage(input), afterOf(options), signal)
       return { bytes, text: tryDecodeText(bytes) }
     })

@@ -11,6 +11,7 @@ import { closedError, discard, type OpenConnection, openConnection } from './han
 import type { KeyPair } from './keys.js'
 import type { Settings } from './options.js'
 import type { ReadHost } from './reading.js'
+import { MALFORMED } from './transfers.js'
 import { type Ending, Waiters } from './waiting.js'
 import { OPEN } from './web-socket.js'
 
@@ -30,6 +31,8 @@ interface Host {
 export class Connector {
   connection: OpenConnection | null = null
   #urlIndex = 0
+  /** The attempts to connect since the last one that succeeded. */
+  #attempts = 0
   isEnded = false
   #onClosed: (() => void) | null = null
   #detachSignal = (): void => {}
@@ -71,7 +74,9 @@ export class Connector {
   /** Connects to the next URL in round-robin order. */
   async #open(): Promise<OpenConnection> {
     const url = this.#urls[this.#urlIndex++ % this.#urls.length] as string
-    const { keyTools, openWebSocket, connectTimeoutMs, notices, recoveries, network } = this.#options
+    const { keyTools, openWebSocket, connectTimeoutMs, lastConnectTimeoutMs, notices, recoveries, network } =
+      this.#options
+    this.#attempts++
     const connection = await openConnection(url, {
       keyPair: this.#keyPair,
       keyTools,
@@ -80,7 +85,7 @@ export class Connector {
       recoveries,
       network,
       seen: this.#host.line.seen,
-      timeoutMs: connectTimeoutMs,
+      timeoutMs: this.#attempts < this.#urls.length ? connectTimeoutMs : lastConnectTimeoutMs,
       signal: this.#abort.signal
     })
     if (this.#abort.signal.aborted) {
@@ -88,13 +93,14 @@ export class Connector {
       throw new HotPocketClientError('aborted', 'connecting was aborted', { url })
     }
     this.connection = connection
+    this.#attempts = 0
     this.#host.opened()
     this.#backoff.opened()
     const { socket, backlog } = connection
     const listen = (): void => {
       if (this.connection !== connection) return
-      socket.onmessage = (event: { data: unknown }) => this.#host.receive(connection, event.data)
-      for (const data of backlog.splice(0)) this.#host.receive(connection, data)
+      socket.onmessage = (event: { data: unknown }) => this.#receive(connection, event.data)
+      for (const data of backlog.splice(0)) this.#receive(connection, data)
     }
     // The backlog waits until the caller of `connect` has added its listeners.
     if (backlog.length === 0) listen()
@@ -103,6 +109,15 @@ export class Connector {
     socket.onclose = (event: { code: number; reason: string }) => this.#lose(url, event.code, event.reason)
     for (const call of this.#unsent.values()) call.resolve(null)
     return connection
+  }
+
+  #receive(connection: OpenConnection, data: unknown): void {
+    if (this.connection !== connection) return
+    const message = this.#host.line.transfers.take(data, connection.calls.tag)
+    if (message === MALFORMED) {
+      discard(connection.socket)
+      this.#lose(connection.url, 1006, 'it sent a malformed piece of a large message')
+    } else if (message !== null) this.#host.receive(connection, message)
   }
 
   #emitOpen({ url, challenge }: OpenConnection): void {

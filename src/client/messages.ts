@@ -77,7 +77,12 @@ export function encodeHelo(
   callTag?: string
 ): string {
   const asked = notices.length === 0 ? {} : { notices }
-  const tags = { readTag, callTag, ...(readTag !== undefined && { positions: true }) }
+  const tags = {
+    readTag,
+    callTag,
+    ...(readTag !== undefined && { positions: true }),
+    ...(callTag !== undefined && { progress: true })
+  }
   return JSON.stringify({ type: 'helo', challenge, pubkey, timestamp: timestampS, sig, ...asked, ...tags })
 }
 

@@ -2,11 +2,13 @@
 import { setMaxListeners } from 'node:events'
 import type { Socket } from 'node:net'
 import { type ClientOptions as SocketOptions, WebSocket } from 'ws'
+import { happyEyeballs } from '../base/happy-eyeballs.js'
 import { createKeyPair, Signer, verifySignature } from '../crypto/keys.js'
 import { type ClientOptions, HotPocketClient as WebClient } from './client.js'
 import type { KeyPair, KeyTools } from './keys.js'
 import { type QuorumOptions, QuorumClient as WebQuorumClient } from './quorum-client.js'
 import { checkSignaturesWith } from './receipts/ledgers.js'
+import { OUTPUT_BYTES_MAX } from './transfers.js'
 import type { OpenWebSocket } from './web-socket.js'
 
 export type { Receipt } from '../model/index.js'
@@ -52,9 +54,6 @@ export const nodeKeyTools: KeyTools = {
   }
 }
 
-/** Largest output that a client takes, bytes. */
-const OUTPUT_BYTES_MAX = 256 * 1024 * 1024
-
 /** After this much silence the client pings. After the same time again, the connection counts as dead. */
 const SILENT_MS = 12_000
 /** The silence timeout of a closing connection. It exceeds the node's ping interval. */
@@ -74,7 +73,10 @@ class IdleTimeoutWebSocket extends WebSocket {
     silentMs: number,
     private readonly closingMs: number
   ) {
-    super(url, { ...options, closeTimeout: NEVER_MS } as SocketOptions)
+    const dial = new AbortController()
+    const createConnection = happyEyeballs(url, dial.signal)
+    super(url, { createConnection, ...options, closeTimeout: NEVER_MS } as SocketOptions)
+    this.once('close', () => dial.abort())
     this.once('upgrade', ({ socket }) => {
       this.#socket = socket
       this.#endAfterSilence(silentMs)

@@ -39,9 +39,12 @@ export interface ClientOptions {
   signal?: AbortSignal
   /** With false, the client ends when it loses its connection. The default is true. */
   reconnect?: boolean
-  /** How long a signed request waits for one node before the client tries the next. The default is 10,000. */
+  /**
+   * How long a signed request waits for one node before the client tries the next. The default is 10,000. Time in
+   * which a large message moves does not count.
+   */
   patienceMs?: number
-  /** How long a node may take to answer a new connection. The default is 10,000. */
+  /** How long a node may take to answer a new connection. The default is 10,000, or 30,000 if no other URL is left to try. */
   connectTimeoutMs?: number
   /** The first pause before a reconnect. It grows by half with each attempt. The default is 250. */
   minDelayMs?: number
@@ -59,7 +62,11 @@ export interface ClientOptions {
 
 /** These options have no default. */
 type Unset = 'network' | 'validators' | 'sign'
-export type Settings = Required<Omit<ClientOptions, 'keyPair' | 'signal' | Unset>> & Pick<ClientOptions, Unset>
+export type Settings = Required<Omit<ClientOptions, 'keyPair' | 'signal' | Unset>> &
+  Pick<ClientOptions, Unset> & {
+    /** `connectTimeoutMs` once all other URLs have failed, when the cause may be a slow link. */
+    lastConnectTimeoutMs: number
+  }
 
 const CLIENT_DEFAULTS: Settings = {
   reconnect: true,
@@ -68,6 +75,7 @@ const CLIENT_DEFAULTS: Settings = {
   minDelayMs: 250,
   maxDelayMs: 30_000,
   connectTimeoutMs: 10_000,
+  lastConnectTimeoutMs: 30_000,
   maxUnsentBytes: 64 * 1024 * 1024,
   patienceMs: 10_000,
   notices: [],
@@ -79,6 +87,7 @@ const CLIENT_DEFAULTS: Settings = {
 export function withDefaults(options: ClientOptions): Settings {
   const given = Object.entries(options).filter(([, value]) => value !== undefined)
   const settings: Settings = { ...CLIENT_DEFAULTS, ...Object.fromEntries(given) }
+  settings.lastConnectTimeoutMs = options.connectTimeoutMs ?? settings.lastConnectTimeoutMs
   if (settings.network === undefined) return settings
   const network = String(settings.network).toLowerCase()
   if (parseNetworkId(network) === null) throw new HotPocketClientError('wrong_network', NETWORK_ID_RULE)

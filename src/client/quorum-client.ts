@@ -5,6 +5,7 @@
 
 import { answerOfRead, type Frame, isSameBytes } from '../codec/frames.js'
 import type { RequestAnswer } from '../model/index.js'
+import { LINES } from './calls/line.js'
 import { HotPocketClientError, isUncertain } from './errors.js'
 import { copyMessage, encodeLine, type Message } from './frames.js'
 import { webKeyTools } from './keys.js'
@@ -102,7 +103,7 @@ export class QuorumClient {
       const witnesses = await this.#gather(signal)
       const request = {
         payload,
-        lifeMs: lifeOf(options),
+        lifeMs: lifeOf(options, payload),
         wantsReceipt: options.receipt === true,
         onTicket: options.onTicket
       }
@@ -129,6 +130,9 @@ export class QuorumClient {
 
   async #gather(signal: Ending): Promise<Witness[]> {
     const witnesses = await this.witnesses.gather(this.agree, signal)
+    const stopwatches = witnesses.flatMap(({ client }) => LINES.get(client)?.transfers.stopwatch() ?? [])
+    const beforeMs = signal.movedMs?.() ?? 0
+    signal.movedMs = () => beforeMs + Math.max(0, ...stopwatches.map((movedMs) => movedMs()))
     const network = this.signer.networkOf(witnesses)
     if (network !== null) this.#seen.enter(network)
     return witnesses

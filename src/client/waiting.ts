@@ -9,9 +9,11 @@ import { HotPocketClientError } from './errors.js'
 export interface CallOptions {
   /**
    * How long to wait for the answer, including any reconnect. The default is 60,000, plus the time for which the client
-   * holds a signed request back to keep the node's `pubmaxcpm`.
+   * holds a signed request back to keep the node's `pubmaxcpm`, and the time in which a large message moves.
    */
   timeoutMs?: number
+  /** @internal With true, a chosen `timeoutMs` does not count the time in which a large message moves either. */
+  excusesTransfers?: boolean | undefined
   /** Ends the wait when it is aborted. A request that was sent may still run. */
   signal?: AbortSignal
 }
@@ -21,14 +23,20 @@ export const TIMEOUT_MS = 60_000
 /** A longer timer would fire immediately. */
 export const TIMER_MS_MAX = 2 ** 31 - 1
 
+/** A transfer that began just before a timeout must not be followed by a timer every millisecond. */
+export const EXTENSION_MIN_MS = 50
+
 /** The signal of one call. */
 export interface Ending extends Signal {
   /** Set by a part that holds the call back on purpose: for how long it has done so. */
   heldMs?: () => number
+  /** For how long large messages have moved on the call's connections. */
+  movedMs?: (() => number) | undefined
 }
 
 class CallEnding extends LightSignal implements Ending {
   heldMs?: () => number
+  movedMs?: (() => number) | undefined
   timer: ReturnType<typeof setTimeout> | undefined
 
   /** The caller's signal calls this. */
@@ -39,14 +47,22 @@ class CallEnding extends LightSignal implements Ending {
 
 /**
  * A timeout that the caller has chosen is kept. The default one is there to notice a network that does not answer, so it
- * does not count the time for which the client itself has held the call back.
+ * does not count the time for which the client itself has held the call back, or a large message has moved.
  *
  * @param grantedMs the time that was added so far
  */
-function expire(ending: CallEnding, chosenMs: number | undefined, grantedMs: number): void {
+function expire(ending: CallEnding, options: CallOptions, grantedMs: number): void {
+  const { timeoutMs: chosenMs, excusesTransfers = chosenMs === undefined } = options
   const heldMs = Math.floor(ending.heldMs?.() ?? 0)
-  if (chosenMs === undefined && heldMs > grantedMs) {
-    ending.timer = setTimeout(expire, heldMs - grantedMs, ending, chosenMs, heldMs)
+  const excusedMs = (chosenMs === undefined ? heldMs : 0) + (excusesTransfers ? Math.ceil(ending.movedMs?.() ?? 0) : 0)
+  if (excusedMs > grantedMs) {
+    ending.timer = setTimeout(
+      expire,
+      Math.max(excusedMs - grantedMs, ending.movedMs?.() ? EXTENSION_MIN_MS : 0),
+      ending,
+      options,
+      excusedMs
+    )
     return
   }
   const held = `; the request waited ${heldMs} ms for the node's rate limit (pubmaxcpm): raise that or timeoutMs, or send fewer`
@@ -55,10 +71,15 @@ function expire(ending: CallEnding, chosenMs: number | undefined, grantedMs: num
 }
 
 /** Gives `work` a signal that aborts at the timeout, with the caller's signal, and with null when `work` has ended. */
-export async function withDeadline<T>(options: CallOptions, work: (signal: Ending) => Promise<T>): Promise<T> {
+export async function withDeadline<T>(
+  options: CallOptions,
+  work: (signal: Ending) => Promise<T>,
+  transfers?: { stopwatch(): () => number }
+): Promise<T> {
   const { timeoutMs, signal } = options
   const ending = new CallEnding()
-  ending.timer = setTimeout(expire, Math.min(timeoutMs ?? TIMEOUT_MS, TIMER_MS_MAX), ending, timeoutMs, 0)
+  ending.movedMs = transfers?.stopwatch()
+  ending.timer = setTimeout(expire, Math.min(timeoutMs ?? TIMEOUT_MS, TIMER_MS_MAX), ending, options, 0)
   signal?.addEventListener('abort', ending)
   if (signal?.aborted) ending.handleEvent()
   try {

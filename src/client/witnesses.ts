@@ -72,7 +72,7 @@ export class Witnesses {
   async #dial(url: string): Promise<void> {
     const dial = new AbortController()
     this.#dials.set(url, dial)
-    const timer = setTimeout(() => dial.abort(), withDefaults(this.options).connectTimeoutMs)
+    const timer = setTimeout(() => dial.abort(), withDefaults(this.options).lastConnectTimeoutMs)
     try {
       const options = {
         ...this.options,

@@ -19,6 +19,7 @@ import { TokenBucket } from '../base/rates/token-bucket.js'
 import type { PublicKey, UserProof } from '../model/index.js'
 import { CloseCode } from './close-codes.js'
 import type { UserLimits } from './limits.js'
+import { Transfers } from './transfers.js'
 import { closeCodeOf, type Receiver, type UserWebSocket, unfinishedBytesOf } from './web-socket.js'
 
 /** Limits pings and unsolicited pongs. An excess pauses reading, for a time that grows with the excess. */
@@ -47,6 +48,7 @@ export class Connection {
   readonly #limits: UserLimits
   readonly #events: ConnectionEvents
   readonly #pings: TokenBucket
+  readonly #transfers: Transfers
   #bufferedBytes = 0
   /** The size of a buffered message that alone exceeds the limit. It does not count against later messages. */
   #largeBytes = 0
@@ -98,6 +100,12 @@ export class Connection {
     this.#limits = limits
     this.#events = events
     this.#pings = TokenBucket.perMinute(PINGS_PER_MINUTE, now)
+    this.#transfers = new Transfers(
+      ws,
+      socket,
+      () => this.#ping(),
+      (report) => this.send(report, true)
+    )
     // Each connection has its own timer, because ten thousand simultaneous pings would stall the node.
     this.#pinger = setInterval(() => this.#checkAlive(), limits.pingMs)
     ws.messageBytes = limits.messageBytes
@@ -105,10 +113,14 @@ export class Connection {
     this.#stopWhileHeld(this.#receiver)
     socket.once('close', () => this.#updateReading())
     // The library's own listener runs first, so its buffers are up to date here.
-    socket.on('data', () => this.#countUnfinished())
+    socket.on('data', ({ length }) => {
+      this.#countUnfinished()
+      if (this.#unfinishedBytes > 0) this.#transfers.receiving(length)
+    })
     ws.on('message', (data, binary) => {
       this.#isUnfinished = false
       this.#hadMessage = true
+      this.#transfers.received()
       this.#receiver._allowSynchronousEvents = false
       this.#countUnfinished()
       // Messages are delivered one per turn of the event loop, so the connection may have closed in the meantime.
@@ -160,13 +172,17 @@ export class Connection {
     }
     if (isTooMuch) this.#largeBytes = size
     this.#addBuffered(size)
-    this.#ws.send(data, { binary, compress: false }, () => {
+    this.#transfers.write(data, binary, () => {
       if (isTooMuch) this.#largeBytes = 0
       this.#flushed = true
       this.#addBuffered(-Math.min(size, this.#bufferedBytes))
       sent?.()
     })
     return true
+  }
+
+  reportTransfers(tag: Uint8Array): void {
+    this.#transfers.tag = tag
   }
 
   /** Closes with a code and a reason of at most 123 bytes. */
@@ -326,7 +342,8 @@ export class Connection {
   #countUnfinished(): void {
     const bytes = unfinishedBytesOf(this.#receiver)
     const change = bytes - this.#unfinishedBytes
-    if (change === 0) return
+    // The pongs of a client that reads up to its close frame must not get it evicted before it has that frame.
+    if (change === 0 || (change > 0 && this.#isClosing && bytes <= READ_AHEAD_BYTES)) return
     this.#unfinishedBytes = bytes
     this.#events.buffered(change)
   }

@@ -50,7 +50,7 @@ export const DEFAULT_USER_LIMITS: Readonly<UserLimits> = {
   addressConnectionsPerSecond: 50,
   connectionsPerUser: 64,
   pendingHandshakes: 1_024,
-  handshakeMs: 5_000,
+  handshakeMs: 15_000,
   bufferedBytes: 32 * 1024 * 1024,
   totalBufferedBytes: 256 * 1024 * 1024,
   pingMs: 15_000,

@@ -38,6 +38,8 @@ export interface ProtocolLink {
   rest(ms: number): void
   /** Lets the user's next message follow immediately. It would otherwise wait for the next turn of the event loop. */
   hurry(): void
+  /** From now on, reports the progress of large messages under this tag. */
+  reportTransfers(tag: Uint8Array): void
   /** Says whether the ledgers should name the user even without an input, as they do for a new connection. */
   setListening(isListening: boolean): void
   /**

@@ -248,6 +248,7 @@ export class UserServer {
         takeInput: (content, handler = this.#options.onInput) => this.#takeInput(session, challenge, content, handler),
         count: () => this.#pacer.count(connection),
         rest: (ms) => connection.rest(ms),
+        reportTransfers: (tag) => connection.reportTransfers(tag),
         hurry: () => connection.hurry(),
         setListening: (isOn) => void (this.#table.setListening(session, isOn) && this.#options.onUsersChanged?.()),
         send: (data, binary, sent) => connection.send(data, binary, sent),

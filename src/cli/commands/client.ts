@@ -143,7 +143,7 @@ async function runCalls(
   try {
     if (options.receipt !== undefined) receipts = await ReceiptFile.open(options.receipt)
     if (options.ticket !== undefined) tickets = await TicketFile.create(options.ticket)
-    const asked = { timeoutMs, after, receipt: receipts !== undefined, onTicket: tickets?.add }
+    const asked = { timeoutMs, excusesTransfers: true, after, receipt: receipts !== undefined, onTicket: tickets?.add }
     for (const message of messages) {
       const result = call === 'outcome' ? client.outcome(message, asked) : client[call](message, asked)
       const isRaw = call === 'outcome' && decodeTicket(message).batch.isRaw

@@ -147,10 +147,11 @@ export class UserSession {
   /** Waits until at most `left` inputs are unsettled. Throws if the connection ends, or no input settles for `timeoutMs`. */
   async waitUntilSettled(timeoutMs: number, left = 0): Promise<void> {
     const startMs = performance.now()
+    const movedMs = LINES.get(this.client)?.transfers.stopwatch()
     while (this.#open.size > left) {
       const open = `${partOf(this.#open.size, this.#sent)} not settled`
       if (this.#failure !== null) throw new CliError(`${this.#failure.message}: ${open}`)
-      const endMs = Math.max(startMs, this.#settledMs) + timeoutMs
+      const endMs = Math.max(startMs, this.#settledMs) + timeoutMs + (movedMs?.() ?? 0)
       if (performance.now() >= endMs) {
         throw new CliError(`${open}: the node has reported no execution for ${timeoutMs / 1000} s`)
       }

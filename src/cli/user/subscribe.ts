@@ -37,6 +37,7 @@ export async function printEvents(client: HotPocketClient, flags: SubscribeFlags
   const options: SubscribeOptions = {
     cursor,
     timeoutMs: timeout * 1000,
+    excusesTransfers: true,
     onGap: (gap) => note('gap', gap),
     onBehind: (reason) => note('behind', { reason })
   }

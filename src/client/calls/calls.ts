@@ -44,7 +44,7 @@ export class Calls {
   constructor(
     readonly url: string,
     private readonly socket: WebSocketLike,
-    private readonly tag: Uint8Array
+    readonly tag: Uint8Array
   ) {}
 
   /** False once the connection has begun to close, from when on it drops what is sent. */

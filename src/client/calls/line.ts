@@ -5,6 +5,8 @@
  */
 import type { HotPocketClientError } from '../errors.js'
 import { Seen } from '../seen.js'
+import { Transfers } from '../transfers.js'
+import { type CallOptions, type Ending, withDeadline } from '../waiting.js'
 import type { Calls } from './calls.js'
 
 /** A part of the client whose work outlives connections. */
@@ -23,6 +25,7 @@ export class CallLine {
   /** Null while there is no connection, or its node has not yet said what it serves. */
   calls: Calls | null = null
   readonly seen = new Seen()
+  readonly transfers = new Transfers()
   readonly #listeners = new Set<LineListener>()
   #ending: HotPocketClientError | null = null
 
@@ -42,6 +45,11 @@ export class CallLine {
     return () => void this.#listeners.delete(listener)
   }
 
+  /** Runs a call whose default timeout allows for the large messages of this line. */
+  withDeadline<T>(options: CallOptions, work: (signal: Ending) => Promise<T>): Promise<T> {
+    return withDeadline(options, work, this.transfers)
+  }
+
   raise(calls: Calls): void {
     this.calls = calls
     for (const listener of [...this.#listeners]) listener.up(calls)
@@ -50,6 +58,7 @@ export class CallLine {
   lose(error: HotPocketClientError): void {
     const { calls } = this
     this.calls = null
+    this.transfers.reset()
     calls?.lose(error)
   }
 

@@ -48,6 +48,7 @@ export class Feed {
   #cancel: (() => void) | null = null
   #unfollow = (): void => {}
   #timer: ReturnType<typeof setTimeout> | undefined
+  #cancelSilence = (): void => {}
   #isPaused = false
   #isEnded = false
   /** The number of failovers since the subscription was last up to date. */
@@ -59,6 +60,10 @@ export class Feed {
     this.#host = host
     this.#options = options
     this.#cursor = options.cursor
+  }
+
+  get line(): CallLine {
+    return this.#host.line
   }
 
   start(): void {
@@ -158,7 +163,8 @@ export class Feed {
 
   #watchSilence(): void {
     clearTimeout(this.#timer)
-    this.#timer = setTimeout(() => {
+    this.#cancelSilence()
+    this.#cancelSilence = this.#host.line.transfers.setTimeout(() => {
       this.#host.line.leave(`the node has been silent for ${SILENCE_MS / 1000} s`)
       this.reopen()
     }, SILENCE_MS)
@@ -166,6 +172,7 @@ export class Feed {
 
   #close(): void {
     clearTimeout(this.#timer)
+    this.#cancelSilence()
     this.#cancel?.()
     this.#cancel = null
   }

@@ -6,7 +6,7 @@ import { BAD_CURSOR, parseCursor } from '../../codec/events/cursor.js'
 import { checkPatterns } from '../../codec/events/topics.js'
 import { HotPocketClientError } from '../errors.js'
 import { encodeMessage, type Message } from '../frames.js'
-import { type CallOptions, type Ending, withDeadline } from '../waiting.js'
+import type { CallOptions, Ending } from '../waiting.js'
 import { Feed, type FeedHost } from './feed.js'
 import type { ContractEvent, Gap, StreamMessage } from './messages.js'
 
@@ -85,7 +85,7 @@ export class Subscription<Value = unknown> implements AsyncIterable<ContractEven
 
   /** @internal Resolves at the node's first message. From then on, no event is missed. */
   async open(): Promise<void> {
-    const { signal, timeoutMs } = this.#options
+    const { signal, timeoutMs, excusesTransfers } = this.#options
     signal?.addEventListener('abort', this.close)
     const opening = (deadline: Ending) =>
       new Promise<void>((resolve, reject) => {
@@ -94,7 +94,7 @@ export class Subscription<Value = unknown> implements AsyncIterable<ContractEven
         this.#wake = () => (this.#unread.length > 0 ? resolve() : reject(this.#ending?.error ?? aborted()))
         this.#feed.start()
       })
-    await withDeadline({ signal, timeoutMs }, opening).catch((error: unknown) => {
+    await this.#feed.line.withDeadline({ signal, timeoutMs, excusesTransfers }, opening).catch((error: unknown) => {
       this.close()
       throw error
     })

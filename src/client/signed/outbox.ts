@@ -14,7 +14,7 @@ import type { Calls } from '../calls/calls.js'
 import type { CallLine } from '../calls/line.js'
 import { HotPocketClientError, isUncertain } from '../errors.js'
 import type { Notice } from '../messages.js'
-import { type Ending, TIMER_MS_MAX, withDeadline } from '../waiting.js'
+import { type Ending, TIMER_MS_MAX } from '../waiting.js'
 import { type BatchMaker, batchBytesOf, type Executed, type SignedBatch } from './batch.js'
 import { type Flight, Flights } from './flights.js'
 import { InDoubtBatches } from './in-doubt-batches.js'
@@ -62,7 +62,7 @@ export class Outbox {
   #signing = 0
   #sealedMs = 0
   #timer: ReturnType<typeof setTimeout> | undefined
-  #failoverTimer: ReturnType<typeof setTimeout> | undefined
+  #cancelFailover: (() => void) | undefined
   /** The oldest batch in flight, and the number of failovers that it has caused. */
   #watched: Flight | undefined
   #failovers = 0
@@ -135,9 +135,11 @@ export class Outbox {
 
   async outcome(ticket: string, options: OutcomeOptions): Promise<unknown> {
     const resumed = this.options.maker.resume(ticket, options.receipt === true)
-    const executed = await withDeadline(options, (ending) => this.#ask(resumed, ending)).catch((error: unknown) => {
-      throw isUncertain(error) ? resumed.batch.withTicket(error, resumed.index) : error
-    })
+    const executed = await this.line
+      .withDeadline(options, (ending) => this.#ask(resumed, ending))
+      .catch((error: unknown) => {
+        throw isUncertain(error) ? resumed.batch.withTicket(error, resumed.index) : error
+      })
     return outcomeOf(executed, resumed.batch.isRaw, options)
   }
 
@@ -280,10 +282,10 @@ export class Outbox {
     if (!isOwed || this.#ending !== null) return void this.#resetFailoverTimer(0)
     if (this.#watched !== this.#flights.oldest) this.#resetFailoverTimer(0)
     this.#watched = this.#flights.oldest
-    if (this.#failoverTimer !== undefined) return
+    if (this.#cancelFailover !== undefined) return
     const { patienceMs, nodes } = this.options
     const waitMs = patienceMs * (nodes > 1 ? 1 : SINGLE_NODE_TIMEOUT_FACTOR) * 2 ** Math.floor(this.#failovers / nodes)
-    this.#failoverTimer = setTimeout(
+    this.#cancelFailover = this.line.transfers.setTimeout(
       () => {
         const hasLeft = this.line.leave(`it did not answer a request within ${waitMs} ms`)
         this.#resetFailoverTimer(this.#failovers + Number(hasLeft))
@@ -294,8 +296,8 @@ export class Outbox {
   }
 
   #resetFailoverTimer(failovers: number): void {
-    clearTimeout(this.#failoverTimer)
-    this.#failoverTimer = undefined
+    this.#cancelFailover?.()
+    this.#cancelFailover = undefined
     this.#failovers = failovers
   }
 }

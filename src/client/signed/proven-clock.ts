@@ -20,8 +20,8 @@ export const CLOCK_LIMITS = {
   correctionMs: 2 * 3_600_000,
   /** A proof is given up before the monotonic clock can drift. */
   keptMs: 600_000,
-  /** A node waits 5 s for the validators. */
-  waitMs: 6000,
+  /** A node waits 5 s for the validators, and a slow link adds its round trip. */
+  waitMs: 10_000,
   /** The minimum time between two queries to one node. Requests are sent without a proof meanwhile. */
   pauseMs: 2000
 }

@@ -12,7 +12,7 @@ import { answerOf, type Executed } from './batch.js'
 export interface RequestOptions extends CallOptions {
   /**
    * A signed request runs within this time or never. The default is 45,000, or 15 s less than `timeoutMs` if that is
-   * longer. The maximum is 240,000.
+   * longer. The maximum is 240,000, which is also the default for a request above 128 KiB without a `timeoutMs`.
    */
   lifeMs?: number
   /** With true, the call resolves with the answer and its receipt. This takes one more ledger. */
@@ -47,8 +47,12 @@ export interface RawAnswer extends Output {
 const OUTCOME_MARGIN_MS = 15_000
 /** The maximum is a minute less than ledgers allow, which leaves room for clock skew. */
 const LIFE_MS = { usual: TIMEOUT_MS - OUTCOME_MARGIN_MS, most: 240_000 }
+/** On a slow link, a larger request could use up the usual life on its way to the node. */
+const LARGE_BYTES = 128 * 1024
 
-export function lifeOf({ lifeMs, timeoutMs = TIMEOUT_MS }: RequestOptions): number {
+export function lifeOf(options: RequestOptions, payload: Uint8Array): number {
+  const { lifeMs, timeoutMs = TIMEOUT_MS, excusesTransfers = options.timeoutMs === undefined } = options
+  if (lifeMs === undefined && excusesTransfers && payload.length > LARGE_BYTES) return LIFE_MS.most
   if (lifeMs === undefined)
     return Math.min(Math.max(Math.floor(timeoutMs - OUTCOME_MARGIN_MS) || 0, LIFE_MS.usual), LIFE_MS.most)
   if (Number.isInteger(lifeMs) && lifeMs >= 1 && lifeMs <= LIFE_MS.most) return lifeMs

@@ -19,7 +19,7 @@ import type { OpenConnection } from '../handshake.js'
 import type { Notice } from '../messages.js'
 import type { Settings } from '../options.js'
 import { hashInput } from '../requests.js'
-import { type Ending, withDeadline } from '../waiting.js'
+import type { Ending } from '../waiting.js'
 import { OPEN } from '../web-socket.js'
 import type { Executed } from './batch.js'
 import type { Outbox } from './outbox.js'
@@ -172,10 +172,11 @@ export class Sends {
     const { emitter, outbox, network } = this.options
     const wantsReceipt = network !== undefined
     const mayWait = input.sendUnsigned !== null
-    const add = (ending: Ending) => outbox().add({ ...input, isRaw: true, wantsReceipt, lifeMs: lifeOf({}) }, ending)
+    const add = (ending: Ending) =>
+      outbox().add({ ...input, isRaw: true, wantsReceipt, lifeMs: lifeOf({}, input.payload) }, ending)
     try {
       // The requests before it have their own timeouts.
-      const executed = await withDeadline(mayWait ? { timeoutMs: Number.POSITIVE_INFINITY } : {}, add)
+      const executed = await this.line.withDeadline(mayWait ? { timeoutMs: Number.POSITIVE_INFINITY } : {}, add)
       if (executed.seq === undefined) return
       const { seq, bytes, text } = rawResultOf(executed, {})
       if (seq !== this.#answeredSeq && bytes.length > 0) emitter.emitOutput({ bytes, text })

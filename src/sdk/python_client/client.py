@@ -27,6 +27,8 @@ if TYPE_CHECKING:
 
 # A read waits this long for the outcome of each of the newest requests that were left in doubt.
 _IN_DOUBT_WAIT, _IN_DOUBT_KEPT = 10, 64
+# On a slow link, a larger request could use up the usual life on its way to the node.
+_LARGE_BYTES = 128 * 1024
 
 
 class Client:
@@ -39,6 +41,7 @@ class Client:
     - `network` is the network's id. If you give it, the client signs for no other network.
     - `timeout` is how long a call may take, in seconds.
     - `patience` is how long the client waits for one node before it tries the next, in seconds.
+      Neither ends a large request or answer that is still moving.
     - `ssl_context` is an `ssl.SSLContext` for https:// addresses.
     - `clock_lag` is how far this machine's clock may be behind, in seconds. Within that, the client takes the node's
       time, so a lying node can keep a request for that much longer. It still runs at most once.
@@ -83,6 +86,7 @@ class Client:
 
         Messages and answers are text, bytes or JSON values. A ledger takes the request within `life` seconds, or none does.
         `life` is at most 240. Its default is 45, or 15 less than `timeout` if that is longer.
+        Above 128 KiB it is 240, unless you have shortened `timeout`.
         `on_ticket(ticket)` is called before the request leaves. Store the ticket, to ask `outcome` after a crash.
         """
         return _or_raise(self._run([_encode(message)], False, receipt, life, on_ticket, 0)[0])
@@ -215,6 +219,8 @@ class Client:
         on_ticket: Callable[[str], object] | None,
         index: int,
     ) -> list[Any]:
+        if life is None and self.timeout - 15 >= _LIFE_USUAL and sum(map(len, messages)) > _LARGE_BYTES:
+            life = _LIFE_MOST
         life = min(max(self.timeout - 15, _LIFE_USUAL), _LIFE_MOST) if life is None else life
         if not 0 < life <= _LIFE_MOST or not 0 < len(messages) <= _BATCH_MESSAGES_MAX:
             raise ValueError(f"send 1 to {_BATCH_MESSAGES_MAX} messages, with a life of at most {_LIFE_MOST} s")

@@ -11,16 +11,16 @@ import os
 import socket
 import time
 import urllib.parse
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, TypeVar
 
 from .errors import ClientError, _MALFORMED, _Retry
+from .pace import _PIECE_BYTES, _Transfer
 from .replies import _Info, _Reply, _parse_error, _parse_info
 
 if TYPE_CHECKING:
     import ssl
 
-_BODY_BYTES_MAX = 256 * 1024 * 1024
 # A node closes an idle connection after some seconds, and a request on it would needlessly be in doubt.
 _IDLE_MOST = 2
 # A proxy gives these statuses in place of passing a call on. After any other, the node may have got the call.
@@ -79,18 +79,22 @@ class _Node:
         wait: float,
         connection: http.client.HTTPConnection | None = None,
     ) -> _Reply:
-        end, connection, is_reusable = time.monotonic() + wait, connection or self.connect(wait), False
+        connection, is_reusable = connection or self.connect(wait), False
+        transfer = _Transfer(connection.sock, wait)
+        content: bytes | Iterator[bytes] | None = body
+        if body is not None and len(body) > _PIECE_BYTES:
+            content, headers = transfer.pieces_of(body), {**headers, "Content-Length": len(body)}
         try:
             is_sent = False
             # A proxy may refuse a large body and hang up before it has all of it. Its reply can still be read.
             try:
-                connection.request("GET" if body is None else "POST", self._prefix + path, body, headers)
+                connection.request("GET" if body is None else "POST", self._prefix + path, content, headers)
                 is_sent = True
             except OSError as error:
                 if isinstance(error, socket.timeout):
                     raise
             with connection.getresponse() as response:
-                reply = _Reply(response.status, response.headers, _read_body(response, end))
+                reply = _Reply(response.status, response.headers, transfer.read(response))
             is_reusable = is_sent and connection.sock is not None
             return reply
         finally:
@@ -155,14 +159,3 @@ def _pause_of(reply: _Reply) -> float:
         return float(text) if text.isdigit() else email.utils.parsedate_to_datetime(text).timestamp() - time.time()
     except _MALFORMED:
         return 0
-
-
-def _read_body(response: http.client.HTTPResponse, end: float) -> bytes:
-    body = bytearray()
-    for chunk in iter(lambda: response.read1(65536), b""):
-        body += chunk
-        if len(body) > _BODY_BYTES_MAX or (time.monotonic() > end and len(chunk) < 1024):
-            raise ConnectionError("its reply is too large, or comes too slowly")
-    if response.length:
-        raise ConnectionError("its reply was cut off")
-    return bytes(body)

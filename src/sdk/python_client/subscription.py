@@ -15,7 +15,8 @@ from typing import Any, Protocol
 
 from .batches import _LIFE_USUAL, _encode, _expiry_of
 from .errors import ClientError, _MALFORMED, _NETWORK_ERRORS, _Retry
-from .node import _BODY_BYTES_MAX, _Node, _PROXY_REFUSALS, _Result, _pause_of
+from .node import _Node, _PROXY_REFUSALS, _Result, _pause_of
+from .pace import _BODY_BYTES_MAX
 from .replies import Event, _Reply, _parse_message
 
 # A node sends something at least every 15 s in a stream of events.

@@ -5,6 +5,7 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import { createGunzip } from 'node:zlib'
 import type { Signal } from '../../base/light-signal.js'
+import { LEAST_BYTES_PER_MS, setExtensibleTimeout, TimeCredit } from '../../base/rates/pace.js'
 import { messageOf } from '../../base/thrown.js'
 import { fragmentsMax, type UserLimits } from '../limits.js'
 import { badRequest, HttpError } from './errors.js'
@@ -17,10 +18,6 @@ export interface BodyOptions {
   onGrown(bytes: number): void
 }
 
-/**
- * After a grace period, a body must arrive at least this fast. A fixed timeout would reject large bodies on slow links.
- */
-const BYTES_PER_MS = 16
 const NO_BYTES = Buffer.alloc(0)
 
 const tooLarge = (bytes: number) =>
@@ -69,7 +66,7 @@ export function readBody(request: IncomingMessage, { limits, signal, onGrown }: 
     let length = 0
     let pieces = 0
     const end = (error?: unknown): void => {
-      clearTimeout(timer)
+      cancelTimer()
       signal.removeEventListener('abort', abort)
       request.off('data', take).off('end', end).pause()
       if (error === undefined) resolve(body.subarray(0, length))
@@ -77,6 +74,7 @@ export function readBody(request: IncomingMessage, { limits, signal, onGrown }: 
     }
     const take = (piece: Buffer): void => {
       if (length + piece.length > messageBytes) return void end(tooLarge(messageBytes))
+      credit.earn(piece.length, performance.now())
       pieces += 1
       if (pieces > fragmentsMax(messageBytes))
         return void end(badRequest('the body has too many chunks: send larger ones'))
@@ -89,14 +87,10 @@ export function readBody(request: IncomingMessage, { limits, signal, onGrown }: 
       length += piece.copy(body, length)
     }
     const abort = (): void => end(signal.reason)
-    let credited = 0
-    const checkSpeed = (): void => {
-      const earnedMs = Math.min(2 * pingMs, Math.floor((length - credited) / BYTES_PER_MS))
-      credited = length
-      if (earnedMs > 0) timer = setTimeout(checkSpeed, earnedMs)
-      else end(new HttpError(408, 'slow_body', `the body arrives with less than ${BYTES_PER_MS} kB/s: send it again`))
-    }
-    let timer = setTimeout(checkSpeed, 2 * pingMs)
+    const credit = new TimeCredit(2 * pingMs, performance.now() + 2 * pingMs)
+    const tooSlow = (): void =>
+      end(new HttpError(408, 'slow_body', `the body arrives with less than ${LEAST_BYTES_PER_MS} kB/s: send it again`))
+    const cancelTimer = setExtensibleTimeout(tooSlow, 2 * pingMs, () => credit.untilMs - performance.now())
     signal.addEventListener('abort', abort)
     request.on('data', take).on('end', end)
   })

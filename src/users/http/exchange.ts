@@ -5,6 +5,7 @@
  */
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import { LightSignal, type Signal, toAbortSignal } from '../../base/light-signal.js'
+import { setExtensibleTimeout, TimeCredit } from '../../base/rates/pace.js'
 import type { UserLimits } from '../limits.js'
 import { checkBodyHeaders, hasBody, isGzip, readBody, unpackBody } from './body.js'
 import { HttpError } from './errors.js'
@@ -12,6 +13,11 @@ import type { HttpShares } from './shares.js'
 
 /** Large responses are written in pieces, so that a slow reader can be distinguished from a stalled one. */
 const PIECE_BYTES = 64 * 1024
+/**
+ * The kernel takes more only when a third of its buffer has left, which can take minutes on a slow link. So the bytes
+ * that it has taken pay for a wait of up to this many ping intervals.
+ */
+const BUFFERED_PINGS = 16
 
 export interface ExchangeContext {
   limits: UserLimits
@@ -54,7 +60,7 @@ export class Exchange implements Caller {
   #body: Promise<Buffer> | null = null
   #heldBytes = 0
   #isOver = false
-  #stall: NodeJS.Timeout | undefined
+  readonly #credit: TimeCredit
 
   constructor(
     readonly request: IncomingMessage,
@@ -66,6 +72,7 @@ export class Exchange implements Caller {
     this.isOverTls = caller.isOverTls
     this.#response = response
     this.#context = context
+    this.#credit = new TimeCredit(BUFFERED_PINGS * context.limits.pingMs)
   }
 
   /** Aborted with an HttpError when the caller has gone or the node stops. */
@@ -209,22 +216,23 @@ export class Exchange implements Caller {
   }
 
   #writePiece(piece: Uint8Array): Promise<boolean> {
+    this.#credit.earn(piece.length, performance.now())
     return this.#isOver ? Promise.resolve(false) : this.#whenSent((done) => this.#response.write(piece, done))
   }
 
   /**
-   * Resolves when a write has finished. A caller that reads nothing for two ping intervals is dropped, like a silent
-   * WebSocket.
+   * Resolves when a write has finished. A caller that reads nothing for two ping intervals is dropped, unless earlier
+   * bytes may still be on their way.
    */
   #whenSent(start: (done: (error?: Error | null) => void) => void): Promise<boolean> {
     return new Promise((resolve) => {
       const settle = (isSent: boolean): void => {
         this.#unsent.delete(settle)
-        if (this.#unsent.size === 0) clearTimeout(this.#stall)
-        else this.#stall?.refresh()
+        cancelTimer()
         resolve(isSent)
       }
-      if (this.#unsent.size === 0) this.#stall = setTimeout(() => this.terminate(), 2 * this.limits.pingMs)
+      const leftMs = () => this.#credit.untilMs - performance.now()
+      const cancelTimer = setExtensibleTimeout(() => this.terminate(), 2 * this.limits.pingMs, leftMs)
       this.#unsent.add(settle)
       start((error) => settle(error == null))
     })

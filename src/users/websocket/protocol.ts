@@ -62,6 +62,8 @@ interface Helo {
   positions?: true
   /** The 16 bytes with which its calls begin. */
   callTag?: Buffer
+  /** Set if the user wants reports on large messages, which begin with `callTag`. */
+  progress?: true
 }
 
 /** The user's answer to the challenge, or what is wrong with it in a few words. */
@@ -73,7 +75,7 @@ export function parseHelo(data: Uint8Array): Helo | string {
     return 'helo is not JSON'
   }
   if (typeof message !== 'object' || message === null || Array.isArray(message)) return 'helo is not a JSON object'
-  const { type, challenge, pubkey, timestamp, sig, notices, readTag, callTag, positions } = message as Record<
+  const { type, challenge, pubkey, timestamp, sig, notices, readTag, callTag, positions, progress } = message as Record<
     string,
     unknown
   >
@@ -87,6 +89,7 @@ export function parseHelo(data: Uint8Array): Helo | string {
     pubkey: pubkey.toLowerCase(),
     signature: Buffer.from(sig, 'hex'),
     notices: Array.isArray(notices) ? notices.filter((name) => NOTICES_ON_REQUEST.has(name)) : [],
+    ...(progress === true && { progress }),
     ...(positions === true && { positions }),
     ...(typeof readTag === 'string' && HEX_TAG.test(readTag) ? { readTag: Buffer.from(readTag, 'hex') } : {}),
     ...(typeof callTag === 'string' && HEX_TAG.test(callTag) ? { callTag: Buffer.from(callTag, 'hex') } : {})
@@ -142,6 +145,7 @@ class PrototypeSession implements ProtocolSession {
         this.#calls = new OpenCalls(this.#link, this.#services, helo.pubkey, helo.callTag)
         this.sendNotice(this.#calls.notice)
       }
+      if (helo.progress && helo.callTag !== undefined) this.#link.reportTransfers(helo.callTag)
       this.#link.authenticate(helo.pubkey, helo.signature)
     }
   }

@@ -61,6 +61,7 @@ function openSession(response: Uint8Array) {
     rest: () => {},
     address: '127.0.0.1',
     hurry: () => {},
+    reportTransfers: () => {},
     setListening: () => {},
     send: (bytes) => sent.push(bytes) > 0,
     close: (_code, reason) => reasons.push(reason)

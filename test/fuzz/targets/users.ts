@@ -113,6 +113,7 @@ export const userTargets = [
         rest: () => {},
         address: '127.0.0.1',
         hurry: () => {},
+        reportTransfers: () => {},
         setListening: () => {},
         authenticate: (key) => {
           user = key

@@ -167,18 +167,25 @@ describe('a body', () => {
     expect(faultOf(await ask('/v1/read', packed))).toBe('429 too_many refused')
   })
 
-  it('may take long while it keeps arriving', async () => {
+  it.for([
+    { bytes: 24_000, status: 200 },
+    { bytes: 4000, status: 408 }
+  ])('that brings $bytes bytes every 20 s gets $status', async ({ bytes, status }) => {
     const { open, server } = await startHttp({ limits: { pingMs: 15_000 } })
-    const caller = open(head('POST /v1/request', 'Content-Length: 60000', 'Expect: 100-continue'))
-    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    const caller = open(head('POST /v1/request', `Content-Length: ${2 * bytes + 1}`, 'Expect: 100-continue'))
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
     onTestFinished(() => void vi.useRealTimers())
     await once(caller.socket, 'data')
-    caller.socket.write('a'.repeat(48_000))
-    while (server.status().bufferedBytes < 48_000) await nextTurn()
-    vi.advanceTimersByTime(30_500)
+    // The second burst is the larger, so that the body's memory shows its arrival.
+    for (const burst of [bytes - 1, bytes + 1]) {
+      const before = server.status().bufferedBytes
+      caller.socket.write('a'.repeat(burst))
+      while (server.status().bufferedBytes === before) await nextTurn()
+      vi.advanceTimersByTime(20_000)
+    }
     vi.useRealTimers()
-    caller.socket.write('a'.repeat(12_000))
-    expect(await caller.hear(/\r\nHTTP\/1.1 \d+/)).toContain('HTTP/1.1 200')
+    caller.socket.write('a')
+    expect(await caller.hear(/\r\nHTTP\/1.1 \d+/)).toContain(`HTTP/1.1 ${status}`)
   })
 
   it('counts against the cap on memory, which closes the heaviest address first', async () => {

@@ -1,0 +1,55 @@
+"""Sends and receives HTTP bodies under a deadline that their bytes push back, so that a slow link is no timeout."""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+import socket
+import time
+from collections.abc import Iterator
+
+_BODY_BYTES_MAX = 256 * 1024 * 1024
+# A slower transfer counts as stalled.
+_LEAST_BYTES_PER_SECOND = 1000
+# TCP needs this many seconds to repair repeated losses on the slowest link.
+_GAP_MOST = 30
+_PIECE_BYTES = 16 * 1024
+
+
+class _Transfer:
+    """One request and its response. It raises `socket.timeout` when they stall or trickle."""
+
+    def __init__(self, sock: socket.socket, wait: float) -> None:
+        self._socket, self._wait, self._start = sock, wait, time.monotonic()
+        self._due = self._start + wait
+
+    def pieces_of(self, body: bytes) -> Iterator[bytes]:
+        # The kernel would otherwise take megabytes at once, and their journey would look like the node's silence.
+        with contextlib.suppress(AttributeError, OSError):
+            self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, _PIECE_BYTES)
+        for at in range(0, len(body), _PIECE_BYTES):
+            piece = body[at : at + _PIECE_BYTES]
+            yield piece
+            self._earn(len(piece))
+
+    def read(self, response: http.client.HTTPResponse) -> bytes:
+        body = bytearray()
+        self._due = max(self._due, time.monotonic() + self._wait)
+        for chunk in iter(lambda: response.read1(65536), b""):
+            body += chunk
+            if len(body) > _BODY_BYTES_MAX:
+                raise ConnectionError("its reply is too large")
+            if not response.isclosed():
+                self._earn(len(chunk))
+        if response.length:
+            raise ConnectionError("its reply was cut off")
+        return bytes(body)
+
+    def _earn(self, count: int) -> None:
+        now = time.monotonic()
+        # Only a link that has proven slow may have long gaps. On a quick one, a frozen node is left as soon as ever.
+        gap = min(4 * (now - self._start), _GAP_MOST)
+        self._due = min(self._due + count / _LEAST_BYTES_PER_SECOND, now + self._wait + gap)
+        if self._due <= now:
+            raise socket.timeout("the transfer is too slow")  # noqa: UP041 (It is no TimeoutError before Python 3.10.)
+        self._socket.settimeout(self._due - now)
