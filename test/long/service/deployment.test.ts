@@ -44,10 +44,7 @@ it('the manual deploys a web application in 25 steps', { ...NEEDS_MACHINES, time
   for (const machine of machines) {
     const status = await waitForSync(machine)
     expect(status).toMatchObject({ role: 'validator', quorum: { validators: 4 } })
-    const page = await fetchHttps(machine, '/')
-    const script = /<script[^>]* src="\.?\/?([^"]+)"/.exec(page)?.[1]
-    const served = page + (await fetchHttps(machine, `/${script}`))
-    expect(served.includes(String(status.fullNetworkId)), 'the page pins the network').toBe(true)
+    expect(await fetchHttps(machine, '/'), 'the page pins the network').toContain(status.fullNetworkId)
   }
   expect(await on('north').run('find orders ! -user olga')).toBe('')
 
