@@ -13,7 +13,7 @@ require('http').createServer(({ url, headers }, response) => {
     fs.appendFileSync('logins', 'x')
     response.setHeader('set-cookie', cookie)
   } else if (url === '/fail') response.statusCode = 500
-  else if (!sessions.has(headers.cookie)) response.statusCode = 401
+  else if (url !== '/timed' && !sessions.has(headers.cookie)) response.statusCode = 401
   else if (url === '/upload') try { fs.writeFileSync(__dirname + '/upload', '') } catch {}
   response.end(url === '/timed' ? String(process.hrtime.bigint()) : url)
 }).listen(3000)`
@@ -34,7 +34,8 @@ it('takes a GET of a path that writes only through a ledger', async () => {
 })
 
 it('check gets past a login, and so finds sessions in memory and data beside the code', LONG, async () => {
-  const { code, stdout } = await check(['GET /login', 'POST /upload'])
+  // The login writes, so it reaches a ledger by itself. Only a page that stays a read misses the session.
+  const { code, stdout } = await check(['GET /login', 'POST /upload', 'GET /profile'])
   expect([code, stdout]).toEqual([1, expect.stringContaining('put "data": ["bin/upload"]')])
   expect(stdout).toContain('add "writes": ["/*"]')
 })
@@ -45,5 +46,6 @@ it('check fails for a server that answers with an error', LONG, async () => {
 })
 
 it('check lets the answer to a read differ', LONG, async () => {
-  expect((await check(['GET /timed'])).code).toBe(0)
+  const { code, stdout } = await check(['GET /timed'])
+  expect(code, stdout).toBe(0)
 })
