@@ -28,8 +28,6 @@ type Step = { path: string; content: string } | { firm: string; command: string;
 function readSteps(page: string): Step[] {
   return [...page.matchAll(/(?:`([^`\n]+)`:\n\n)?```(\w+)\n(.*?)```/gs)].flatMap(
     ([, path, kind, block = '']): Step[] => {
-      // caddy.test.ts runs this one.
-      if (kind === 'caddyfile') return []
       if (kind !== 'console') return [{ path: path ?? expect.fail(`no path for ${block}`), content: block }]
       return block.split(/^(?=\w*\$ )/m).map((step) => {
         const [, firm = '', command = '', shown = ''] = /^(\w*)\$ ([^\n]*)\n(.*)$/s.exec(step) ?? []
