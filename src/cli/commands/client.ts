@@ -24,6 +24,7 @@ import {
   type WithReceipt
 } from '../../client/node.js'
 import { decodeTicket } from '../../client/signed/ticket.js'
+import { JOBS_RUNNING } from '../../model/jobs.js'
 import { CliError, EXIT, lostOutput, usageError } from '../errors.js'
 import { refuseSharedStdin, STDIO } from '../named-file.js'
 import { collectNumberedRecovery, type RecoveryOption } from '../operator/recovery-option.js'
@@ -140,6 +141,7 @@ async function runCalls(
   client.on('close', ({ code, reason }) => {
     loss = `; the connection was lost: ${reason || code}`
   })
+  client.on('notice', ({ notice }) => notice === 'jobs_running' && printNote(`waiting: ${JOBS_RUNNING}`))
   try {
     if (options.receipt !== undefined) receipts = await ReceiptFile.open(options.receipt)
     if (options.ticket !== undefined) tickets = await TicketFile.create(options.ticket)
