@@ -67,7 +67,7 @@ export const STEPS: Step[] = [
     uses: [...TESTS, 'scripts', 'examples/gallery'],
     needs: [ROOT, SANDBOX, HISTORY, PYTHON, MICROMAMBA, ...['nft', 'miniupnpd', 'jq', 'javac'].map(program)]
   },
-  ...['node-state', 'python-db', 'web-server'].map(histories),
+  ...['node-state', 'python-db', 'web-server', 'web-site'].map(histories),
   simulator('whole-nodes', 6, 'tsx scripts/sim/seeds.ts --whole --seed 10001 --count 500'),
   {
     name: 'differential',

@@ -12,6 +12,8 @@ export const PLAIN: Dialect = { hasJobs: true, spell: (message) => message, unde
 
 /** The register's own statuses, and those of the table "When a request fails" of docs/adapters.md. */
 const KIND_OF_STATUS: Record<string, Outcome['kind']> = {
+  // The adapter refuses a read that has written.
+  405: 'refused',
   422: 'refused',
   500: 'refused',
   502: 'no effect',
