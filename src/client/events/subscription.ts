@@ -33,6 +33,8 @@ export interface SubscribeOptions<State = unknown> {
   onBehind?(reason: string): unknown
   /** How long to wait until a node confirms the subscription. The default is 60,000. */
   timeoutMs?: CallOptions['timeoutMs']
+  /** @internal */
+  excusesTransfers?: CallOptions['excusesTransfers']
   /** Closes the subscription. */
   signal?: AbortSignal
 }

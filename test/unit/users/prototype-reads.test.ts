@@ -16,6 +16,7 @@ function connect(readTag: unknown, read: Reads['read'] = async (_, content) => [
     takeInput: vi.fn(),
     rest: vi.fn(),
     hurry: vi.fn(),
+    reportTransfers: () => {},
     setListening: vi.fn(),
     close: vi.fn(),
     send: (data: Uint8Array) => sent.push(Buffer.from(data)) > 0
