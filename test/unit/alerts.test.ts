@@ -50,7 +50,7 @@ const CASES: [alert: string, series: Record<string, [healthy: string, faulty?: s
   ['HpBackupOld', { hp_p2p_backup_timestamp_seconds: ['-90000+0', '-180000+0'] }],
   [
     'HpBackupMissing',
-    { hp_p2p_backup_timestamp_seconds: ['1+60', '0+0'], 'hp_p2p_node_info{role="validator"}': ['1+0'] },
+    { hp_p2p_backup_timestamp_seconds: ['1+10800', '0+0'], 'hp_p2p_node_info{role="validator"}': ['1+0'] },
     180
   ],
   ['HpUnexpectedErrors', { hp_p2p_unexpected_errors_total: ['3+0', '3+1'] }],

@@ -19,6 +19,7 @@ const KNOWN: Record<string, [lines: number, why: string]> = {
   'cli/operator/new-key.ts': [1, 'only if the quorum needs a key that is gone [new-key]'],
   'cli/operator/recovery-option.ts': [1, 'says where a hash comes from'],
   'cli/project/dev-network.ts': [2, 'concerns only the trial network of `dev`'],
+  'cli/service/move.ts': [1, 'moves a folder that is in the way as a whole, which loses nothing'],
   'config/keys.ts': [1, 'says where a hash comes from'],
   'config/read.ts': [2, 'only for a missing key, after the advice to put it back [load]'],
   'consensus/abstention.ts': [1, 'only for a lone validator that awaits no other node [after-restore]'],
