@@ -133,8 +133,9 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
       everyMs: 1000,
       describe: () => north.run("sudo journalctl -b -u 'hp-p2p*'")
     })
-    await north.run(`sudo hp-p2p restore ${file} /tmp/nightly`)
-    expect(await north.run('sudo cat /tmp/nightly/state/count')).toHaveLength(count)
+    // A backup's last ledger may run only after the restore, so only a running node shows that no write is lost.
+    await north.run(`sudo hp-p2p service remove; sudo rm -r ${DIR}; sudo hp-p2p restore ${file} node`)
+    await north.run(`sudo hp-p2p forget-votes node; ${INSTALL}`)
     await expectNextCount()
   })
 
