@@ -178,6 +178,8 @@ async function read(parts: Parts, exchange: Exchange, credentials: Credentials |
   await finishRead(parts, exchange, { ...asked, first })
 }
 
+const isVoid = (error: unknown): boolean => error instanceof HttpError && error.code === 'void'
+
 /** Serves a read that asks for a ledger. `first` is what the adapter has answered. */
 async function finishRead(
   { node, calls, writing }: Parts,
@@ -200,13 +202,22 @@ async function finishRead(
   const charge = (bytes: number) =>
     budget.borrow(Math.min(weight * bytes, action === 'ledger' ? Infinity : Math.max(0, budget.left - BUDGET.reserved)))
   charge(BUDGET.perRequest + encodeRequest(given).length + first.body.length)
-  const key = parseRetryKey(createRetryKey(node.now(), false).text + KEY_END)
-  // Pages must not use up the rate of the address's forms.
-  const running = request(calls, exchange, given.method, given.body, route, { key, account: `reads of ${address}` })
+  const submit = () => {
+    const key = parseRetryKey(createRetryKey(node.now(), false).text + KEY_END)
+    // Pages must not use up the rate of the address's forms.
+    return request(calls, exchange, given.method, given.body, route, { key, account: `reads of ${address}` })
+  }
+  // A server that has restarted alone may differ once, and then all restart. Browsers do not repeat a void request, so
+  // the node does. A caller's key must go on naming the one attempt.
+  const running = submit().catch((error: unknown) => {
+    if (!isVoid(error) || action !== 'ledger' || findRetryKey(exchange) !== undefined) throw error
+    charge(BUDGET.perVoid)
+    return submit()
+  })
   running.then(
     (answer) => charge(Math.max(0, (answer?.payload.length ?? 0) - first.body.length)),
     (error: unknown) => {
-      if (!(error instanceof HttpError) || error.code !== 'void') return
+      if (!isVoid(error)) return
       writing.reportVoid(path, marks)
       charge(BUDGET.perVoid)
     }

@@ -50,7 +50,17 @@ describe('a read that has changed the state', () => {
       expect(await ask('/book')).toMatchObject({ status, text: expect.stringContaining(text) })
     }
     await ask('/book', { method: 'HEAD' })
-    expect(node.submitted).toHaveLength(11)
+    expect(node.submitted).toHaveLength(13)
+  })
+
+  it('is sent once more if it is void, as after the restart of one server, unless its caller has named it', async () => {
+    const { node, ask, log } = await start(WROTE)
+    node.decide = async () => (node.submitted.length % 2 === 1 ? VOID : answered('HTTP 200\n\nbooked'))
+    const { text, headers } = await ask('/book')
+    expect([text, log.warn.mock.calls]).toEqual(['booked', []])
+    expect((await ask('/book', { headers: { 'idempotency-key': headers['idempotency-key'] } })).status).toBe(409)
+    const [first, second, ...repeated] = node.submitted.map(({ user }) => user)
+    expect([first === second, repeated]).toEqual([false, [second]])
   })
 
   it("is the same request when repeated with its error's key, although a read would now write nothing", async () => {
