@@ -7,12 +7,12 @@ import { accessSync, type BigIntStats, constants, lstatSync, readdirSync, statfs
 /** A folder's entries by their paths in it. A folder comes before its content. */
 export type Entries = Map<string, BigIntStats>
 
-/** Lists everything below `root`, without following links. */
-export function listEntries(root: string): Entries {
+/** Lists everything below `root`, without following links. @param listNames lists one folder */
+export function listEntries(root: string, listNames = (folder: string): string[] => readdirSync(folder)): Entries {
   const entries: Entries = new Map()
   const folders = ['']
   for (const folder of folders) {
-    for (const name of readdirSync(`${root}/${folder}`)) {
+    for (const name of listNames(`${root}/${folder}`)) {
       const path = folder + name
       // A server may be removing a journal just now.
       const stats = lstatSync(`${root}/${path}`, { bigint: true, throwIfNoEntry: false })

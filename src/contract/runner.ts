@@ -5,7 +5,6 @@
  * and rolling back the state are left to the caller.
  */
 
-import { rm } from 'node:fs/promises'
 import { BoundedMap } from '../base/collections/index.js'
 import { findEditionIn } from '../compat/edition.js'
 import type { Hash, PublicKey } from '../model/index.js'
@@ -105,7 +104,7 @@ export class ContractRunner {
       connected: () => this.#connected(),
       change: (changes) => this.onPeerChanges(changes)
     })
-    this.#disk = new DiskUsage(options.readOnly?.roomDir ?? options.dir)
+    this.#disk = new DiskUsage(options.readOnly?.room?.dir ?? options.dir)
     this.#env = buildEnvironment(options.dir, options.env)
     this.#earlyMessages = new EarlyPartyMessages({
       senderMessages: limits.nplMessages + 1,
@@ -316,9 +315,9 @@ export class ContractRunner {
     this.#devices.close()
     this.#tools.outputs.close()
     this.#tools.group?.remove()
-    const roomDir = this.#options.readOnly?.roomDir
-    // What a program has made hard to remove goes with the replicas, at the node's next start.
-    if (roomDir !== undefined) await rm(roomDir, { recursive: true, force: true }).catch(() => {})
+    const room = this.#options.readOnly?.room
+    // What cannot be removed now goes with the replicas, at the node's next start.
+    await room?.remove(room.dir).catch(() => {})
   }
 
   #openLine(execution: Execution): PartyLine {

@@ -34,9 +34,9 @@ export interface RunnerOptions {
   /**
    * Runs the contract on a copy of the state, without a party line. Only the sandbox keeps it from writing. `stateDir` is
    * `<folder>/state`, and the runner puts files of its own into that folder. In a sandbox, the http adapter gets room
-   * for its own copy of a large state in `roomDir`, which the runner makes and removes.
+   * for its own copy of a large state in `room`, which the runner makes and removes.
    */
-  readOnly?: { stateDir: string; roomDir?: string }
+  readOnly?: { stateDir: string; room?: ReadRoom }
   /** Where contract.stdout.log, contract.stderr.log and the run marker lie. Each runner needs its own. */
   logDir: string
   limits: ContractLimits
@@ -186,4 +186,10 @@ export interface RunnerCapabilities {
   portable: string | null
   /** A sentence for each feature that is off because the C library lacks a function. */
   lacks: string[]
+}
+
+export interface ReadRoom {
+  dir: string
+  /** Removes an entry, whatever modes, names and depth a program has given to what is in it. */
+  remove(entry: string | Buffer): Promise<void>
 }

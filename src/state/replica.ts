@@ -43,8 +43,11 @@ const LISTED = { bytesMin: 1024 * 1024, files: 64, blocks: 4096 }
 
 const replicasDir = (store: StateStore): string => path.join(store.metaDir, 'replicas')
 
-/** Names a folder for a reader's own files, which is removed along with the replicas of an earlier process. */
-export const roomOfReader = (store: StateStore, name: string): string => path.join(replicasDir(store), `reader-${name}`)
+/** A folder for a reader's own files, which is removed along with the replicas of an earlier process. */
+export const roomOfReader = (store: StateStore, name: string) => ({
+  dir: path.join(replicasDir(store), `reader-${name}`),
+  remove: (entry: string | Buffer): Promise<void> => removeTree(entry, store.metaDir)
+})
 
 /** Lists the changed blocks of large files. A file with very many is left out, and so is all beyond the first files. */
 export async function listChangedBlocks(before: DirNode, after: DirNode): Promise<[string, number[]][]> {

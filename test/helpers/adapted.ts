@@ -38,7 +38,7 @@ export async function openAdapted(json: object, files: Tree, keys: object = {}) 
   const replica = new Replica(node.state, { name: '1', isWritable: !node.runner.sandbox.active, log })
   const reader = createRunner(config, log, {
     logDir: join(dir, 'log/reads'),
-    readOnly: { stateDir: replica.stateDir, roomDir: roomOfReader(node.state, '1') }
+    readOnly: { stateDir: replica.stateDir, room: roomOfReader(node.state, '1') }
   })
   onTestFinished(() => reader.stop().then(() => node.close()))
   let seq = 0

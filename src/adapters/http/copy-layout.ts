@@ -1,6 +1,7 @@
 /** Decides which files a read server's copy of the state has room for, and in which order its folders list them. */
 import * as fs from 'node:fs'
-import type { Entries } from '../files.js'
+import { type Entries, roomIn } from '../files.js'
+import { IS_SANDBOXED } from '../machine.js'
 
 /** The folder on the node's disk in which a sandboxed read may write. */
 export const READ_ROOM = '/hp-read-room'
@@ -9,6 +10,19 @@ const OTHER_BYTES_MAX = 1024 ** 3
 /** A file takes at least this much room. */
 const ENTRY_BYTES = 4096
 const TMPFS = 0x01021994
+/** A node stops when its disk is full, so all copies leave this much (src/system/disk-reserve.ts). */
+const RESERVE_BYTES = 512 * 1024 ** 2
+/** A copy of this size needs no reserve. */
+const SMALL_COPY_BYTES = 32 * 1024 ** 2
+
+export const isInOwnTmp = (folder: string): boolean => IS_SANDBOXED && folder.startsWith('/tmp/')
+
+/** A copy may take half of the space beyond the reserve. @param taken what it has already */
+export function roomForCopy(folder: string, taken = 0): number {
+  const free = roomIn(folder) + taken
+  if (isInOwnTmp(folder)) return free / 2
+  return Math.max(Math.min(free / 2, SMALL_COPY_BYTES), (free - RESERVE_BYTES) / 2)
+}
 
 /** Lists the files that get no room. Databases come first, and then the smallest files. */
 export function findLeftOut(entries: Entries, room: number, isDatabase: (path: string) => boolean): Set<string> {

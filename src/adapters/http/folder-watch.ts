@@ -2,6 +2,7 @@
  * Finds what has been written below a folder, by comparing listings. That happens after each read, so a large tree is
  * not listed whole: inotify names the entries to look at. It queues an event before the writer's system call returns.
  */
+import { isUtf8 } from 'node:buffer'
 import * as fs from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { type Entries, findWritten, listEntries } from '../files.js'
@@ -20,6 +21,16 @@ export interface Write {
 }
 
 const limitOf = (name: string): number => Number(fs.readFileSync(`/proc/sys/fs/inotify/${name}`, 'latin1'))
+
+const isUndecoded = (name: string): boolean => name.includes('\ufffd')
+
+/** No string names a file whose name is not UTF-8, so its write would go unseen. It gets the name that is listed. */
+function listNames(folder: string): string[] {
+  const names = fs.readdirSync(folder)
+  for (const name of names.some(isUndecoded) ? fs.readdirSync(folder, 'buffer') : [])
+    if (!isUtf8(name)) fs.renameSync(Buffer.concat([Buffer.from(folder), name]), folder + name)
+  return names
+}
 
 export class FolderWatch {
   entries: Entries = new Map()
@@ -44,7 +55,7 @@ export class FolderWatch {
     const hasFolder = () =>
       named.some((path) => this.entries.get(path)?.isDirectory()) ||
       named.some((path) => this.#stat(path)?.isDirectory())
-    if (isComplete && !hasFolder()) return this.update([...this.#top, ...named])
+    if (isComplete && !hasFolder() && !named.some(isUndecoded)) return this.update([...this.#top, ...named])
     const before = this.entries
     this.restart()
     return this.#compare(before, this.entries)
@@ -64,7 +75,7 @@ export class FolderWatch {
 
   restart(): void {
     this.close()
-    this.entries = listEntries(this.root)
+    this.entries = listEntries(this.root, listNames)
     if (this.entries.size <= LISTED_MAX) return
     const folders = [...this.entries].flatMap(([path, stats]) => (stats.isDirectory() ? `${path}/` : []))
     this.#top = [...this.entries.keys()].slice(0, TOP_ENTRIES)

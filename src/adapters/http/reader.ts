@@ -49,6 +49,8 @@ const CLASH_MS = 60_000
 const NO_PORT = 'without a sandbox, reads need a server that starts on the port in the variable PORT: send a request'
 const STILL_STARTING = "the server is starting: ask again. If that lasts, the node's log/reads has its last lines"
 const NEEDS_LEDGER = 'this request changes the state, which a read cannot: send a request'
+const TOO_LARGE =
+  'this request changes the state, and its response is too large for a ledger. Its operator can list what it writes in "disposable": the node\'s log/reads names that'
 
 export class ReadServer {
   readonly #copy: StateCopy
@@ -187,6 +189,13 @@ export class ReadServer {
     const facts = { ...(await this.#observe(server)), status: response.status, isExcepted }
     const verdict = judgeRead({ ...facts, hasReadOnlyFiles: this.#copy.links.size > 0 }, this.#disposable)
     this.#writesData ||= verdict.needsLedger
+    // A ledger would undo the request for its size, which restarts the servers of all nodes.
+    if (verdict.needsLedger && header !== null) {
+      console.error(
+        `[adapter] A large download is refused, because it writes to ${JSON.stringify(verdict.written.slice(0, 8))}`
+      )
+      return ownResponse(502, TOO_LARGE)
+    }
     if (verdict.needsLedger) return ownResponse(405, NEEDS_LEDGER, WRITES, encodeNames(WROTE, verdict.written))
     const news = verdict.droppedBy.filter((entry) => this.#isNews(entry))
     const marks: Header[] = news.length > 0 ? [encodeNames(DROPPED, news)] : []

@@ -14,12 +14,12 @@ import * as fs from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { isMadeByReading } from '../changes.js'
 import { blocksBetween, copyBlocks, findDifferingBlocks, withFile } from '../file-blocks.js'
-import { type Entries, findWritten, listEntries, roomIn } from '../files.js'
+import { type Entries, findWritten, listEntries } from '../files.js'
 import type { OpenFile } from '../machine.js'
 import { hasHotJournal } from '../rollback-journal.js'
 import { findChangedTables, readLog } from '../sqlite-rows.js'
 import { CHANGE_COUNTER_AT, canCheckpoint, checkpointInPlace, isLocked, journalModeOf, resetLog } from '../wal.js'
-import { findLeftOut, sortListings } from './copy-layout.js'
+import { findLeftOut, isInOwnTmp, roomForCopy, sortListings } from './copy-layout.js'
 import type { Change } from './disposable.js'
 import { FolderWatch, type Write } from './folder-watch.js'
 
@@ -125,7 +125,7 @@ export class StateCopy {
 
   hasRoomFor(paths: string[]): boolean {
     const sizeIn = (entries: Entries) => paths.reduce((sum, path) => sum + Number(entries.get(path)?.size ?? 0), 0)
-    return sizeIn(this.agreed) - sizeIn(this.watch.entries) <= roomIn(this.dir) / 4
+    return sizeIn(this.agreed) - sizeIn(this.watch.entries) <= roomForCopy(this.dir) / 2
   }
 
   /** Brings a database up to date. Returns false if a connection might not notice, so that the server must restart. */
@@ -170,6 +170,7 @@ export class StateCopy {
     if (this.#isWhole) await this.scan()
     this.#isWhole = false
     this.watch.close()
+    this.#shareDisk()
     const plan = () => findLeftOut(this.agreed, this.#room, (path) => this.databaseOf(path) !== null)
     while (this.folders.length > 0 && (this.dir === '' || plan().size > 0)) this.#move()
     const leftOut = plan()
@@ -188,6 +189,15 @@ export class StateCopy {
     this.writes.clear()
     this.#isWhole = true
     return true
+  }
+
+  /** The copies of other readers grow at the same time, and have counted on the same free space. */
+  #shareDisk(): void {
+    if (this.dir === '' || isInOwnTmp(this.dir)) return
+    const needed = [...this.agreed.values()].reduce((sum, { size }) => sum + Number(size), 0)
+    if (needed <= roomForCopy(this.dir)) return
+    const taken = [...listEntries(this.dir).values()].reduce((sum, { blocks }) => sum + 512 * Number(blocks), 0)
+    this.#room = Math.min(this.#room, roomForCopy(this.dir, taken))
   }
 
   #noteStale(path: string, blocks?: number[]): void {
@@ -233,7 +243,7 @@ export class StateCopy {
     fs.mkdirSync(folder, { mode: 0o700 })
     fs.mkdirSync(this.dir)
     fs.symlinkSync(resolve(this.stateDir, '../bin'), `${folder}/bin`)
-    this.#room = roomIn(this.dir) / 2
+    this.#room = roomForCopy(this.dir)
     for (const path of this.agreed.keys()) this.#noteStale(path)
   }
 }

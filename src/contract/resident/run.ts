@@ -15,8 +15,10 @@ import type { WrittenFile } from '../../system/file-writes.js'
 import { checkExit, specOf } from '../fdlist/run.js'
 import type { Exit } from '../process/start.js'
 import { adapterOf, needsCoordinatedRestart } from '../run/agreed-world.js'
+import { emptyRoom } from '../run/read-room.js'
 import type { RunContext, RunResult } from '../run/types.js'
 import type { RunningContract, StartSpec } from '../start/types.js'
+import type { ReadRoom } from '../types.js'
 import { AnswerReader, encodeExecution, FrameFault, headOf, usersOfEach, WriteRoom } from './frames.js'
 import { lifetimeOf, periodOf } from './lifetime.js'
 import { MARKS_FD, ResidentProcess } from './process.js'
@@ -33,7 +35,7 @@ export const RESIDENT_PARTY_LINE = { headerOf: (sender: string, size: number) =>
 
 /** Runs the executions of a resident program, in one process for as long as its memory can be trusted. */
 export class ResidentInterface {
-  #kept: { process: ResidentProcess; spec: StartSpec; period: number } | null = null
+  #kept: { process: ResidentProcess; spec: StartSpec; period: number; room: ReadRoom | undefined } | null = null
   readonly #writeRoom = new WriteRoom()
 
   /** Throws ContractError. */
@@ -89,12 +91,13 @@ export class ResidentInterface {
 
   /** Kills the program, if it runs. No execution may be in progress. */
   async stop(): Promise<void> {
-    const process = this.#kept?.process
-    if (process === undefined) return
+    if (this.#kept === null) return
+    const { process, room } = this.#kept
     this.#kept = null
     process.kill()
     await process.ended
     process.close()
+    if (room !== undefined) await emptyRoom(room)
   }
 
   async #obtain(context: RunContext): Promise<ResidentProcess> {
@@ -118,7 +121,7 @@ export class ResidentInterface {
     await this.stop()
     const process = await ResidentProcess.start(context, specOf(context))
     process.isAdapter = adapterOf(execution.program ?? context.options) !== null
-    this.#kept = { process, spec, period }
+    this.#kept = { process, spec, period, room: context.options.readOnly?.room }
     return process
   }
 }

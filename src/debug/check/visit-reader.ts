@@ -54,7 +54,7 @@ export class VisitReader {
     this.#logDir = join(contractPaths(dir).readLogs, '1')
     this.#runner = createRunner(config, log, {
       logDir: this.#logDir,
-      readOnly: { stateDir: this.#replica.stateDir, roomDir: roomOfReader(state, '1') }
+      readOnly: { stateDir: this.#replica.stateDir, room: roomOfReader(state, '1') }
     })
   }
 

@@ -120,7 +120,7 @@ export class ContractReads implements Reads, OrderedReads {
     const create = (place: RunnerPlace) => createRunner(forReads, log.child({}, { level: 'silent' }), place)
     this.#runners = new RunnerPool(RUNNERS_PER_READ * concurrency, (slot, stateDir) => {
       const reader = (name: string) =>
-        create({ logDir: join(readLogs, name), readOnly: { stateDir, roomDir: roomOfReader(options.state, name) } })
+        create({ logDir: join(readLogs, name), readOnly: { stateDir, room: roomOfReader(options.state, name) } })
       if (config.contract.checksReads !== true) return reader(`${slot}`)
       return new CheckedReader([reader(`${slot}`), reader(`${slot}-new`)], config.contract.settings, (found, { seq }) =>
         log.warn(
