@@ -1,0 +1,153 @@
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { closeSync, constants, openSync, writeSync } from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { adminRequest } from '../../../src/admin/index.js'
+import { waitForEnd } from '../../../src/cli/commands/run.js'
+import { createContractDir } from '../../../src/config/index.js'
+import { TRUE } from '../../helpers/needs.js'
+import { findFreePort } from '../../helpers/ports.js'
+import { waitUntil } from '../../helpers/wait.js'
+import { BIN, startCli } from '../../unit/cli/run-cli.js'
+
+const never = new Promise<never>(() => {})
+
+function fillPipe(fd: number): void {
+  try {
+    for (;;) writeSync(fd, 'x')
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') throw error
+  }
+}
+
+describe('a node that cannot go on', () => {
+  afterEach(() => {
+    vi.useRealTimers()
+    vi.restoreAllMocks()
+  })
+
+  it('ends its process also when a part of it does not stop', async () => {
+    vi.useFakeTimers()
+    const exit = vi.spyOn(process, 'exit').mockReturnValue(undefined as never)
+    void waitForEnd({ stop: () => never, stopped: Promise.resolve(new Error('the disk failed')) }, never, never)
+    await vi.advanceTimersByTimeAsync(60_000)
+    expect(exit).toHaveBeenCalledWith(1)
+  })
+
+  it('takes its time when it was asked to stop', async () => {
+    vi.useFakeTimers()
+    const exit = vi.spyOn(process, 'exit').mockReturnValue(undefined as never)
+    void waitForEnd({ stop: () => never, stopped: never }, Promise.resolve('SIGTERM'), never)
+    await vi.advanceTimersByTimeAsync(3_600_000)
+    expect(exit).not.toHaveBeenCalled()
+  })
+})
+
+describe('a node that nobody looks at any more', () => {
+  let parent: string
+  let dir: string
+
+  beforeEach(async () => {
+    parent = await mkdtemp(join(tmpdir(), 'hp-run-'))
+    dir = join(parent, 'node')
+    const extra = { ip: '127.0.0.1', upnp: 'off', mdns: false, sandbox: 'off', roundtime: 100 }
+    const [peerport, pubport] = [await findFreePort(), await findFreePort()]
+    await createContractDir(dir, { binary: TRUE, peerport, pubport, extra })
+  })
+  afterEach(async () => {
+    await rm(parent, { recursive: true, force: true })
+  })
+
+  it('goes on', async () => {
+    const node = startCli(['run', dir, '--loglevel', 'trace'])
+    const exited = once(node, 'exit')
+    try {
+      await once(node.stdout!, 'data')
+      node.stdout!.destroy()
+      const status = () => adminRequest(dir, '/v1/status').catch(() => null)
+      const { seq } = await waitUntil('the node', status)
+      await waitUntil('ledgers, which are logged', async () => ((await status())?.seq ?? 0) > seq + 3)
+      expect(node.exitCode).toBeNull()
+      node.kill('SIGTERM')
+      expect(await exited).toEqual([0, null])
+    } finally {
+      node.kill('SIGKILL')
+    }
+  })
+
+  describe('with a stray error', () => {
+    /** Stands for a library that forgets a `catch`, or throws in a timer. */
+    const LIBRARY = `data:text/javascript,process.on('message', (how) => {
+      if (how === 'reject') Promise.reject(new Error('first')); else setTimeout(() => { throw new Error('second\\x1b') })
+    })`
+
+    async function start(strict: string, ...flags: string[]) {
+      const env = { ...process.env, HP_P2P_STRICT: strict }
+      const node = spawn(process.execPath, ['--import', LIBRARY, BIN, 'run', dir, ...flags], {
+        stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+        env
+      })
+      onTestFinished(() => void node.kill('SIGKILL'))
+      const exited = once(node, 'exit')
+      await waitUntil('the node', () => adminRequest(dir, '/v1/status').catch(() => null))
+      return { node, exited }
+    }
+
+    it('goes on, and tells its operator', async () => {
+      const port = await findFreePort()
+      const { node, exited } = await start('0', '--adminport', `${port}`)
+      for (const how of ['reject', 'throw']) node.send(how)
+      const metrics = async () => await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()
+      await waitUntil('the metric', async () => (await metrics()).includes('hp_p2p_unexpected_errors_total 2'))
+      const { seq } = await adminRequest(dir, '/v1/status')
+      await waitUntil('ledgers', async () => (await adminRequest(dir, '/v1/status')).seq > seq + 1)
+      const { checks } = await adminRequest(dir, '/v1/doctor')
+      const found = expect.stringMatching(/^2 unexpected errors .*Error: second\?$/)
+      expect(checks).toContainEqual(expect.objectContaining({ name: 'errors', state: 'warning', found }))
+      node.kill('SIGTERM')
+      expect(await exited).toEqual([0, null])
+    })
+
+    it('ends in tests', async () => {
+      const { node, exited } = await start(process.env.HP_P2P_STRICT ?? '')
+      node.send('reject')
+      expect(await exited).toEqual([1, null])
+    })
+  })
+
+  it('outlives the terminal that it was started from without having it', async () => {
+    const node = startCli(['run', dir, '--loglevel', 'silent'])
+    const exited = once(node, 'exit')
+    try {
+      await waitUntil('the node', () => adminRequest(dir, '/v1/status').catch(() => null))
+      node.kill('SIGHUP')
+      await adminRequest(dir, '/v1/status')
+      node.kill('SIGTERM')
+      expect(await exited).toEqual([0, null])
+    } finally {
+      node.kill('SIGKILL')
+    }
+  })
+
+  it('ends all the same when it is asked to, once', async () => {
+    const path = join(parent, 'log')
+    execFileSync('mkfifo', [path])
+    const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK)
+    const writer = openSync(path, constants.O_WRONLY | constants.O_NONBLOCK)
+    fillPipe(writer)
+    const node = spawn(process.execPath, [BIN, 'run', dir], { stdio: ['ignore', writer, 'ignore'] })
+    const exited = once(node, 'exit')
+    try {
+      await waitUntil('the node', () => adminRequest(dir, '/v1/status').catch(() => null))
+      node.kill('SIGTERM')
+      expect(await exited).toEqual([0, null])
+    } finally {
+      node.kill('SIGKILL')
+      closeSync(writer)
+      closeSync(reader)
+    }
+  }, 120_000)
+})

@@ -1,0 +1,91 @@
+import { identify } from '@libp2p/identify'
+import { noise } from '@libp2p/noise'
+import { webSockets } from '@libp2p/websockets'
+import { yamux } from '@libp2p/yamux'
+import { multiaddr } from '@multiformats/multiaddr'
+import { createLibp2p } from 'libp2p'
+import { expect, it, onTestFinished } from 'vitest'
+import { createKeyPair } from '../../../src/crypto/index.js'
+import { WIRE } from '../../../src/model/wire.js'
+import { toPrivateKey } from '../../../src/network/addresses/peer-id.js'
+import { NetworkError } from '../../../src/network/index.js'
+import { exchangeHello, HELLO_PROTOCOL } from '../../../src/network/peers/hello.js'
+import { askForInvitation } from '../../../src/network/protocols/invitation.js'
+import type { HelloInfo } from '../../../src/network/types.js'
+import { Deadline } from '../../../src/network/wire/deadline.js'
+import { startAttacker } from '../../unit/network/attacker.js'
+import { startNode, until } from '../../unit/network/helpers.js'
+
+const SECRET = 'members-only'
+const TIMEOUT_MS = 60_000
+
+async function startRestricted(observers: string[] = []) {
+  const own = createKeyPair()
+  const { options } = await startNode(createKeyPair(), { description: { contractId: SECRET, seq: 4711 } })
+  const node = { ...options.node, validators: () => [own.publicKey], invitation: () => Buffer.from(SECRET) }
+  return await startNode(own, { restrict: true, observers, node })
+}
+
+it('a restricted node gives its genesis only to those on its list', { timeout: TIMEOUT_MS }, async () => {
+  const listed = createKeyPair()
+  const { address } = await startRestricted([listed.publicKey])
+  const ask = (keyPair = createKeyPair()) => askForInvitation(address, { keyPair, timeoutMs: TIMEOUT_MS })
+  await expect(ask()).rejects.toThrow(/"restrict".*hp-p2p invite/)
+  expect(Buffer.from((await ask(listed)).invitation).toString()).toBe(SECRET)
+})
+
+it('the hello of a restricted node tells a stranger nothing new', { timeout: TIMEOUT_MS }, async () => {
+  const node = await startRestricted()
+  const { connection, publicKey } = await startAttacker(node, false)
+  const guess: HelloInfo = {
+    ...node.options.node.describe(),
+    ...{ contractId: 'guess', seq: 0, networkId: '77'.repeat(32), protocolVersion: WIRE.newest, publicKey },
+    ...{ agent: '', addresses: [], timeMs: 1, instance: '00'.repeat(16), alone: false, relay: false, observed: '' }
+  }
+  const stream = await connection.newStream(HELLO_PROTOCOL)
+  const accept = () => ({ accepted: true, code: 'ok', reason: '' })
+  const deadline = new Deadline(TIMEOUT_MS)
+  const key = node.keyPair.publicKey
+  const { theirs, received } = await exchangeHello(stream, true, () => guess, key, accept, deadline)
+  deadline.clear()
+  expect(theirs).toEqual({ ...guess, publicKey: key, timeMs: expect.any(Number), instance: expect.any(String) })
+  expect(received.code).toBe('restricted')
+})
+
+it('a refused node soon tries again, as it may have been admitted', { timeout: TIMEOUT_MS }, async () => {
+  const observers: string[] = []
+  const node = await startRestricted(observers)
+  const limits = { suspectPeerAfterMs: 1000, mismatchRedialMs: 10 * TIMEOUT_MS }
+  const guest = await startNode(createKeyPair(), { peers: [node.address], limits })
+  await until('the refusal', () => guest.lines().some(({ msg }) => msg.includes('refuses us')))
+  observers.push(guest.keyPair.publicKey)
+  await until('its entry', () => node.network.connected().includes(guest.keyPair.publicKey))
+  expect(node.network.connected()).toHaveLength(1)
+})
+
+it('a restricted node says no hello to a stranger that it has dialled', { timeout: TIMEOUT_MS }, async () => {
+  const [node, stranger] = [await startRestricted(), await startNode(createKeyPair())]
+  const heard: string[] = []
+  stranger.options.node.judgeBranch = ({ contractId }) => String(heard.push(contractId))
+  await expect(node.network.connect(stranger.address)).rejects.toThrow(NetworkError)
+  await until('the refusal', () => node.lines().some(({ msg }) => msg.includes('takes only validators')))
+  expect(heard).toEqual([])
+})
+
+it('a restricted node identifies itself only to those on its list', { timeout: TIMEOUT_MS }, async () => {
+  const listed = createKeyPair()
+  const node = await startRestricted([listed.publicKey])
+  const ask = async (pair = createKeyPair()) => {
+    const asker = await createLibp2p({
+      privateKey: toPrivateKey(pair),
+      transports: [webSockets()],
+      connectionEncrypters: [noise()],
+      streamMuxers: [yamux()],
+      services: { identify: identify({ runOnConnectionOpen: false }) }
+    })
+    onTestFinished(async () => await asker.stop())
+    return await asker.services.identify.identify(await asker.dial(multiaddr(node.address)))
+  }
+  expect((await ask(listed)).agentVersion).toBe('hp-p2p/test')
+  await expect(ask()).rejects.toThrow()
+})

@@ -1,0 +1,41 @@
+import { Validator } from '@seriousme/openapi-schema-validator'
+import { expect, it } from 'vitest'
+import { createHttpService, type HttpParts } from '../../../../src/services/http/index.js'
+import { startHttp } from '../../../unit/users/http/helpers.js'
+
+interface Operation {
+  parameters?: { name: string; in: string }[]
+  responses: Record<string, unknown>
+}
+
+const readDescription = async () => JSON.parse((await (await startHttp()).ask('/v1/openapi.json')).text)
+
+it('the description that a node serves is valid OpenAPI', async () => {
+  expect(await new Validator().validate(await readDescription())).toEqual({ valid: true })
+})
+
+it('the description has exactly the routes, methods and parameters of a node', async () => {
+  const paths: Record<string, Record<string, Operation>> = (await readDescription()).paths
+  const described = Object.entries(paths).map(([path, operations]) => {
+    const parameters = Object.values(operations).flatMap((operation) => operation.parameters ?? [])
+    const names = new Set(parameters.filter((each) => each.in === 'query').map(({ name }) => name))
+    return [path, Object.keys(operations).sort(), [...names].sort()]
+  })
+  // No route is called, so the parts of the node can be missing.
+  const { routes } = createHttpService({ config: { dir: '/', keys: {} } } as HttpParts)
+  const served = routes.map(({ path, methods, parameters }) => [
+    path,
+    methods.map((method) => method.toLowerCase()).sort(),
+    [...parameters].sort()
+  ])
+  expect(described.sort()).toEqual(served.sort())
+})
+
+it('the description has the fields of the facts and of an error', async () => {
+  const { ask } = await startHttp()
+  const { Info, Error: Fault } = (await readDescription()).components.schemas
+  const info = JSON.parse((await ask('/v1/info')).text)
+  expect(Object.keys(info)).toEqual(Info.required)
+  expect(Object.keys(info.limits)).toEqual(Info.properties.limits.required)
+  expect(Object.keys(JSON.parse((await ask('/v1/request')).text))).toEqual(Fault.required)
+})
