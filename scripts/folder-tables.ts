@@ -1,21 +1,17 @@
 import { foldersOf, layers, type Part, parts } from './folders.cjs'
 
 const GENERATED = /(<!-- Generated table of `src\/?([\w-]*)`.*?-->\n).*?(<!-- End of generated)/gs
-/** No part lists these: all may import the first two, and the third has nothing to import. */
-const UNLISTED = ['model', 'base', 'native']
 
 function table(columns: string[], rows: string[][]): string {
   const lines = [columns, ...rows].map((cells) => `| ${cells.join(' | ')} |\n`)
   return lines.toSpliced(1, 0, `${'|---'.repeat(columns.length)}|\n`).join('')
 }
 
-function showImports({ imports, isPure, usesNodeJs }: Part, index: number): string {
+function showImports({ imports, isPure, usesNodeJs }: Part): string {
   if (isPure) {
     const allowed = usesNodeJs ? [...imports, 'Node.js'] : imports
     return allowed.length === 0 ? 'nothing' : `only ${allowed.join(', ')}`
   }
-  const above = parts.slice(0, index).filter(({ name }) => !UNLISTED.includes(name))
-  if (above.length > 1 && above.every(({ name }) => imports.includes(name))) return 'all above'
   const whole = imports.filter((path) => !path.includes('/')).join(', ')
   const partly = new Set(imports.filter((path) => path.includes('/')).map((path) => path.split('/')[0]))
   return partly.size === 0 ? whole : `${whole}; a few files of ${[...partly].join(', ')}`
@@ -23,7 +19,7 @@ function showImports({ imports, isPure, usesNodeJs }: Part, index: number): stri
 
 function tableOf(part: string): string {
   if (part === '') {
-    const rows = parts.map((row, index) => [`\`src/${row.name}\``, row.job, showImports(row, index)])
+    const rows = parts.map((row) => [`\`src/${row.name}\``, row.job, showImports(row)])
     return table(['Folder', 'Contents', 'Imports'], rows)
   }
   const inner = layers[part]

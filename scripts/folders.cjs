@@ -4,24 +4,6 @@
  */
 
 const FORMATS = ['crypto', 'codec']
-const NODE_PARTS = [
-  ...FORMATS,
-  ...[
-    'consensus',
-    'system',
-    'compat',
-    'ledger',
-    'state',
-    'compare',
-    'network',
-    'mempool',
-    'users',
-    'contract',
-    'config'
-  ],
-  ...['admin', 'logs', 'console', 'backup', 'sdk', 'adapters', 'query', 'client']
-]
-const RUNNING_PARTS = ['replication', 'programs', 'governance', 'services', 'operator']
 
 /**
  * A part may import `model`, `base`, and the folders or files in `imports`. One that `isPure` may import only the
@@ -117,42 +99,175 @@ const parts = [
   {
     name: 'replication',
     job: '[Keeps the chain and the state in step with the peers](#replication): inputs, consensus, execution and catch-up',
-    imports: NODE_PARTS
+    imports: [
+      'crypto',
+      'codec',
+      'consensus',
+      'system',
+      'ledger',
+      'state',
+      'compare',
+      'network',
+      'mempool',
+      'users',
+      'contract',
+      'config',
+      'admin',
+      'logs',
+      'backup'
+    ]
   },
   {
     name: 'programs',
     job: "A program's manifest, the rule for what belongs to it, and reading and writing its files",
-    imports: NODE_PARTS
+    imports: ['crypto', 'codec', 'compat', 'state', 'contract', 'config', 'adapters']
   },
   {
     name: 'governance',
     job: "This validator's approvals, invitations, guests and wire upgrades; `join/` has both sides of joining, and `deploy/` stores, fetches and installs programs",
-    imports: [...NODE_PARTS, 'replication', 'programs']
+    imports: [
+      'crypto',
+      'codec',
+      'consensus',
+      'system',
+      'ledger',
+      'state',
+      'network',
+      'contract',
+      'config',
+      'admin',
+      'logs',
+      'adapters',
+      'replication',
+      'programs'
+    ]
   },
   {
     name: 'services',
     job: '[What a node offers its users](#services) on top of the replicated state',
-    imports: [...NODE_PARTS, 'replication', 'programs', 'governance']
+    imports: [
+      'crypto',
+      'codec',
+      'consensus',
+      'ledger',
+      'state',
+      'compare',
+      'network',
+      'mempool',
+      'users',
+      'contract',
+      'config',
+      'adapters',
+      'replication',
+      'programs',
+      'governance'
+    ]
   },
   {
     name: 'operator',
     job: "Status, doctor and warnings; `monitoring/` feeds metrics and console, `requests/` lists users' requests, and `offline/` works on a stopped node",
-    imports: [...NODE_PARTS, 'replication', 'programs', 'governance', 'services']
+    imports: [
+      'crypto',
+      'codec',
+      'consensus',
+      'system',
+      'compat',
+      'ledger',
+      'state',
+      'network',
+      'users',
+      'contract',
+      'config',
+      'admin',
+      'logs',
+      'console',
+      'backup',
+      'query',
+      'replication',
+      'programs',
+      'governance',
+      'services'
+    ]
   },
   {
     name: 'node',
     job: 'The composition root. `node.ts` builds the parts from the disk upwards, and they stop in reverse order. No data passes through it',
-    imports: [...NODE_PARTS, ...RUNNING_PARTS]
+    imports: [
+      'crypto',
+      'consensus',
+      'system',
+      'ledger',
+      'state',
+      'network',
+      'users',
+      'contract',
+      'config',
+      'admin',
+      'backup',
+      'replication',
+      'programs',
+      'governance',
+      'services',
+      'operator'
+    ]
   },
   {
     name: 'debug',
     job: 'The commands `check` and `replay`, which run a program without a network to find out why results differ',
-    imports: [...NODE_PARTS, ...RUNNING_PARTS, 'node']
+    imports: [
+      'crypto',
+      'codec',
+      'consensus',
+      'system',
+      'state',
+      'compare',
+      'users',
+      'contract',
+      'config',
+      'admin',
+      'logs',
+      'backup',
+      'sdk',
+      'adapters',
+      'query',
+      'client',
+      'replication',
+      'governance',
+      'services',
+      'operator'
+    ]
   },
   {
     name: 'cli',
     job: '`commands/`, and the work behind them: `project/`, `devnet/`, `deploy/`, `service/`, `operator/`, `receipts/`, `user/`, `terminal/` and `start/`',
-    imports: [...NODE_PARTS, ...RUNNING_PARTS, 'node', 'debug']
+    imports: [
+      'crypto',
+      'codec',
+      'consensus',
+      'system',
+      'compat',
+      'ledger',
+      'state',
+      'compare',
+      'network',
+      'mempool',
+      'users',
+      'contract',
+      'config',
+      'admin',
+      'logs',
+      'backup',
+      'sdk',
+      'adapters',
+      'client',
+      'replication',
+      'programs',
+      'governance',
+      'services',
+      'operator',
+      'node',
+      'debug'
+    ]
   }
 ]
 

@@ -65,7 +65,14 @@ export const STEPS: Step[] = [
     minutes: 60,
     command: 'npm run test:long',
     uses: [...TESTS, 'scripts', 'examples/gallery'],
-    needs: [ROOT, SANDBOX, HISTORY, PYTHON, MICROMAMBA, ...['nft', 'miniupnpd', 'jq', 'javac'].map(program)]
+    needs: [
+      ROOT,
+      SANDBOX,
+      HISTORY,
+      PYTHON,
+      MICROMAMBA,
+      ...['nft', 'miniupnpd', 'jq', 'javac', 'debootstrap', 'systemd-nspawn'].map(program)
+    ]
   },
   ...['node-state', 'python-db', 'web-server', 'web-site'].map(histories),
   simulator('whole-nodes', 6, 'tsx scripts/sim/seeds.ts --whole --seed 10001 --count 500'),
