@@ -288,14 +288,14 @@ const layers = {
     ],
     jobs: {
       driver: 'Drives the core; holds the journal, proposal pool and chain',
-      recovery: 'Knows the accepted recoveries, waits for the newest backup after a restore, and detects another chain',
+      recovery: 'Knows the accepted recoveries, and waits for the newest backup after a restore',
       forwarding: "Carries observers' inputs to validators",
       fetch:
         'Both sides of the requests between peers; `Fetch`, which chooses the source of everything that is fetched',
       inputs: "Takes users' inputs and fills proposals",
       execution: 'Runs ledgers, commits or repairs the state, and answers users',
       history:
-        'Fetches missed ledgers and deduplication records; scrubs and repairs stored ones; keeps checkpoints; erases old data',
+        'Fetches missed ledgers and deduplication records; scrubs and repairs stored ones; keeps checkpoints; erases old data; detects another chain',
       differences: 'Compares a result that was not agreed with those of peers'
     }
   },
@@ -347,7 +347,7 @@ const layers = {
   },
   network: {
     order: [
-      'errors non-voting-reasons limits members scores types',
+      'errors dial-outcome non-voting-reasons limits members scores types',
       'addresses wire patches',
       'tasks context endpoint',
       'peers',

@@ -9,7 +9,7 @@ export { PeerTimes } from '../base/rates/peer-rates.js'
 export { parseAddress } from './addresses/addresses.js'
 export { groupOf } from './addresses/eviction.js'
 export { toPeerId, toPublicKey } from './addresses/peer-id.js'
-export type { DialOutcome, FailedDial } from './dialing/dial-outcome.js'
+export type { DialOutcome, FailedDial } from './dial-outcome.js'
 export {
   isRequestErrorCode,
   NetworkError,

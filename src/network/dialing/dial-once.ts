@@ -8,11 +8,11 @@ import type { PublicKey } from '../../model/index.js'
 import { isRelayed } from '../addresses/addresses.js'
 import { toPublicKey } from '../addresses/peer-id.js'
 import type { Context } from '../context.js'
+import { classifyDialError, type DialOutcome } from '../dial-outcome.js'
 import type { Endpoint } from '../endpoint.js'
 import { describeDialError } from '../errors.js'
 import type { Peers } from '../peers/peers.js'
 import { rankOf } from './backoff.js'
-import { classifyDialError, type DialOutcome } from './dial-outcome.js'
 import type { Target } from './dial-target.js'
 
 interface DialResult {

@@ -4,7 +4,7 @@
  */
 
 import type { PublicKey } from '../../model/index.js'
-import type { FailedDial } from './dial-outcome.js'
+import type { FailedDial } from '../dial-outcome.js'
 
 /** A node to reach, by key, or by a configured address whose key we do not know yet. */
 export interface Target {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { formatPeers } from '../../../src/cli/operator/peer-table.js'
-import { classifyDialError } from '../../../src/network/dialing/dial-outcome.js'
+import { classifyDialError } from '../../../src/network/dial-outcome.js'
 import type { PeerInfo } from '../../../src/network/index.js'
 import { diagnose } from '../../../src/operator/missing-peers.js'
 import { ABSENT_PEER } from '../admin/fake-source.js'

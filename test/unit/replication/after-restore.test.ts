@@ -5,7 +5,7 @@ import type { Ledger } from '../../../src/model/index.js'
 import type { PeerInfo } from '../../../src/network/index.js'
 import { describeOwnAbstention } from '../../../src/operator/after-restore.js'
 import type { NodeView } from '../../../src/operator/node-view.js'
-import { ForkWatch } from '../../../src/replication/recovery/fork-watch.js'
+import { ForkWatch } from '../../../src/replication/history/fork-watch.js'
 import { RestoreGate } from '../../../src/replication/recovery/restore-gate.js'
 import { certify, GENESIS, log, makeChain, makeLedger, SIGNERS } from '../ledger/chain.js'
 
