@@ -12,12 +12,19 @@ import { isSimpleBson } from '../../codec/structure.js'
 
 /** Escapes and fields beyond these limits stay encoded. */
 const LIMITS = { headBytes: 64 * 1024, escapedLength: 1024 * 1024, fields: 1000 }
-const INFLATED = { bytes: 4 * 1024 * 1024, ratio: 100 }
+const INFLATED = { bytes: 4 * 1024 * 1024, ratio: 100, bytesPerLedger: 16 * 1024 * 1024 }
 /** See protocols/files.md. */
 const UPLOAD_STEP = /^\xffhp-upload\/1 ([0-9a-f]{8})[0-9a-f]{24} (begin|piece|end|cancel) (\d{1,15})\n/
 const HTTP_START = /^([A-Z][A-Z_-]* \/\S* HTTP\/1\.[01]|HTTP \d{3})\r?\n/
 /** Decoded, these would look like the end of a line or a string. */
 const STRUCTURAL = /[\p{Cc}"\\]/gu
+
+/** What a ledger's messages may still inflate to. The node decodes them without a pause, and does nothing else meanwhile. */
+export interface InflateBudget {
+  bytes: number
+}
+
+export const createInflateBudget = (): InflateBudget => ({ bytes: INFLATED.bytesPerLedger })
 
 export const isText = (bytes: Buffer): boolean => isUtf8(bytes) && !bytes.includes(0)
 
@@ -91,9 +98,19 @@ function findParameter(header: string, name: string): string | undefined {
   return quoted ?? bare
 }
 
-function decodeBody(sent: Buffer, type: string, coding: string): string | null {
-  const inflate = /^br$/i.test(coding) ? brotliDecompressSync : /^(gzip|deflate)$/i.test(coding) ? unzipSync : null
-  const body = inflate?.(sent, { maxOutputLength: Math.min(INFLATED.bytes, INFLATED.ratio * sent.length) }) ?? sent
+/** Throws if the body is damaged or grows too much, which costs as much of the budget as it may have taken. */
+function inflate(sent: Buffer, coding: string, budget: InflateBudget): Buffer {
+  const unpack = /^br$/i.test(coding) ? brotliDecompressSync : /^(gzip|deflate)$/i.test(coding) ? unzipSync : null
+  if (unpack === null) return sent
+  const maxOutputLength = Math.min(INFLATED.bytes, INFLATED.ratio * sent.length, budget.bytes)
+  if (maxOutputLength === 0) throw new RangeError('nothing may be inflated')
+  budget.bytes -= maxOutputLength
+  const body = unpack(sent, { maxOutputLength })
+  budget.bytes += maxOutputLength - body.length
+  return body
+}
+
+function decodeBody(body: Buffer, type: string): string | null {
   const boundary = findParameter(type, 'boundary')
   if (/^multipart\//i.test(type) && boundary) return decodeMultipart(body, boundary)
   // curl gives this type to JSON too.
@@ -103,7 +120,7 @@ function decodeBody(sent: Buffer, type: string, coding: string): string | null {
   return decodePlain(body) ?? (charset ? new TextDecoder(charset, { fatal: true }).decode(body) : null)
 }
 
-function decodeHttp(start: string, bytes: Buffer): string | null {
+function decodeHttp(start: string, bytes: Buffer, budget: InflateBudget): string | null {
   const blank = /\r?\n\r?\n/.exec(start)
   if (blank === null) return null
   const [first = '', ...headers] = bytes.toString('utf8', 0, blank.index).split(/\r?\n/)
@@ -116,17 +133,17 @@ function decodeHttp(start: string, bytes: Buffer): string | null {
   const line = first
     .replace(/\?.*/, (query) => query.replaceAll('+', ' '))
     .replace(/(%[0-9a-f]{2})+/gi, (run) => decodePercent(run).replace(STRUCTURAL, encodeURIComponent))
-  const body = decodeBody(sent, header('content-type:'), header('content-encoding:'))
+  const body = decodeBody(inflate(sent, header('content-encoding:'), budget), header('content-type:'))
   return body === null && line === first ? null : [line, ...headers, '', body ?? plainOrSize(sent)].join('\n')
 }
 
 /** Returns the message as text, or null if its encoding is unknown or damaged. */
-export function decodeMessage(bytes: Buffer): string | null {
+export function decodeMessage(bytes: Buffer, budget = createInflateBudget()): string | null {
   const start = bytes.toString('latin1', 0, LIMITS.headBytes)
   const step = UPLOAD_STEP.exec(start)
   try {
     if (step !== null) return decodeUpload(step, bytes)
-    return HTTP_START.test(start) ? decodeHttp(start, bytes) : decodePlain(bytes)
+    return HTTP_START.test(start) ? decodeHttp(start, bytes, budget) : decodePlain(bytes)
   } catch {
     return null
   }

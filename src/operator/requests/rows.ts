@@ -4,7 +4,7 @@ import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import { isoTime } from '../../ledger/views.js'
 import type { Ledger, LedgerHeader, UserOutput } from '../../model/index.js'
 import { hasEffect } from '../../model/retry.js'
-import { decodeMessage, isText } from './decoding.js'
+import { createInflateBudget, decodeMessage, type InflateBudget, isText } from './decoding.js'
 import { assignLines } from './logged-lines.js'
 import { type Interface, type Pair, pairRequests } from './pairs.js'
 
@@ -29,16 +29,17 @@ function readAsSent(bytes: Buffer): RequestText {
   return { text: head.trimEnd(), bytes: bytes.length, isCut: true }
 }
 
-function readText(content: Uint8Array): RequestText {
+function readText(content: Uint8Array, budget: InflateBudget): RequestText {
   const bytes = Buffer.from(content.buffer, content.byteOffset, content.length)
   const sent = readAsSent(bytes)
-  const text = decodeMessage(bytes)?.replace(/\r?\n$/, '') ?? sent.text
+  const text = decodeMessage(bytes, budget)?.replace(/\r?\n$/, '') ?? sent.text
   return text === sent.text ? sent : { ...sent, decoded: { text, bytes: bytes.length } }
 }
 
 function shorten(whole: RequestText, length: number): RequestText {
+  // A slice that is not copied would keep the whole text in memory.
   const short: RequestText =
-    whole.text.length <= length ? whole : { ...whole, text: whole.text.slice(0, length), isCut: true }
+    whole.text.length <= length ? whole : { ...whole, text: structuredClone(whole.text.slice(0, length)), isCut: true }
   return whole.decoded === undefined ? short : { ...short, decoded: shorten(whole.decoded, length) }
 }
 
@@ -79,11 +80,12 @@ export function* rowsOf(
     spellings.some((spelling) => text.toLowerCase().includes(spelling)) ||
     (decoded !== undefined && has(decoded))
   const isAllFound = has({ text: time }) || has({ text: time.replace('T', ' ') }) || shared.some(has)
+  const budget = createInflateBudget()
   // Thousands of requests may share one large answer, which is examined once.
   const examined = new Map<Pair['answer'], ReturnType<typeof examine>>()
   const examine = (answer: Pair['answer']) => {
     if (answer === undefined) return { text: null, isError: false, hasError: false, isFound: false }
-    const text = readText(answer.payload)
+    const text = readText(answer.payload, budget)
     const isRaw = answer.kind === 'raw'
     const isError = answer.kind === 'error' || HTTP_ERROR.test(text.text) || (isRaw && RAW_ERROR.test(text.text))
     const hasError = isError || (answer.isShared === true && text.text.includes('\nerror: '))
@@ -95,7 +97,7 @@ export function* rowsOf(
     const answer = examined.get(pair.answer) ?? examine(pair.answer)
     examined.set(pair.answer, answer)
     if (filter.failed && !answer.hasError && common !== 'failed' && common !== 'retried') continue
-    const call = readText(pair.message)
+    const call = readText(pair.message, budget)
     const own = ownOf(pair)
     if (!(isAllFound || answer.isFound || has(call) || has({ text: pair.user }) || own.some(has))) continue
     const listed = own.slice(-LINES.listed)

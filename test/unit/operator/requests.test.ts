@@ -1,6 +1,7 @@
 import { appendFileSync, mkdtempSync, renameSync, rmSync, writeFileSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { RequestFilter } from '../../../src/admin/request-list.js'
 import { encodeFrame, type FrameKind } from '../../../src/codec/frames.js'
@@ -100,6 +101,15 @@ describe('the list of requests', () => {
     const inputs: Contents = [[ADA, frame('1', 'request', `POST /${'x'.repeat(99)} Needle`)]]
     const [row] = list(inputs, [[ADA, '\x1e1 bytes HTTP 500\\n\\n\xff\n']], { filter: { text: 'needle' } })
     expect(row).toMatchObject({ outcome: 'error', call: { isCut: true }, answer: { text: 'HTTP 500', isCut: true } })
+  })
+
+  it('inflates only so much of one ledger, and still lists every call', () => {
+    // zlib ignores the zeros, which keep each body below the limit for its growth.
+    const body = Buffer.concat([gzipSync('a'.repeat(3 * 1024 * 1024)), Buffer.alloc(32 * 1024)])
+    const sent = `POST / HTTP/1.1\ncontent-encoding: gzip\n\n${body.toString('latin1')}`
+    const rows = list(Array(20).fill([ADA, sent]), [])
+    expect(rows).toHaveLength(20)
+    expect(rows.filter(({ call }) => call.decoded)).toHaveLength(5)
   })
 
   it('finds a call by what its user has typed, and by what was sent', () => {
