@@ -31,6 +31,9 @@ if (!readFileSync('contract.json', 'utf8').includes('"deploybuild"')) {
 }
 const out = resolve(isTrial ? '.' : HP_OUT || fail('Only `hp-p2p new` and `hp-p2p deploy` can build with --deploy.'))
 const { organizations, passkeyDomain } = readSettings(isTrial ? TRIAL : DEPLOYMENT)
+if (!isTrial && HP_NETWORK && Object.keys(organizations).length === 0) {
+  fail(`${DEPLOYMENT} lists no organization, so nobody could sign in. Add them with \`npm run deployment\`.`)
+}
 const adminLinks = Object.fromEntries(Object.entries(organizations).map(([name, { link }]) => [name, link]))
 const pageSettings = isTrial
   ? { isTrial }
