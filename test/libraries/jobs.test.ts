@@ -190,6 +190,16 @@ for (const library of LIBRARIES) {
       expect(await tick(1100, '\n')).toBe('opqrstuv')
     })
 
+    it('go on after an error if any tick has measured one', async () => {
+      const { runAt, tick } = start(library, await makeProject())
+      const plans = [...'abc'].map((id) => schedule(`ring/${id}`, 1100))
+      const [unmeasured, measured] = ['pace\n', `pace ${RING}:1:999999\n`]
+      await runAt(1000, ['set', 'broken', 'b'], ...plans)
+      expect(await tick(1100, unmeasured + measured + unmeasured)).toBe('ac')
+      await runAt(1100, ...plans)
+      expect(await tick(1100, unmeasured + unmeasured)).toBe('a')
+    })
+
     it('pause their function for a minute after two stops, or errors that have taken a budget', async () => {
       const dir = await makeProject()
       const { contract, runAt, tick } = start(library, dir)

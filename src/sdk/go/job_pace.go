@@ -59,7 +59,9 @@ func (p *jobPace) estimateOf(kind string) jobEstimate {
 		if index == 0 {
 			lowest = given
 		}
-		lowest = jobEstimate{lesser(lowest.share, given.share), lesser(lowest.errorMs, given.errorMs)}
+		// One tick alone must not make the time 0.
+		errorMs := later(lesser(lowest.errorMs, given.errorMs), lesser(1, lowest.errorMs+given.errorMs))
+		lowest = jobEstimate{lesser(lowest.share, given.share), errorMs}
 	}
 	p.estimates[kind] = lowest
 	return lowest

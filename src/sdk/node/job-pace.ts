@@ -18,6 +18,9 @@ interface Estimate {
   errorMs: number
 }
 
+/** An error without a time ends the ledger's jobs and never pauses them, so one tick alone must not make the time 0. */
+const lowerErrorMs = (a: number, b: number): number => Math.min(a, b) || Math.min(1, a + b)
+
 export class JobPace {
   readonly #ticks: string[]
   readonly #estimates = new Map<string, Estimate>()
@@ -45,7 +48,7 @@ export class JobPace {
       return found === null ? unmeasured : { share: Number(found[1]), errorMs: Number(found[2]) }
     })
     const lowest = all.reduce(
-      (a, b) => ({ share: Math.min(a.share, b.share), errorMs: Math.min(a.errorMs, b.errorMs) }),
+      (a, b) => ({ share: Math.min(a.share, b.share), errorMs: lowerErrorMs(a.errorMs, b.errorMs) }),
       all[0] ?? unmeasured
     )
     this.#estimates.set(kind, lowest)

@@ -28,7 +28,8 @@ class _JobPace:
             pattern = re.compile(b" %d:([0-9]{1,5}):([0-9]{1,6})" % _Marks.number_of(kind))
             given = [(int(found[1]), int(found[2])) if found else self._unmeasured for found in map(pattern.search, self._ticks)]
             shares, times = zip(*given or [self._unmeasured])
-            self._estimates[kind] = min(shares), min(times)
+            # One tick alone must not make the time 0.
+            self._estimates[kind] = min(shares), min(times) or min(1, max(times))
         return self._estimates[kind]
 
     def fill(self) -> None:
