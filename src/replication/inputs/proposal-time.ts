@@ -6,7 +6,8 @@
  * has left the quorum or has been set back. So a validator proposes at least the last ledger's time plus that length.
  *
  * Invariant: no more is added than has really passed since that ledger closed. The ledgers' time thus never passes the
- * fastest honest clock, and among equal clocks this changes nothing.
+ * fastest honest clock, and among equal clocks this changes nothing. If it is ahead of all clocks, they catch up
+ * whenever the program rests.
  */
 
 interface Sources {
@@ -27,8 +28,10 @@ export class ProposalTime {
   now(): number {
     if (!this.sources.isAdapted()) return Date.now()
     const [tip, last] = [this.sources.tip(), this.sources.lastExecution()]
+    // The empty ledger after one with requests is not executed. Counting the pause after it would keep a lead for ever.
+    if (last !== null && last.seq !== tip.seq) return Date.now()
     // A node that has just started does not know how long the execution took.
-    const executionMs = last?.seq === tip.seq ? last.durationMs : Number.POSITIVE_INFINITY
+    const executionMs = last?.durationMs ?? Number.POSITIVE_INFINITY
     return Math.max(Date.now(), tip.timeMs + Math.floor(Math.min(executionMs, performance.now() - this.#closedMs)))
   }
 }
