@@ -249,3 +249,11 @@ export function parseArguments([given, ...rest]: readonly string[]): AdaptedComm
   }
   return { name, options, words: rest.slice(end + 1) }
 }
+
+/** The defaults of `overtime`. A server with `linger` is known to save by a timer. */
+const OVERTIME_MS = { usual: 1000, withLinger: 5000 }
+
+export function overtimeOf({ overtime, linger, shutdown, timeout }: AdapterOptions): number {
+  const usualMs = linger === undefined ? OVERTIME_MS.usual : Math.min(OVERTIME_MS.withLinger, 1000 * timeout)
+  return Math.min(overtime ?? (linger === 0 || shutdown ? 0 : usualMs), LINGER_MS_MAX - (linger ?? 0))
+}

@@ -7,13 +7,11 @@
  */
 
 import { fileClock, nextFileTime } from '../changes.js'
-import { type AdapterOptions, LINGER_MS_MAX } from '../options.js'
+import { type AdapterOptions, overtimeOf } from '../options.js'
 import { warnOperator } from '../program.js'
 import { world } from '../world.js'
 import { type HttpRequest, isSafe } from './message.js'
 
-/** The defaults of `overtime`. A server with `linger` is known to save by a timer. */
-const OVERTIME_MS = { usual: 1000, withLinger: 5000 }
 const POLL_MS = 50
 
 const REMEDY = 'run `hp-p2p check`, and set the option `linger` or `shutdown` in "adapteroptions" of contract.json'
@@ -26,11 +24,6 @@ interface Writes {
 }
 
 export const isAcknowledged = ({ method }: HttpRequest, status: number): boolean => !isSafe(method) && status < 400
-
-function overtimeOf({ overtime, linger, shutdown, timeout }: AdapterOptions): number {
-  const usualMs = linger === undefined ? OVERTIME_MS.usual : Math.min(OVERTIME_MS.withLinger, 1000 * timeout)
-  return Math.min(overtime ?? (linger === 0 || shutdown ? 0 : usualMs), LINGER_MS_MAX - (linger ?? 0))
-}
 
 export class LateWrites {
   /** True if a request of this ledger has succeeded without writing data. */

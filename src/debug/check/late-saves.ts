@@ -2,7 +2,7 @@
  * Turns a survey's findings on when a server saves (src/adapters/http/late-survey.ts) into the options `linger` and
  * `shutdown`. Both make every ledger slower, so a doubtful finding counts only once `check` has seen a restart lose data.
  */
-import { type AdapterOptions, LINGER_MS_MAX } from '../../adapters/options.js'
+import { type AdapterOptions, DEFAULT_OPTIONS, LINGER_MS_MAX, overtimeOf } from '../../adapters/options.js'
 import type { LateSave, Survey } from '../../adapters/survey.js'
 import { type Need, needOf, proposeLocal } from './needs.js'
 
@@ -41,9 +41,15 @@ export function judgeLateSaves(
 
   if (needs.length > 0 || (options.shutdown && atShutdown.length > 0)) return { needs, notes: [] }
   const doubt = atShutdown.find(isData)
+  // Only the author knows whether the inputs reach every save, so this is a note and no proposed setting.
+  const overtimeMs = options.overtime === undefined ? overtimeOf({ ...DEFAULT_OPTIONS, ...options }) : 0
+  const cost =
+    overtimeMs > 0 &&
+    `a login or search by POST that writes nothing delays its ledger by ${overtimeMs} ms: if the inputs reach every route that saves, add "overtime": 0 to "adapteroptions"`
   const notes = [
-    hasUnsaved &&
-      'an input was acknowledged, and wrote nothing within 5 s: if it should change data, then that change can be lost',
+    hasUnsaved
+      ? `an input was acknowledged, and wrote nothing within 5 s: if it should change data, then that change can be lost${cost ? `. Otherwise, ${cost}` : ''}`
+      : late.some(isAwaited) && cost,
     doubt && `the server writes ${doubt.path} when it is stopped: if it saves data only then, set "shutdown": true`
   ]
   return { needs, notes: notes.filter((note) => typeof note === 'string') }

@@ -90,6 +90,18 @@ describe('a survey', () => {
     expect(judgeSurvey({ beside: [], hasUnsaved: true }, {}).notes).toEqual([expect.stringContaining('wrote nothing')])
   })
 
+  it('names what a POST that writes nothing costs, until the project has chosen that wait', () => {
+    const costOf = (...given: Parameters<typeof judgeSurvey>) =>
+      /by (\d+) ms.*"overtime": 0/.exec(judgeSurvey(...given).notes.join())?.[1]
+    const login = { beside: [], hasUnsaved: true }
+    const late = { beside: [], late: [{ path: 'db', afterMs: 1000 }] }
+    expect([costOf(login, {}), costOf(late, { linger: 1500 })]).toEqual(['1000', '5000'])
+    for (const options of [{ overtime: 0 }, { overtime: 300 }, { linger: 0 }, { shutdown: true }])
+      expect(costOf(login, options)).toBeUndefined()
+    // Until `linger` is set, only that wait keeps the save.
+    expect(costOf(late, {})).toBeUndefined()
+  })
+
   it('asks for a shutdown if no wait is long enough, and for a wait if a shutdown saves nothing', () => {
     const saving = (afterMs: number, isSavedAtEnd: boolean) => ({
       beside: [],
