@@ -61,6 +61,11 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
     expect(stderr).toMatch(/^\[step 1 of 4, .*^\[step 3 of 4, [^\]]* starts\] comparing two machines$/ms)
   })
 
+  it('passes a search by POST with the default wait for a save, and says how to turn that off', async () => {
+    const report = await check(await makeProject(['POST /search milk'], serverOf('', "return 'nothing found'")))
+    expect([report.ok, report.notes.join()]).toEqual([true, expect.stringContaining('"overtime": 0')])
+  })
+
   it('says where a file of the home folder belongs, if the server does not start without it', async () => {
     const app = serverOf(`fs.readFileSync(require('os').homedir() + '/.config/app.json')`, '')
     const { code, stdout, stderr } = await callCli(['check', await makeProject(['GET /'], app), '--rounds', '1'])

@@ -57,7 +57,8 @@ export class LateWrites {
     world.noteGuess()
     const mostMs = (linger ?? 0) + overtimeOf(this.options)
     const late = await this.#watch(linger ?? mostMs, mostMs)
-    if (late === null) console.error(`[adapter] No save came in ${mostMs} ms. The option "overtime" sets that wait.`)
+    if (late === null)
+      console.error(`[adapter] Note: no save came in ${mostMs} ms. The option "overtime" sets that wait.`)
     else if (late.afterMs > (linger ?? 0) && !this.hasSavedLate)
       this.noteOverdue(late.path, `${late.afterMs} ms after its response`)
     this.mayHoldUnsaved = late === null

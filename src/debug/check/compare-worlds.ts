@@ -21,7 +21,8 @@ import { idOf, type Step } from './scenario.js'
 import { checkServerStatus, describeUnchecked } from './web-notes.js'
 import type { World } from './world.js'
 
-const ADAPTER_COMPLAINT = /^\[adapter\] (?!Warning: |The start fails: )(.*)$/m
+/** An adapter's line without one of these labels reports a failed request. */
+const ADAPTER_COMPLAINT = /^\[adapter\] (?!Note: |Warning: |The start fails: )(.*)$/m
 /** A warning's advice to run a check is left out. */
 const ADAPTER_WARNING = /^\[adapter\] Warning: (.*?)(?:: run `hp-p2p check`.*)?$/m
 
