@@ -16,6 +16,8 @@ export const PACKAGES: ReadonlyMap<string, unknown> = new Map<string, unknown>([
   ['fresh', {}],
   ['mrmime', {}],
   ['range-parser', {}],
+  // Only the operator's list of requests needs it.
+  ['bson', {}],
   ['snappyjs', { ...snappyjs }],
   ['uint8arraylist', { ...uint8arraylist }],
   ['valibot', { ...valibot }]

@@ -4,6 +4,7 @@ import { contractPaths } from '../../../src/config/paths.js'
 import * as settings from '../../../src/config/program-settings.js'
 import { ContractError } from '../../../src/contract/errors.js'
 import { DEFAULT_LIMITS as CONTRACT_LIMITS } from '../../../src/contract/limits.js'
+import * as addresses from '../../../src/network/addresses/addresses.js'
 import { groupOf } from '../../../src/network/addresses/eviction.js'
 import { NetworkError, RequestError } from '../../../src/network/errors.js'
 import type { NetworkOptions } from '../../../src/network/index.js'
@@ -64,6 +65,7 @@ export const STAND_INS: ReadonlyMap<string, object> = new Map(
         stop(): void {}
       }
     },
+    'network/addresses/addresses': { ...addresses },
     'network/index': {
       openNetwork,
       groupOf,
