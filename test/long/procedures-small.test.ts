@@ -30,7 +30,7 @@ describe("the manual's procedures under load, where every validator is needed", 
     await rm(dir, { recursive: true })
     net.forget(dir)
     await manual.run('hp-p2p restore mynode.backup restored', words)
-    new Section('Recovery').says('Run `forget-votes` before starting.')
+    new Section('Recovery').says('you can run `forget-votes` before its first start')
     await callJson(['forget-votes', words.restored])
     await net.run(words.restored)
     await net.underLoad(() => net.expectAllVote(1))

@@ -68,7 +68,7 @@ async function expectSilent(node: NodeProcess): Promise<void> {
 
 describe("the manual's procedures under load, with four validators", { timeout: 400_000 }, () => {
   it('a validator fetches its ledgers anew', async () => {
-    new Section('Recovery').says('Move `hist/ledgers` away. Start the node to fetch from peers')
+    new Section('Recovery').says('move `hist/ledgers` away, and start this one')
     await net.underLoad(async () => {
       await c.stop()
       await rename(join(c.dir, 'hist', 'ledgers'), `${c.dir}-ledgers`)
