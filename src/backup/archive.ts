@@ -60,6 +60,7 @@ function frameHead(type: number, payloadBytes: number): Buffer {
 export class ArchiveWriter {
   readonly #path: string
   readonly #draft: string
+  readonly #nodeDir: string | undefined
   readonly #file: FileHandle
   readonly #hasher = createHasher()
   #pending: Uint8Array[] = []
@@ -67,21 +68,22 @@ export class ArchiveWriter {
   #bytes = 0
   #fits = true
 
-  private constructor(path: string, draft: string, file: FileHandle) {
+  private constructor(path: string, draft: string, file: FileHandle, nodeDir: string | undefined) {
     this.#path = path
     this.#draft = draft
+    this.#nodeDir = nodeDir
     this.#file = file
   }
 
   /** Only the owner can read the new file. @throws ArchiveError 'exists' or 'io' */
-  static async create(path: string, kind: ArchiveKind): Promise<ArchiveWriter> {
+  static async create(path: string, kind: ArchiveKind, nodeDir?: string): Promise<ArchiveWriter> {
     const place = resolve(path)
     const draft = `${place}.${randomBytes(6).toString('hex')}.part`
     try {
       if (await exists(place)) {
         throw new ArchiveError('exists', `${place} is there already: name another file or remove it`)
       }
-      const writer = new ArchiveWriter(place, draft, await open(draft, 'wx', 0o600))
+      const writer = new ArchiveWriter(place, draft, await open(draft, 'wx', 0o600), nodeDir)
       writer.#add(Buffer.from(`hp-p2p ${kind} ${VERSION}\n`))
       return writer
     } catch (error) {
@@ -109,6 +111,7 @@ export class ArchiveWriter {
     if (!this.#fits)
       throw new ReserveError(dirname(this.#path), this.#bytes, {
         what: 'the file',
+        nodeDir: this.#nodeDir,
         otherwise: 'name a path on another disk'
       })
     try {
@@ -148,7 +151,7 @@ export class ArchiveWriter {
     this.#pendingBytes = 0
     if (!this.#fits) return
     try {
-      this.#fits = spareBytes(dirname(this.#path)) >= bytes.length
+      this.#fits = spareBytes(dirname(this.#path), this.#nodeDir) >= bytes.length
       if (!this.#fits) return await this.#file.truncate(0)
       for (let done = 0; done < bytes.length; ) done += (await this.#file.write(bytes, done)).bytesWritten
     } catch (error) {
@@ -161,9 +164,10 @@ export class ArchiveWriter {
 export async function writeArchive<T>(
   path: string,
   kind: ArchiveKind,
-  write: (archive: ArchiveWriter) => Promise<T>
+  write: (archive: ArchiveWriter) => Promise<T>,
+  nodeDir?: string
 ): Promise<Written & { result: T }> {
-  const archive = await ArchiveWriter.create(path, kind)
+  const archive = await ArchiveWriter.create(path, kind, nodeDir)
   try {
     const result = await write(archive)
     return { ...(await archive.finish()), result }

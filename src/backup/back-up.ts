@@ -22,7 +22,7 @@ export async function backUp(parts: BackupParts, path: string, order: BackupOrde
   const run = async (): Promise<BackupResult> => {
     if (keep === undefined) return await write(path)
     const { publicKey } = (await loadConfig(dir, { checkFiles: false })).keys
-    return await rotateBackups({ folder: resolve(path), keep, publicKey, signal }, write)
+    return await rotateBackups({ folder: resolve(path), nodeDir: dir, keep, publicKey, signal }, write)
   }
   return await recordBackup(dir, run, signal)
 }

@@ -23,7 +23,7 @@ import { withStateStore, withStoppedLedgers } from './stores.js'
  * @throws DirectoryError when it runs; ArchiveError; LedgerStoreError
  */
 export async function exportDirectory(dir: string, path: string, options: ExportOptions = {}): Promise<ExportResult> {
-  return await withChain(dir, (store) => exportLedgers(store, path, options))
+  return await withChain(dir, (store) => exportLedgers(store, path, { ...options, nodeDir: dir }))
 }
 
 /**

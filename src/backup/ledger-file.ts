@@ -26,6 +26,8 @@ export interface ExportOptions extends LedgerProgress {
   from?: number | undefined
   /** Default: the last ledger, or the last one before a gap that follows `from`. */
   to?: number | undefined
+  /** The file leaves this node's reserve free. */
+  nodeDir?: string
 }
 
 export interface ExportResult extends Written, LedgerRange {
@@ -56,7 +58,7 @@ export async function exportLedgers(
         `a file holds ledgers without a gap, and ${describeRanges(ranges)} are kept here`
       )
     const write = (archive: ArchiveWriter) => writeLedgerFrames(archive, range, { first, last }, options)
-    const { result: _, ...written } = await writeArchive(path, 'ledgers', write)
+    const { result: _, ...written } = await writeArchive(path, 'ledgers', write, options.nodeDir)
     return { ...written, first, last, ...(apart.length > 0 && { apart }) }
   } finally {
     unpin()

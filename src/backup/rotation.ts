@@ -19,6 +19,7 @@ import { ArchiveError, toArchiveError } from './errors.js'
 
 export interface Rotation {
   folder: string
+  nodeDir: string
   keep: number
   publicKey: PublicKey
   signal?: AbortSignal | undefined
@@ -58,7 +59,7 @@ export async function rotateBackups(rotation: Rotation, write: Write): Promise<B
 }
 
 async function rotate(rotation: Rotation, write: Write): Promise<BackupResult> {
-  const { folder, keep, signal } = rotation
+  const { folder, nodeDir, keep, signal } = rotation
   await makeDirs(folder, 0o700)
   await syncUpwards(folder)
   await remove(await list(folder, `${TIME}-${tagOf(rotation)}\\.hpb\\.\\w+\\.part`))
@@ -76,7 +77,10 @@ async function rotate(rotation: Rotation, write: Write): Promise<BackupResult> {
   }
   // The room for the next backup is freed now, because until then the node needs it to grow.
   const older = (await listCopies()).filter((copy) => copy.path !== path)
-  const surplus = Math.max(older.length + 1 - keep, countToFree(older, GROWTH * result.bytes - spareBytes(folder)))
+  const surplus = Math.max(
+    older.length + 1 - keep,
+    countToFree(older, GROWTH * result.bytes - spareBytes(folder, nodeDir))
+  )
   await remove(older.slice(0, surplus))
   const kept = older.length + 1 - surplus
   if (kept >= Math.min(keep, before.length + 1)) return result
@@ -85,14 +89,14 @@ async function rotate(rotation: Rotation, write: Write): Promise<BackupResult> {
 }
 
 /** Returns false, and deletes nothing, if the backup cannot fit beside the last good one. */
-async function makeRoom({ folder, signal }: Rotation, copies: Copy[], bytes: number): Promise<boolean> {
+async function makeRoom({ folder, nodeDir, signal }: Rotation, copies: Copy[], bytes: number): Promise<boolean> {
   let good: Copy | undefined
   for (const copy of copies.toReversed()) if (good === undefined && (await isWhole(copy.path, signal))) good = copy
   const others = copies.filter((copy) => copy !== good)
-  const spare = spareBytes(folder)
+  const spare = spareBytes(folder, nodeDir)
   if (others.reduce((sum, copy) => sum + copy.bytes, spare) < bytes) return false
   await remove(others.slice(0, countToFree(others, GROWTH * bytes - spare)))
-  for (let polls = 0; polls < FREEING.polls && spareBytes(folder) < bytes; polls++)
+  for (let polls = 0; polls < FREEING.polls && spareBytes(folder, nodeDir) < bytes; polls++)
     await delay(FREEING.ms, undefined, { signal })
   return true
 }

@@ -132,7 +132,7 @@ async function writePinned(
   const last = Math.max(seq, closed)
   const keys = options.keys ?? true
   const networkId = (await ledgers.header(0))?.networkId as Hash
-  const written = await writeArchive(path, 'backup', async (archive) => {
+  const write = async (archive: ArchiveWriter): Promise<string[]> => {
     const observers = (options.observers ?? []).slice(0, OBSERVERS_MAX)
     const manifest: Manifest = { version: VERSION, networkId, seq, stateRoot: root, keys, observers }
     await archive.write(BACKUP_FRAMES.manifest, Buffer.from(JSON.stringify(manifest)))
@@ -160,7 +160,8 @@ async function writePinned(
       await archive.write(BACKUP_FRAMES.meta, Buffer.from(text))
     }
     return notes
-  })
+  }
+  const written = await writeArchive(path, 'backup', write, dir)
   const place = { seq, timeMs, hasOpenInputs: hasWork(header), tip: last }
   return { path: written.path, bytes: written.bytes, ...place, stateRoot: root, notes: written.result }
 }

@@ -74,11 +74,11 @@ export async function withInputFile<T>(path: string, work: (path: string) => Pro
 }
 
 /** The shell may have sent the standard output to a file on a node's disk. @throws ReserveError */
-export async function requireRoomOnStdout(bytes: number): Promise<void> {
+export async function requireRoomOnStdout(bytes: number, nodeDir: string | undefined): Promise<void> {
   // Elsewhere, /dev/stdout does not lead to the file's disk.
   if (process.platform !== 'linux' || !fstatSync(1).isFile()) return
   const { requireSpare } = await loadReserve()
-  requireSpare('/dev/stdout', bytes, { what: 'the output', otherwise: 'send it to another disk' })
+  requireSpare('/dev/stdout', bytes, { what: 'the output', otherwise: 'send it to another disk', nodeDir })
 }
 
 export function checkBinaryStdout(json: boolean | undefined): void {
@@ -90,26 +90,26 @@ export function checkBinaryStdout(json: boolean | undefined): void {
  * For a binary file that a node writes, which cannot reach this process's standard output. The file is finished first,
  * so that a failure sends nothing down the pipe. The same goes for a folder that a service cannot reach.
  *
- * @param folder takes that temporary file. A service's node has a /tmp of its own, so it must be a folder of the node.
+ * @param nodeDir takes that temporary file, because a service's node has a /tmp of its own
  */
 export async function withOutputFile<T extends { path: string }>(
   path: string,
-  { folder, json }: { folder: string; json?: boolean | undefined },
+  { nodeDir, json }: { nodeDir: string; json?: boolean | undefined },
   write: (path: string) => Promise<T>
 ): Promise<T> {
   const target = path === STDIO ? path : resolve(path)
   if (target === STDIO) checkBinaryStdout(json)
   else if (await isBeyondService(dirname(target))) await requireNewFile(target)
   else return await write(target)
-  const copy = resolve(folder, `stdout-${randomBytes(6).toString('hex')}.tmp`)
+  const copy = resolve(nodeDir, 'hist', `stdout-${randomBytes(6).toString('hex')}.tmp`)
   try {
     const result = await write(copy)
-    if (target === STDIO) await requireRoomOnStdout((await stat(copy)).size)
+    if (target === STDIO) await requireRoomOnStdout((await stat(copy)).size, nodeDir)
     const file = await open(copy)
     // From here on, even a kill leaves nothing behind.
     await rm(copy)
     if (target === STDIO) await pipeline(file.createReadStream(), process.stdout, { end: false })
-    else await saveOperatorFile(file, target)
+    else await saveOperatorFile(file, target, nodeDir)
     return { ...result, path: target }
   } finally {
     await rm(copy, { force: true })

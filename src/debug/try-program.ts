@@ -19,7 +19,7 @@ import { WIRE, wireOf } from '../model/wire.js'
 import { whileSpare } from '../system/disk-reserve.js'
 import { countChanges, type DataChange } from './count-changes.js'
 import { AuditError } from './errors.js'
-import { COPY_USE, DirectoryCopy } from './replay/copy.js'
+import { copyUse, DirectoryCopy } from './replay/copy.js'
 import type { ScratchRun } from './scratch-node.js'
 
 /** A running node, as far as a dry run needs it. */
@@ -58,7 +58,9 @@ export interface TrialReport {
  * @param isTrusted false for a program that may run only in a sandbox without network. Otherwise AuditError is thrown.
  */
 export const tryProgram: typeof runTwice = (program, node, place, signal) =>
-  whileSpare(place.workDir, COPY_USE, (short) => runTwice(program, node, place, AbortSignal.any([signal, short])))
+  whileSpare(place.workDir, copyUse(node.config), (short) =>
+    runTwice(program, node, place, AbortSignal.any([signal, short]))
+  )
 
 async function runTwice(
   program: FoundProgram,

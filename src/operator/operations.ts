@@ -148,7 +148,7 @@ async function exportLedgers(
 ): Promise<ExportView> {
   const { ledgers } = node
   return await writeFile(node, path, asking, async (signal) => {
-    const result = await exportChain(ledgers, path, { from, to, signal })
+    const result = await exportChain(ledgers, path, { from, to, signal, nodeDir: node.config.dir })
     node.log.info({ path, bytes: result.bytes, first: result.first, last: result.last }, 'ledgers are exported')
     return result
   })

@@ -7,7 +7,8 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import type { Logger } from 'pino'
-import { spareBytes } from '../system/disk-reserve.js'
+import { reserveOf } from '../system/disk-reserve.js'
+import { measureDisk } from '../system/disk-room.js'
 import { StateError, toStateError } from './disk/errors.js'
 import { removeTree } from './disk/files.js'
 import { NO_LIMITS } from './disk/limits.js'
@@ -67,7 +68,8 @@ export function removeReplicas(store: StateStore): Promise<void> {
 
 /** The disk space that replicas may still take. A negative number means that replicas should be removed. */
 export function roomForReplicas(store: StateStore): number {
-  return spareBytes(store.metaDir)
+  const { freeBytes, totalBytes } = measureDisk(store.metaDir)
+  return freeBytes - reserveOf(totalBytes)
 }
 
 /** What a new replica has to write, in bytes. */

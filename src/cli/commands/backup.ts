@@ -3,7 +3,7 @@
  * the command reads the directory itself. src/backup has the file format.
  */
 
-import { dirname, join, resolve } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { adminPost, type BackupResult } from '../../admin/index.js'
 import type { RestoreReport } from '../../backup/index.js'
@@ -60,7 +60,7 @@ async function writeBackup(dir: string, file: string, options: BackupFlags): Pro
   }
   // The command records this backup, because the node cannot know whether it has arrived.
   return await (await loadBackup()).recordBackup(dir, () =>
-    withOutputFile(file, { folder: join(dir, 'hist') }, (path) => writeTo(dir, path, options))
+    withOutputFile(file, { nodeDir: dir }, (path) => writeTo(dir, path, options))
   )
 }
 

@@ -3,7 +3,6 @@
  * with their certificates, so that it can be verified without a node.
  */
 
-import { join } from 'node:path'
 import type { Command } from 'commander'
 import { adminPost, MAX_SEQ } from '../../admin/index.js'
 import { formatCount } from '../../base/format.js'
@@ -26,7 +25,7 @@ interface ExportCommandOptions {
 async function runExport(dir: string, file: string, options: ExportCommandOptions): Promise<void> {
   await requireContractDir(dir)
   const range = { from: options.from, to: options.to }
-  const result = await withOutputFile(file, { folder: join(dir, 'hist'), json: options.json }, (path) =>
+  const result = await withOutputFile(file, { nodeDir: dir, json: options.json }, (path) =>
     orOffline(adminPost(dir, '/v1/export', { path, ...range }, { timeoutMs: LONG_TASK_TIMEOUT_MS }), async () => {
       const { exportDirectory } = await loadBackup()
       return await runLongTask(options, (task) => exportDirectory(dir, path, { ...range, ...task }))

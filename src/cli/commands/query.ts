@@ -46,13 +46,17 @@ interface QueryOptions extends Partial<Record<(typeof LISTS)[number] | ExportFor
 /** Returns whether the limit has left rows out. */
 type Ask = (request: QueryRequest, reader: QueryReader) => Promise<boolean>
 
-async function write(text: string): Promise<void> {
-  await requireRoomOnStdout(Buffer.byteLength(text))
+const isBackup = async (source: string): Promise<boolean> =>
+  source === '-' || (await statOrNull(source).catch(() => null))?.isFile() === true
+
+async function write(text: string, nodeDir: string | undefined): Promise<void> {
+  await requireRoomOnStdout(Buffer.byteLength(text), nodeDir)
   if (!process.stdout.write(text)) await once(process.stdout, 'drain')
 }
 
-async function exportRows(ask: Ask, request: QueryRequest, format: ExportFormat): Promise<void> {
-  const exporter = createExporter(format, write)
+async function exportRows(ask: Ask, request: QueryRequest, format: ExportFormat, source: string): Promise<void> {
+  const nodeDir = (await isBackup(source)) ? undefined : source
+  const exporter = createExporter(format, (text) => write(text, nodeDir))
   const isCut = await ask(request, exporter)
   await exporter.end()
   if (isCut) printNote(`there are more rows than the ${request.limit} of --limit`)
@@ -96,8 +100,7 @@ async function sortWords([first, second]: (string | undefined)[], takesSql: bool
 
 async function openSource(source: string): Promise<Ask> {
   const loadStored = () => import('../operator/stored-query.js')
-  if (source === '-' || (await statOrNull(source).catch(() => null))?.isFile())
-    return async (...query) => (await loadStored()).queryBackup(source, ...query)
+  if (await isBackup(source)) return async (...query) => (await loadStored()).queryBackup(source, ...query)
   await requireContractDir(source)
   return (...query) =>
     orOffline(adminQuery(source, ...query), async () => (await loadStored()).queryStopped(source, ...query))
@@ -127,7 +130,8 @@ async function runQuery(
   const sql = list === undefined ? await findSql(source, given, file) : undefined
   const request = { sql, list, database, prefix, limit, seconds }
   const format = FORMATS.find((name) => options[name])
-  await (format === undefined ? printTable(ask, request) : exportRows(ask, request, format)).catch((error: unknown) => {
+  const printing = format === undefined ? printTable(ask, request) : exportRows(ask, request, format, source)
+  await printing.catch((error: unknown) => {
     if (error instanceof AdminError && error.code === 'not-found')
       throw new CliError('the running node is of an older release, which answers no queries: restart it with this one')
     throw error instanceof QueryError ? new CliError(printable(error.message)) : error

@@ -36,12 +36,16 @@ export function requireNewFile(path: string): Promise<void> {
 }
 
 /** Copies a file for the user who has called sudo. The copy gets its name only when it is complete. */
-export async function saveOperatorFile(source: FileHandle, path: string): Promise<void> {
+export async function saveOperatorFile(source: FileHandle, path: string, nodeDir: string): Promise<void> {
   const { requireSpare } = await import('../../system/disk-reserve.js')
   const { SUDO_UID = 0, SUDO_GID = 0 } = process.env
   const partial = `${path}.${randomUUID()}.part`
   const save = async (signal: AbortSignal) => {
-    requireSpare(dirname(path), (await source.stat()).size, { what: 'the file', otherwise: 'name another disk' })
+    requireSpare(dirname(path), (await source.stat()).size, {
+      what: 'the file',
+      otherwise: 'name another disk',
+      nodeDir
+    })
     await withOpen(open(partial, 'wx', 0o600), async (file) => {
       await writeFile(file, source.createReadStream(), { signal })
       // Some file systems, such as FAT, have no owners.

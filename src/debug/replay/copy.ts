@@ -17,10 +17,10 @@ import { type FoundProgram, findProgram } from '../../governance/deploy/store.js
 import type { Hash } from '../../model/index.js'
 import { removeTree } from '../../state/disk/files.js'
 import { hashState, StateError } from '../../state/index.js'
-import { requireSpare, temporaryUse } from '../../system/disk-reserve.js'
+import { type DiskUse, requireSpare, temporaryUse } from '../../system/disk-reserve.js'
 import { ScratchNode } from '../scratch-node.js'
 
-export const COPY_USE = temporaryUse('a copy of the state and the program')
+export const copyUse = ({ dir }: NodeConfig): DiskUse => temporaryUse('a copy of the state and the program', dir)
 
 /** A copy of a contract directory, whose state and program can be set back. It never writes to the original. */
 export class DirectoryCopy {
@@ -52,7 +52,7 @@ export class DirectoryCopy {
     const { state } = contractPaths(this.dir)
     await makeDirs(state)
     // A node on this state keeps a snapshot of it.
-    requireSpare(this.dir, this.#copiedBytes, COPY_USE)
+    requireSpare(this.dir, this.#copiedBytes, copyUse(this.config))
     const found = await hashState(state).catch((error: unknown) => {
       if (error instanceof StateError) return null
       throw error
@@ -143,7 +143,7 @@ export class DirectoryCopy {
     const { tls } = this.config.users
     const entry = await lstat(path)
     if (!entry.isFile()) return entry.isDirectory() || entry.isSymbolicLink()
-    requireSpare(this.dir, entry.size, COPY_USE)
+    requireSpare(this.dir, entry.size, copyUse(this.config))
     this.#copiedBytes += entry.size
     return tls === null || (await realpath(path)) !== (await realpath(tls.keyPath).catch(() => null))
   }

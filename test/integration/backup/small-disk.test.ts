@@ -148,6 +148,43 @@ it('refuses an export, a backup, a query and a dry run before they touch the res
   expect(mostUsed).toBeLessThanOrEqual(room)
 })
 
+/** Gives `folders` a device of their own, with less free than a reserve. */
+function mount(folders: string[], { isPooled }: { isPooled: boolean }): void {
+  vi.restoreAllMocks()
+  const { statSync } = fs
+  const real = fs.statfsSync(disk)
+  const unit = measureDisk(disk).totalBytes / real.blocks
+  const isMounted = (path: fs.PathLike) => folders.some((folder) => String(path).startsWith(folder))
+  vi.spyOn(fs, 'statSync').mockImplementation((path) => Object.assign(statSync(path), { dev: Number(isMounted(path)) }))
+  vi.spyOn(fs, 'statfsSync').mockImplementation((path) => ({
+    ...real,
+    blocks: 2 ** 40 / unit,
+    bavail: (isPooled || isMounted(path) ? 2 ** 24 : 2 ** 39) / unit
+  }))
+}
+
+it("leaves no reserve on another disk than the node's", async () => {
+  mount([disk], { isPooled: false })
+  expect([await night(), await night()]).toEqual(listed())
+  await exportLedgers(node.ledgers, join(disk, 'export'), { nodeDir: node.dir })
+  const copy = new DirectoryCopy(await loadConfig(node.dir), disk, new AbortController().signal)
+  expect(await copy.restore(node.state.stateDir, node.state.committedRoot)).toBe(true)
+})
+
+it("leaves the reserve on a volume of the node's pool, and on a disk with only its state", async () => {
+  mount([disk], { isPooled: true })
+  await expect(night()).rejects.toThrow(NO_ROOM)
+  mount([disk, node.state.stateDir], { isPooled: false })
+  await expect(night()).rejects.toThrow(NO_ROOM)
+})
+
+it('lets the query of a backup fill a separate /tmp', async () => {
+  const { path } = await backUp(node, join(root, 'elsewhere'), {})
+  mount([disk, '/tmp'], { isPooled: false })
+  await extractState(path, disk)
+  expect(listed()).toContain('state/data')
+})
+
 it('ends a program that writes into the reserve', async () => {
   const running = whileSpare(disk, temporaryUse('the copy'), (signal) => delay(600_000, null, { signal }))
   room = -1

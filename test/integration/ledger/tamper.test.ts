@@ -358,7 +358,9 @@ describe('a table that the disk cannot read, which would end the process', () =>
     await writeFile(`${dir.path}/000099.ldb`, 'a table')
     expect(await checkAfterEarlyEnds(dir.path, unreadable)).toBe(false)
     expect(await checkAfterEarlyEnds(dir.path, unreadable)).toBe(false)
-    await expect(checkAfterEarlyEnds(dir.path, unreadable)).rejects.toThrow(/cannot read .*\.ldb .* fetched from peers/)
+    await expect(checkAfterEarlyEnds(dir.path, unreadable)).rejects.toThrow(
+      /cannot read .*\.ldb .* "A damaged ledger store"/
+    )
   })
 
   it('is not looked for after an end in order', async () => {

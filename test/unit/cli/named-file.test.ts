@@ -12,7 +12,7 @@ test('a node erases what an interrupted backup to the standard output has left',
   mkdirSync(hist)
   const copy = await new Promise<string>((resolve) => {
     // Like a killed command, this one never cleans up.
-    void withOutputFile(STDIO, { folder: hist }, (path) => new Promise<never>(() => resolve(path)))
+    void withOutputFile(STDIO, { nodeDir: dir }, (path) => new Promise<never>(() => resolve(path)))
   })
   const anHourAgo = new Date(Date.now() - 3_600_000)
   for (const path of [copy, `${copy}.0123456789ab.part`, join(hist, 'stdout-notes.tmp')]) {
