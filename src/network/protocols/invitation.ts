@@ -171,8 +171,12 @@ export async function askForInvitation(
     const connection = await node.dial(multiaddr(address), { signal: deadline.signal, onProgress: deadline.onProgress })
     const peer = toPublicKey(connection.remotePeer)
     if (peer === null) throw new Error('its key is no ed25519 key of a node')
-    // Older relays lack this protocol, and an open network does not need it.
-    if (introduction !== undefined) await ask(connection, INTRODUCE_PROTOCOL, introduction, deadline).catch(() => {})
+    if (introduction !== undefined) {
+      // The relay now waits for the inviter, whose link may be far slower than the one that the handshake has measured.
+      deadline.allowing(() => HANDSHAKE_SLACK_MAX_MS)
+      // Older relays lack this protocol, and an open network does not need it.
+      await ask(connection, INTRODUCE_PROTOCOL, introduction, deadline).catch(() => {})
+    }
     const open = await ask(connection, JOIN_PROTOCOL, null, deadline)
     if (!open.isRefused) return { invitation: open.body, peer, isClosed: false }
     if (introduction !== undefined) throw new NetworkError('unreachable', `${address} ${NOT_INTRODUCED}`)
