@@ -68,5 +68,8 @@ export function isRequestErrorCode(code: string): code is RequestErrorCode {
 /** Joins the errors of all addresses that libp2p tried. */
 export function describeDialError(error: unknown): string {
   if (error instanceof AggregateError) return error.errors.map(describeDialError).join('; ').slice(0, 300)
-  return messageOf(error).slice(0, 300)
+  // Node.js appends the socket's own address, which is empty after a failed dial.
+  return messageOf(error)
+    .replace(/ - Local \([^)]*\)/g, '')
+    .slice(0, 300)
 }

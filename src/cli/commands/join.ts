@@ -8,7 +8,6 @@ import { type Command, Option } from 'commander'
 import { describeSpan, durationMs, isBareM, spellOutM } from '../../base/duration.js'
 import { formatBytes, formatCount } from '../../base/format.js'
 import { shellWord } from '../../base/shell-word.js'
-import { errorCodeOf, messageOf } from '../../base/thrown.js'
 import { LOG_LEVELS, type NodeConfig } from '../../config/index.js'
 import type { History } from '../../model/history.js'
 import type { Joined, JoinOptions, NodeProgress, RunningNode } from '../../node/index.js'
@@ -18,6 +17,7 @@ import { readHistory } from '../operator/history-option.js'
 import { type Invitation, isInvitation, networkIdIn, parseInvitation } from '../operator/invitation-line.js'
 import { loadNode } from '../operator/node-api.js'
 import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
+import { tryAddresses } from '../operator/try-addresses.js'
 import { addPortOptions, nodeAddress, type PortOptions, readNetworkId } from '../options.js'
 import { addGrantOptions, decideOnNeeds, type GrantOptions } from '../project/grants.js'
 import { NODE_STOP_SIGNALS, onStopSignal, URGENT_SIGNALS } from '../signals.js'
@@ -118,15 +118,9 @@ async function addressesOf({ addresses, inviter }: Invitation): Promise<string[]
   return addresses.map((address) => `${address}/p2p/${toPeerId(inviter)}`)
 }
 
-/** Joins through the first address that works. Each failure is shown, because the last one may say the least. */
-async function joinAny([address = '', ...others]: string[], options: Omit<JoinOptions, 'address'>): Promise<Joined> {
-  try {
-    return await (await loadNode()).prepareJoin({ ...options, address })
-  } catch (error) {
-    if (errorCodeOf(error) !== 'unreachable' || others.length === 0) throw error
-    printNote(`${printable(messageOf(error))}\nThat address does not work: the next address is tried`)
-    return await joinAny(others, options)
-  }
+function joinAny(addresses: string[], options: Omit<JoinOptions, 'address'>): Promise<Joined> {
+  const join = async (address: string) => await (await loadNode()).prepareJoin({ ...options, address })
+  return tryAddresses(addresses, join, printNote)
 }
 
 /** A bare `--network` must not weaken the check that the line's full id gives. */
