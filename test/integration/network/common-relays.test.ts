@@ -35,6 +35,22 @@ it('two public validators without a direct path meet at a relay that neither had
   expect(one.network.addresses().join()).not.toContain('p2p-circuit')
 })
 
+it('a closed relay ends the circuits of a node that it admits no longer, and opens no new one', async () => {
+  const [inviter, visitor] = [createKeyPair(), createKeyPair()]
+  const guests = new Set([inviter.publicKey, visitor.publicKey])
+  const relay = await startNode(createKeyPair(), { ...RELAY, restrict: true })
+  relay.options.node.isGuest = (key) => guests.has(key)
+  const hidden = await startNode(inviter, { listen: { wsPort: null }, peers: [relay.address] })
+  await until('its relayed address', () => hidden.network.addresses().length > 0)
+  const [address = ''] = hidden.network.addresses()
+  const { network } = await startNode(visitor, { listen: { wsPort: null } })
+  expect(await network.connect(address)).toBe(inviter.publicKey)
+  guests.delete(visitor.publicKey)
+  relay.network.reviewGuests([])
+  await until('the end of the circuit', () => network.connected().length === 0)
+  await expect(network.connect(address)).rejects.toThrow()
+})
+
 it('a node dials the address that follows a silent one', async () => {
   const silent = createTcpServer((socket) => socket.on('error', () => {}).resume()).listen(0, '127.0.0.1')
   onTestFinished(() => void silent.close())

@@ -298,6 +298,21 @@ describe('a relay of the inviter', () => {
     }
   )
 
+  it.each(['has expired', 'is that of a removed validator'])(
+    'drops its visitor, and passes no claim on, once the line %s',
+    async (end) => {
+      const { host, other } = await createPair('validator')
+      await show(other, host, ann)
+      expect(other.guests.has(ann)).toBe(true)
+      if (end === 'has expired') vi.setSystemTime(secret.expiresMs)
+      else await other.changeValidators([other.key])
+      const calls = vi.spyOn(host, 'call')
+      for (const node of [ann, bob]) await show(other, host, node)
+      expect([other.guests.has(ann), other.guests.has(bob)]).toEqual([false, false])
+      expect(calls.mock.calls.map(([name]) => name)).not.toContain('introduce')
+    }
+  )
+
   it('drops its visitor when another one comes to the inviter directly', async () => {
     const { host, other, admitting } = await createPair('validator')
     await show(other, host, ann)
