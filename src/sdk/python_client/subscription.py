@@ -28,6 +28,7 @@ class _Subscriber(Protocol):
 
     network: str | None
     clock_lag: float
+    _seen: set[tuple[bytes, int]]
 
     def _sign(self, data: bytes) -> dict[str, str | int]: ...
 
