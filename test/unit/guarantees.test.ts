@@ -1,6 +1,7 @@
 /** Keeps the table in docs/development/guarantees.md in step with the guarantees and with the tests that it names. */
 import { existsSync, readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
+import { tierOf } from '../helpers/tiers.js'
 
 const urlOf = (path: string): URL => new URL(`../../${path}`, import.meta.url)
 const read = (path: string): string => readFileSync(urlOf(path), 'utf8')
@@ -34,4 +35,14 @@ it('every guarantee has a row, in the order of the manual, and every row has a g
 
 it('every row names a test that exists', () => {
   expect(rows.filter(({ file, title }) => !titlesIn(file).includes(title))).toEqual([])
+})
+
+it('every guarantee has a test that CI runs', () => {
+  const untested = new Set(names)
+  let guarantee = ''
+  for (const { name, file } of rows) {
+    guarantee = name || guarantee
+    if (tierOf(file) !== 'long') untested.delete(guarantee)
+  }
+  expect([...untested]).toEqual([])
 })
