@@ -14,6 +14,8 @@ import { openLibrary } from './libc.js'
 export interface User {
   uid: number
   gid: number
+  /** All groups of the user, as a login or systemd would set them. */
+  groups?: number[]
 }
 
 export const ROOT: User = { uid: 0, gid: 0 }
@@ -31,12 +33,12 @@ function setIds(call: 'setresuid' | 'setresgid', id: number): void {
 }
 
 /** Throws a system error unless this process was started by root. */
-export function becomeUser({ uid, gid }: User): void {
+export function becomeUser({ uid, gid, groups = [gid] }: User): void {
   setIds('setresuid', 0)
-  process.setgroups?.([gid])
+  process.setgroups?.(groups)
   setIds('setresgid', gid)
   setIds('setresuid', uid)
-  current = { uid, gid }
+  current = { uid, gid, groups }
 }
 
 /** Runs `work` as `user`. Calls may be nested, but must not overlap otherwise. */

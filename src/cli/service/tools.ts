@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { stat } from 'node:fs/promises'
 import { pipeline } from 'node:stream/promises'
-import { asUser, ROOT, type User } from '../../system/credentials.js'
+import { asUser, becomeUser, ROOT, type User } from '../../system/credentials.js'
 import { CliError } from '../errors.js'
 
 /** The PATH that systemd gives a service. */
@@ -20,9 +20,9 @@ export class ToolError extends CliError {
   }
 }
 
-function start([tool = '', ...args]: string[], user?: User) {
+function start([tool = '', ...args]: string[]) {
   const env = { PATH: SYSTEM_PATH, LC_ALL: 'C', HOME: '/nonexistent' }
-  return spawn(tool, args, { cwd: '/', env, uid: user?.uid, gid: user?.gid })
+  return spawn(tool, args, { cwd: '/', env })
 }
 
 async function waitForSuccess(child: ChildProcess): Promise<void> {
@@ -51,8 +51,9 @@ export interface Account extends User {
 /** Looks a user up by name or number. Returns null if there is none. */
 export async function findAccount(key: string | number): Promise<Account | null> {
   try {
-    const [, , uid, gid, , home = '/'] = (await runTool('getent', 'passwd', String(key))).split(':')
-    return { uid: Number(uid), gid: Number(gid), home }
+    const [name = '', , uid, gid, , home = '/'] = (await runTool('getent', 'passwd', String(key))).split(':')
+    const groups = (await runTool('id', '-G', '--', name)).split(' ').map(Number)
+    return { uid: Number(uid), gid: Number(gid), groups, home }
   } catch (error) {
     if (error instanceof ToolError && error.status === 2) return null
     throw error
@@ -78,8 +79,11 @@ export function copyBetweenUsers(from: OwnedFolder, to: OwnedFolder, leftOut: st
   return asUser(ROOT, async () => {
     const excludes = ['--anchored', ...leftOut.map((path) => `--exclude=./${path}`)]
     const at = ({ path }: OwnedFolder) => ['--file=-', '--no-unquote', '--directory', path]
-    const reader = start(['tar', '--create', '--format=posix', '--sparse', ...excludes, ...at(from), '.'], from.owner)
-    const writer = start(['tar', '--extract', '--same-permissions', '--no-same-owner', ...at(to)], to.owner)
+    // The `uid` option of `spawn` would drop the owner's other groups.
+    becomeUser(from.owner)
+    const reader = start(['tar', '--create', '--format=posix', '--sparse', ...excludes, ...at(from), '.'])
+    becomeUser(to.owner)
+    const writer = start(['tar', '--extract', '--same-permissions', '--no-same-owner', ...at(to)])
     // The exit codes tell of a broken pipe, with its cause.
     pipeline(reader.stdout, writer.stdin).catch(() => {})
     const ends = await Promise.allSettled([reader, writer].map(waitForSuccess))

@@ -87,6 +87,18 @@ describe('the move of a node', needs('root on Linux', process.platform === 'linu
     expect(find(root, '-uid', String(SERVICE.uid), '-o', '-name', 'hp.cfg*')).toEqual([join(from.path, 'cfg/hp.cfg')])
   })
 
+  it('takes a node that its owner reaches only through a group', async () => {
+    const { root, from, to } = await makeNode()
+    const [shared, gid] = [join(root, 'shared'), 61003]
+    fs.mkdirSync(shared)
+    fs.chownSync(shared, 0, gid)
+    fs.chmodSync(shared, 0o770)
+    const state = listState(from.path)
+    fs.renameSync(from.path, join(shared, 'node'))
+    await moveNode({ path: join(shared, 'node'), owner: { ...OPERATOR, groups: [gid] } }, to)
+    expect(listState(to.path)).toEqual(state)
+  })
+
   it('refuses a node that runs', async () => {
     const { from, to } = await makeNode()
     const lock = await asUser(OPERATOR, () => acquireNodeLock(from.path))
