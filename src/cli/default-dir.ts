@@ -3,12 +3,13 @@
  * or else the only contract directory at or directly below the working directory, or else the machine's only service.
  */
 import { existsSync, readdirSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { Command, type Help, type ParseOptionsResult } from 'commander'
 import { contractPaths } from '../config/index.js'
 import { DEV_NETWORK } from './project/build.js'
 import { listServiceDirs } from './service/places.js'
 import { GroupedHelp } from './start/help-layout.js'
+import { printable, printNote } from './terminal/output.js'
 
 export const DEFAULT_DIR_HELP =
   '<dir> may be left out: it is then $HP_P2P_DIR, the only node here, or the only service.'
@@ -41,13 +42,23 @@ function hasDevNodeHere(): boolean {
   }
 }
 
+/** A backup that was restored as a trial would silently stand in for the service, whose key it has. */
+function warnOfServices(dir: string): void {
+  const services = listServiceDirs()
+  if (services.length === 0 || services.includes(dir)) return
+  const note = `note: this command works on ${dir}, and not on the service. For that, name ${services.join(' or ')}. Never run a copy of a service's node.`
+  printNote(printable(note))
+}
+
 /** Returns the directory for a command that names none, or exits with a usage error. */
 export function defaultDir(command: Command): string {
   if (process.env.HP_P2P_DIR) return process.env.HP_P2P_DIR
   const here = findDirsHere()
   // In a project with a network of `dev`, only sudo shows that the real node is meant.
-  const mayMeanService = here.length === 0 && (!hasDevNodeHere() || process.env.SUDO_COMMAND?.includes('hp-p2p'))
+  const isSudo = process.env.SUDO_COMMAND?.includes('hp-p2p')
+  const mayMeanService = here.length === 0 && (!hasDevNodeHere() || isSudo)
   const dirs = mayMeanService ? listServiceDirs() : here
+  if (isSudo && here.length === 1) warnOfServices(resolve(here[0] as string))
   if (dirs.length === 1) return dirs[0] as string
   if (dirs.length === 0 && hasDevNodeHere())
     return command.error(`this folder is a project, not a node: name one of the nodes of \`dev\`, such as ${DEV_NODE}`)

@@ -84,9 +84,8 @@ export function nodeAddress(pasted: string): string {
 }
 
 /** Every command on an existing node begins here. On a service's node, root goes on as the service's account. */
-export async function requireContractDir(dir: string, { keepsRoot = false } = {}): Promise<void> {
-  if (process.getuid?.() === 0 && isServiceDir(dir) && !keepsRoot)
-    await (await import('./service/sudo.js')).becomeServiceAccount(dir)
+export async function requireContractDir(dir: string): Promise<void> {
+  if (process.getuid?.() === 0 && isServiceDir(dir)) await (await import('./service/sudo.js')).becomeServiceAccount(dir)
   if (await isContractDir(dir)) return
   await stat(contractPaths(dir).config).catch(async (error: unknown) => {
     if (errorCodeOf(error) !== 'EACCES') return

@@ -72,7 +72,8 @@ async function findNode(given: string, service: Service): Promise<OwnedFolder> {
     throw new CliError(`${service.dir} is a link, through which the service may not write: mount the folder there`)
   for (const dir of [given, service.dir]) {
     if (!(await exists(contractPaths(dir).config)) && !(await isHalfMoved(dir))) continue
-    const real = await realpath(dir)
+    // The account could put a link there at any time, and so have another user's node moved to it.
+    const real = dir === service.dir ? dir : await realpath(dir)
     const path = real === (await ifThere(realpath(service.dir))) ? service.dir : real
     return { path, owner: await findOwner(path) }
   }
@@ -124,7 +125,11 @@ async function planTakeover({ path, owner }: OwnedFolder): Promise<[NodeConfig, 
   const config = await (isOwn ? asUser(owner, () => loadConfig(path)) : loadConfig(path))
   await refuseSecondCopy(config)
   // chown follows no link, and changes the top folder last, so that an interrupted run is noticed.
-  const run = () => runTool('chown', '-RPh', `--from=+${owner.uid}`, `${ACCOUNT}:`, path)
+  const run = async () => {
+    // The top folder of a mounted disk is often root's, while the node in it is the operator's.
+    for (const uid of new Set([(await lstat(contractPaths(path).cfg)).uid, owner.uid]))
+      await runTool('chown', '-RPh', `--from=+${uid}`, `${ACCOUNT}:`, path)
+  }
   return [config, isOwn ? [] : [{ says: `give ${path} to ${ACCOUNT}`, run }]]
 }
 

@@ -9,7 +9,7 @@ import { ifThere, withOpen } from '../../base/files.js'
 import { asUser, hasLeftRoot, ROOT } from '../../system/credentials.js'
 import { CliError } from '../errors.js'
 import { untilSignal } from '../operator/long-task.js'
-import { isHidden } from './places.js'
+import { ACCOUNT, isHidden } from './places.js'
 
 export async function openOperatorFile(path: string): Promise<Readable> {
   return (await (hasLeftRoot() ? asUser(ROOT, () => open(path)) : open(path))).createReadStream()
@@ -26,6 +26,14 @@ export async function isBeyondService(folder: string): Promise<boolean> {
   } catch {
     return true
   }
+}
+
+/** For a folder in which a contract runs. Root cannot step in there, because the account chooses that contract. */
+export async function requireOpenToService(folder: string, use: 'read' | 'write to'): Promise<void> {
+  if (!hasLeftRoot()) return
+  await ifThere(access(folder, use === 'read' ? constants.R_OK : constants.W_OK)).catch(() => {
+    throw new CliError(`the account ${ACCOUNT} cannot ${use} ${folder}: name a folder that is open to it, as in /tmp`)
+  })
 }
 
 export function requireNewFile(path: string): Promise<void> {

@@ -2,14 +2,15 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { exists } from '../../base/files.js'
+import { asUser } from '../../system/credentials.js'
 import { warnOfStandstill } from '../commands/stop.js'
 import { CliError } from '../errors.js'
 import { printLine, printNote } from '../terminal/output.js'
-import { sitePathOf } from './caddy.js'
+import { findDomain, sitePathOf } from './caddy.js'
 import { examineFile } from './own-files.js'
-import { type Service, serviceOf, UNITS } from './places.js'
+import { NODES, type Service, serviceOf, UNITS } from './places.js'
 import { carryOut, type PlanOptions, type Step } from './plan.js'
-import { runTool } from './tools.js'
+import { findOwner, runTool } from './tools.js'
 import { showUnit, unitsOf } from './units.js'
 
 async function plan(service: Service): Promise<Step[]> {
@@ -30,14 +31,21 @@ async function plan(service: Service): Promise<Step[]> {
   }
   if (steps.length === 0 && !(await exists(service.dir)))
     throw new CliError(`there is no service named ${service.name}: \`systemctl list-units 'hp-p2p@*'\` lists them`)
-  await warnOfStandstill(service.dir)
+  // The node's socket could be a link to one that only root may use.
+  if (await exists(NODES)) await asUser(await findOwner(NODES), () => warnOfStandstill(service.dir))
   return [...steps, { says: 'reload systemd', run: () => runTool('systemctl', 'daemon-reload') }]
 }
 
 export async function removeService(dir: string, options: PlanOptions): Promise<void> {
   const service = serviceOf(dir)
-  await carryOut(() => plan(service), options)
+  let again = `sudo hp-p2p service install ${service.dir}`
+  await carryOut(async () => {
+    // Only the site records the domain.
+    const domain = await findDomain(service)
+    if (domain !== null) again += ` --domain ${domain}`
+    return await plan(service)
+  }, options)
   if (options.dryRun) return
   printLine(`\nThe node's key and data stay in ${service.dir}, and its backups in ${service.backups}.`)
-  printLine(`\`sudo hp-p2p service install ${service.dir}\` starts it again.`)
+  printLine(`\`${again}\` starts it again.`)
 }

@@ -14,9 +14,11 @@ import { copyBetweenUsers, findOwner } from './tools.js'
 
 /** Goes on as the owner of a service's directory, unless that is root. */
 export async function becomeServiceAccount(dir: string): Promise<void> {
-  const found = await ifThere(lstat(resolve(dir)))
   // Only root can replace NODES itself, so its owner is beyond doubt.
-  if (found === null || found.uid === 0 || found.uid !== (await stat(NODES)).uid) return
+  const uid = (await ifThere(stat(NODES)))?.uid ?? 0
+  // The account could take its node away for just the moment of this look, so an absent one counts as its own.
+  const found = await ifThere(lstat(resolve(dir)))
+  if (uid === 0 || (found !== null && found.uid !== uid)) return
   becomeUser(await findOwner(NODES))
   process.env.HOME = NODES
   // With pam_tmpdir, these name a folder that only root may use.

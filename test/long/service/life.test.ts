@@ -25,7 +25,7 @@ const CONTRACT = {
   adapter: 'http',
   binary: 'node',
   binargs: ['bin/server.cjs'],
-  build: ['sh', '-c', 'grep -E "^(Uid|Gid|CapPrm)" /proc/self/status > builder']
+  build: ['sh', '-c', 'grep -E "^(Uid|Gid|Groups|CapPrm)" /proc/self/status > builder']
 }
 
 describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
@@ -65,6 +65,19 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     expect(await look()).toBe(before)
   })
 
+  it('moves no node with a link, a mount or a low port, and none to a full disk', async () => {
+    await north.run('mv node/hist hist; ln -s ../hist node/hist')
+    await refuses(INSTALL, 'node/hist is a link')
+    await north.run("rm node/hist; mv hist node; mkdir 'node/a b'; sudo mount -t tmpfs disk 'node/a b'")
+    await refuses(INSTALL, 'node/a b is a mount point')
+    await north.run("sudo umount 'node/a b'; rmdir 'node/a b'; sed -i.old 's/: 8080/: 81/' node/cfg/hp.cfg")
+    await refuses(INSTALL, 'may not open port 81')
+    await north.run('mv node/cfg/hp.cfg{.old,}; sudo mount --mkdir -t tmpfs -o size=16k,mode=700 disk /var/lib/hp-p2p')
+    await refuses(INSTALL, 'a copy of the node')
+    await north.run('sudo umount /var/lib/hp-p2p; sudo rmdir /var/lib/hp-p2p')
+    expect(await listKeys()).toBe('/home/olga/node/cfg/hp.cfg')
+  })
+
   it('takes no node that still runs', async () => {
     await north.run('hp-p2p run node > run.log 2>&1 &')
     await waitForSync(north, 'node')
@@ -91,12 +104,21 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     await refuses('sudo hp-p2p status node', `a service in ${DIR}`)
     await refuses('sudo hp-p2p run', 'systemctl start hp-p2p@node')
     await north.run('sudo hp-p2p peers; sudo hp-p2p logs; sudo hp-p2p query --files')
-    await north.run('sed -i s/first/second/ app/bin/server.cjs; rm app/builder')
+    await north.run('sed -i s/first/second/ app/bin/server.cjs; rm app/builder; sudo usermod -aG staff olga')
     expect(await north.run('sudo hp-p2p deploy app --dry-run')).toContain("ran on a copy of this node's state")
     await north.run('cd app; sudo hp-p2p deploy . --wait')
-    expect(await north.run('cat app/builder')).toMatch(/^Uid:(\t1000){4}\nGid:(\t1000){4}\nCapPrm:\t0+$/)
+    expect(await north.run('cat app/builder')).toMatch(
+      /^Uid:(\t1000){4}\nGid:(\t1000){4}\nGroups:\t50 1000 ?\nCapPrm:\t0+$/
+    )
     await expectNextCount()
     await waitUntil('the new program', async () => (await fetchHttps(north, '/')) === 'second')
+  })
+
+  it('never replays the contract as root', async () => {
+    await refuses('sudo hp-p2p replay --keep kept', 'cannot write to /home/olga')
+    await refuses('sudo hp-p2p replay --state app', 'cannot read /home/olga/app')
+    await north.run('sudo hp-p2p replay --keep /tmp/kept')
+    expect(await north.run('sudo find /tmp/kept ! -user hp-p2p')).toBe('')
   })
 
   it("writes and reads the operator's files, which the service cannot see", async () => {
@@ -104,6 +126,9 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     await refuses('sudo hp-p2p backup node.hpb', 'is there already')
     await refuses('sudo hp-p2p backup /tmp --keep 3', '/var/lib/hp-p2p-backups/node')
     await north.run('hp-p2p restore node.hpb /tmp/restored; sudo hp-p2p backup - > piped.hpb; test -s piped.hpb')
+    await north.run('mv /tmp/restored spare')
+    await refuses('sudo hp-p2p status', 'works on /home/olga/spare, and not on the service')
+    await north.run('rm -r spare')
     await north.run('sudo hp-p2p ledger export /tmp/ledgers; mv /tmp/ledgers .')
     expect(await north.run('sudo hp-p2p stop')).toContain('starts again with the machine')
     await north.run('sudo hp-p2p ledger import ledgers; sudo hp-p2p ledger verify')
@@ -157,7 +182,8 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
   })
 
   it('keeps the data when it is removed, and finishes an interrupted move', async () => {
-    await north.run('sudo hp-p2p service remove; sudo hp-p2p service remove node')
+    expect(await north.run('sudo hp-p2p service remove')).toContain(`install ${DIR} --domain north.orders.example`)
+    await north.run('sudo hp-p2p service remove node')
     expect(await north.run("find /etc/systemd /etc/caddy ! -type d -name '*node.*'")).toBe('')
     expect(await mainPid()).toBe('0')
     // Its owner cannot delete this folder, so the move fails halfway through deleting the original.
@@ -170,7 +196,7 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
   })
 
   it('takes over a node that the operator has moved into place', async () => {
-    await north.run(`sudo hp-p2p service remove; sudo chown -R olga: ${DIR}; ${INSTALL}`)
+    await north.run(`sudo hp-p2p service remove; sudo chown -R olga: ${DIR}; sudo chown root: ${DIR}; ${INSTALL}`)
     await expectNextCount()
     await north.run('sudo hp-p2p service remove')
   })
