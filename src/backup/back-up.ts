@@ -1,7 +1,7 @@
 /** A backup as an operator orders it, of a running or a stopped node. */
 import { resolve } from 'node:path'
 import type { BackupResult } from '../admin/index.js'
-import { isScratchPath, loadConfig, removeAbandonedScratch } from '../config/index.js'
+import { contractPaths, isScratchPath, loadConfig, removeAbandonedScratch } from '../config/index.js'
 import { recordBackup } from './record.js'
 import { rotateBackups } from './rotation.js'
 import { type BackupOptions, type BackupParts, writeBackup } from './write-backup.js'
@@ -24,5 +24,7 @@ export async function backUp(parts: BackupParts, path: string, order: BackupOrde
     const { publicKey } = (await loadConfig(dir, { checkFiles: false })).keys
     return await rotateBackups({ folder: resolve(path), nodeDir: dir, keep, publicKey, signal }, write)
   }
+  // The console's backups are lost with the node's directory, so they must not silence the alerts on the real ones.
+  if (resolve(path) === resolve(contractPaths(dir).backups)) return await run()
   return await recordBackup(dir, run, signal)
 }

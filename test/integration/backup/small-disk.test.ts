@@ -126,6 +126,14 @@ it("does not count a dry run's copy as a backup", async () => {
   expect(health().found).toBe('none is recorded')
 })
 
+it('still warns of a failed night after a backup by the console', async () => {
+  room = 0.5
+  await expect(night()).rejects.toThrow(NO_ROOM)
+  room = 10
+  await backUp(node, contractPaths(node.dir).backups, { keep: 3 })
+  expect(health()).toMatchObject({ state: 'warning', found: expect.stringContaining('none is recorded') })
+})
+
 it("erases the console's backups with the history", async () => {
   const { path } = await backUp(node, contractPaths(node.dir).backups, { keep: 3 })
   await expireLocalBackups(node.dir, 3_600_000)
