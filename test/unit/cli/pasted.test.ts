@@ -84,12 +84,16 @@ describe('an error repeats no secret', { timeout: 60_000 }, () => {
 })
 
 describe('`unl remove` without a quorum', { timeout: 60_000 }, () => {
-  const config = () => ({ ...CONFIG, quorum: { ...CONFIG.quorum, present: 1, needed: 2 } })
+  const config = () => ({
+    ...CONFIG,
+    agreed: { ...CONFIG.agreed, unl: [KEY, HASH] },
+    quorum: { ...CONFIG.quorum, present: 1, needed: 2 }
+  })
 
-  it('points to `recover`, and not to --force', async () => {
+  it('points to `status`, and not to --force', async () => {
     const approve = () => Promise.reject(new AdminError('refused', 'the network would halt'))
     const { stderr } = await callCli(['unl', 'remove', await startNode({ config, wish: approve }), HASH])
-    expect(stderr).toContain('`hp-p2p recover`')
+    expect(stderr).toContain('no quorum: `hp-p2p status`')
     expect(stderr).not.toContain('--force')
   })
 
@@ -102,7 +106,7 @@ describe('`unl remove` without a quorum', { timeout: 60_000 }, () => {
     const { code, stderr } = await callCli(['unl', 'remove', await startNode({ config, wish: approve }), `“${HASH}”`])
     expect([code, stderr, asked]).toMatchObject([
       0,
-      expect.stringContaining('`hp-p2p recover`'),
+      expect.stringContaining('no quorum: `hp-p2p status`'),
       [{ wish: { key: HASH } }]
     ])
   })
