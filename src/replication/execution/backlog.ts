@@ -14,6 +14,7 @@ import {
   afterExecution,
   afterRefusal,
   atBacklog,
+  type Conditions,
   copyLimitOf,
   FEW_LEDGERS,
   type Moment,
@@ -97,14 +98,13 @@ export class Backlog {
 
   began(): void {
     // A ledger that has to be tried again, as when its program is missing, makes a replay cost that much more.
-    if (this.#startedSeq === this.#next) this.#measure(false)
+    if (this.#startedSeq === this.#next) this.#measure({})
     this.#startedSeq = this.#next
     this.#startedMs = performance.now()
   }
 
-  /** @param isSkipped the ledger did not need the program */
-  executed(seq: number, isSkipped = false): void {
-    this.#measure(isSkipped)
+  executed(seq: number, conditions: Conditions = {}): void {
+    this.#measure(conditions)
     this.#startedMs = null
     this.#next = seq + 1
   }
@@ -162,9 +162,9 @@ export class Backlog {
     return copyLimitOf(this.#measured, this.#moment)
   }
 
-  #measure(isSkipped: boolean): void {
+  #measure(conditions: Conditions): void {
     if (this.#startedMs === null) return
-    this.#measured = afterExecution(this.#measured, performance.now() - this.#startedMs, isSkipped, this.#moment)
+    this.#measured = afterExecution(this.#measured, performance.now() - this.#startedMs, conditions, this.#moment)
   }
 
   /** Waits for missed ledgers before a copy, because a state that is copied earlier would already be stale. */

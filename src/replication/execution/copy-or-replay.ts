@@ -7,8 +7,9 @@
  * least as much as a replay. After an aborted copy, the next is tried only when the replay has become twice as long,
  * during that copy or after it, or has gained nothing for a long time.
  *
- * Every try ends a resident program, so the next execution includes its start. That time is a cost of the copy. If it
- * counted as the cost of a ledger, each copy would make the next one look necessary.
+ * Every try ends a resident program, so the next execution includes its start. After a copy, executions also compete
+ * with fetching the outputs of the skipped ledgers. Both are costs of the copy. If they counted as the cost of a ledger,
+ * each copy would make the next one look necessary.
  *
  * `copyLimitOf` is the choice. The other functions return the measurements after an event.
  *
@@ -40,6 +41,8 @@ const REPLAY_TRIAL_FACTOR = 8
 
 /** A program that has just started is slow for a while, so it gets as long again to warm up, but at most this. */
 const WARM_UP_MAX_MS = 60_000
+/** Peers decide how long outputs take, so executions count again after this time. */
+const AFTER_COPY_MAX_MS = 60_000
 
 export interface Measured {
   /** The moving average of what one ledger takes. */
@@ -48,6 +51,8 @@ export interface Measured {
   readonly averaged: number
   /** The cost of the last try since this node fell behind. A copy of fewer ledgers should cost proportionally less. */
   readonly copy: { ms: number; ledgers: number } | null
+  /** What that try has cost afterwards. A copy of fewer ledgers does not make a program start sooner. */
+  readonly afterCopyMs: number
   /** True at first and after each try, until the program has run. */
   readonly isCold: boolean
   /** Set until the executions since the last try give a fresh estimate, or have taken as long as the try. */
@@ -67,10 +72,19 @@ export interface Moment {
   nowMs: number
 }
 
+/** What makes the time of an execution untypical. */
+export interface Conditions {
+  /** The ledger did not need the program. */
+  isSkipped?: boolean | undefined
+  /** The node was also fetching the outputs of ledgers that a copy has skipped. */
+  isFetching?: boolean
+}
+
 export const UNMEASURED: Measured = {
   executionMs: FIRST_ESTIMATE_MS,
   averaged: AVERAGED,
   copy: null,
+  afterCopyMs: 0,
   isCold: true,
   probes: null,
   refusals: 0,
@@ -81,13 +95,13 @@ export const UNMEASURED: Measured = {
 
 /** Returns the time limit for a copy, or null if the next ledger should be executed instead. */
 export function copyLimitOf(measured: Measured, { size, nowMs }: Moment): number | null {
-  const { executionMs, copy, probes, notBeforeMs, behindSinceMs, trial } = measured
+  const { executionMs, copy, afterCopyMs, probes, notBeforeMs, behindSinceMs, trial } = measured
   if (probes !== null || nowMs < notBeforeMs) return null
   const replayMs = size * executionMs
   const isLong = replayMs > (size > FEW_LEDGERS ? REPLAY_MAX_MS : REPLAY_FEW_MAX_MS)
   const isStuck = nowMs - (behindSinceMs ?? nowMs) > BEHIND_MAX_MS
   const hasReplayFailed = trial !== null && nowMs > trial.sinceMs + trial.forMs && size >= trial.size - USUAL_BACKLOG
-  const copyMs = copy === null || hasReplayFailed ? 0 : copy.ms * Math.min(1, size / copy.ledgers)
+  const copyMs = copy === null || hasReplayFailed ? 0 : copy.ms * Math.min(1, size / copy.ledgers) + afterCopyMs
   return (isLong || isStuck) && replayMs >= copyMs ? Math.max(replayMs, REPLAY_MAX_MS) : null
 }
 
@@ -97,10 +111,11 @@ export function atBacklog(measured: Measured, { size, nowMs }: Moment): Measured
   return { ...measured, behindSinceMs: null, ...(!measured.isCold && { copy: null, refusals: 0, notBeforeMs: 0 }) }
 }
 
-/** @param isSkipped the ledger did not need the program */
-export function afterExecution(measured: Measured, tookMs: number, isSkipped: boolean, moment: Moment): Measured {
-  const { executionMs, probes, isCold, copy } = measured
-  if (isCold && !isSkipped) return afterStart(measured, tookMs, moment)
+export function afterExecution(measured: Measured, tookMs: number, conditions: Conditions, moment: Moment): Measured {
+  const { executionMs, probes, isCold, copy, afterCopyMs } = measured
+  if (isCold && !conditions.isSkipped) return afterStart(measured, tookMs, moment)
+  if (conditions.isFetching && copy !== null && afterCopyMs < AFTER_COPY_MAX_MS)
+    return { ...measured, afterCopyMs: afterCopyMs + tookMs }
   const averaged = Math.min(measured.averaged + 1, copy === null ? AVERAGED : AVERAGED_AFTER_TRY)
   const isProbing = probes !== null && averaged < PROBES && probes.leftMs > tookMs
   return {
@@ -117,7 +132,7 @@ function afterStart(measured: Measured, tookMs: number, { size, nowMs }: Moment)
   return {
     ...measured,
     isCold: false,
-    copy: copy && { ...copy, ms: copy.ms + tookMs },
+    afterCopyMs: measured.afterCopyMs + tookMs,
     notBeforeMs: nowMs + Math.min(pauseMs, WARM_UP_MAX_MS) * 2 ** measured.refusals,
     trial: trial && { ...trial, size, sinceMs: nowMs }
   }
@@ -143,6 +158,7 @@ export function afterAbortedCopy(measured: Measured, limitMs: number, { size, no
     ...measured,
     isCold: true,
     copy: { ms: 2 * (hasDoubled ? limitMs : Math.max(limitMs, replayMs)), ledgers: 0 },
+    afterCopyMs: 0,
     averaged: 0,
     probes: { leftMs: limitMs },
     trial: { size, sinceMs: nowMs, forMs: REPLAY_TRIAL_FACTOR * limitMs }

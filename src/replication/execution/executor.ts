@@ -208,13 +208,13 @@ export class Executor implements LedgerListener {
 
   /** Hands a result to consensus, for the next proposal. */
   #report(run: Run): void {
-    const { ledgers, backlog, answers, pending, driver } = this.#options
+    const { ledgers, backlog, answers, pending, driver, fastForward } = this.#options
     const { seq } = run.ledger.header
     this.#signal.throwIfAborted()
     this.#unsettled = run
     // Another node may answer well before this one. A user who moves here in between must not be answered again.
     this.#audience = driver.isDeferring ? answers.connectedUsers() : null
-    backlog.executed(seq, run.isSkipped)
+    backlog.executed(seq, { isSkipped: run.isSkipped, isFetching: fastForward.isFetching })
     ledgers.holdFrom(seq)
     if (seq === ledgers.tip().seq) pending.ledgerExecuted()
     pending.time.executed(spentIn(run))

@@ -37,12 +37,15 @@ const RETRY_MS = 1000
 const RETRY_MAX_MS = 60_000
 /** The outputs are given up after this many failed rounds, which take more than ten minutes. */
 const FAILED_ROUNDS_MAX = 16
+/** A fetch that has brought nothing for this long only waits. */
+const IDLE_AFTER_MS = 3000
 
 export class FastForward {
   readonly #options: FastForwardOptions
   readonly #signal: AbortSignal
   /** The ledgers that wait for a background round. */
   #late: number[] = []
+  #fetchedMs = Number.NEGATIVE_INFINITY
   #running: Promise<void> | null = null
   #resuming: Promise<void> | null = null
 
@@ -53,6 +56,11 @@ export class FastForward {
 
   get waiting(): number {
     return this.#late.length
+  }
+
+  /** True while outputs arrive in the background. Their writes share one queue with those of the executions. */
+  get isFetching(): boolean {
+    return this.waiting > 0 && performance.now() - this.#fetchedMs < IDLE_AFTER_MS
   }
 
   /** Answers the ledgers `from` to `before` - 1: in order while that is quick and users listen, else in the background. */
@@ -142,6 +150,7 @@ export class FastForward {
     }
     const learn = async (seq: number) => {
       const settlement = await learnSettlement(this.#options, seq, fetching.signal, onBytes)
+      if (settlement !== 'missing') this.#fetchedMs = performance.now()
       // A late answer has no order to keep, and must not wait for a slow peer.
       if (isLate) await answer(settlement)
       return settlement

@@ -448,12 +448,12 @@ describe('many ledgers that were missed', () => {
 
   it('leave nobody without the outputs of the execution that was under way', async () => {
     const rig = new Rig()
-    rig.executionMs = 1500
+    // The first execution counts as the program's start, so the second one shows the speed.
+    Object.defineProperty(rig, 'executionMs', { get: () => (rig.executed.length === 1 ? 1500 : 0) })
     rig.closeTo(30)
     await rig.waitUntilIdle()
     expect(rig.copied).toEqual([rootAfter(29)])
-    // The first execution counts as the program's start. The next ones get as long again to show the speed.
-    expect(rig.executed.join()).toMatch(/^1,2,(3,)?30$/)
+    expect(rig.executed).toEqual([1, 2, 30])
     expect(rig.settled.map(({ ledger }) => ledger.header.seq)).toEqual(Array.from({ length: 29 }, (_, i) => i + 1))
     await rig.lifecycle.stop()
   })

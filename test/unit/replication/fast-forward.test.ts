@@ -51,6 +51,10 @@ it('gives late answers immediately, while a peer keeps another ledger waiting', 
   )
   fastForward.resume(4)
   await untilTold([1, 3])
+  expect(fastForward.isFetching).toBe(true)
+  const later = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 3000)
+  onTestFinished(() => later.mockRestore())
+  expect(fastForward.isFetching).toBe(false)
 })
 
 it('answers from the record, without a peer, a ledger that was executed just before a kill', async () => {
