@@ -202,8 +202,15 @@ export async function writeFrame(stream: Stream, kind: number, body: Uint8Array,
   }
 }
 
-/** A round trip of the slowest link, with a lost packet. */
-const CLOSE_WAIT_MS = 10_000
+/** The most is a round trip of the slowest link, with a lost packet. */
+const CLOSE_WAIT_MS = { least: 2000, most: 10_000 }
+const CLOSE_ROUND_TRIPS = 4
+
+/** A stream's negotiation takes a round trip, so a young stream shows a quick link. */
+function closeWaitOf({ timeline }: Stream): number {
+  const ageMs = Math.max(0, Date.now() - timeline.open)
+  return Math.min(CLOSE_WAIT_MS.least + CLOSE_ROUND_TRIPS * ageMs, CLOSE_WAIT_MS.most)
+}
 
 /**
  * Closes our side of the stream, waits briefly for the peer to close its side, and otherwise aborts it. A half-closed
@@ -211,7 +218,7 @@ const CLOSE_WAIT_MS = 10_000
  */
 export async function finishStream(stream: Stream): Promise<void> {
   try {
-    await withDeadline(CLOSE_WAIT_MS, undefined, async (signal) => {
+    await withDeadline(closeWaitOf(stream), undefined, async (signal) => {
       await stream.close({ signal })
       if (stream.status !== 'open' || stream.remoteWriteStatus === 'closed') return
       await raceAbort(
