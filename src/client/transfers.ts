@@ -33,14 +33,14 @@ export class Transfers {
   #countedMs = 0
 
   /** Returns a function that tells for how long large messages have been moving since now. */
-  stopwatch(): () => number {
+  stopwatch(maxMs = EXCUSED_MAX_MS): () => number {
     const startMs = this.#count()
-    return () => Math.min(this.#count() - startMs, EXCUSED_MAX_MS)
+    return () => Math.min(this.#count() - startMs, maxMs)
   }
 
   /** Starts a timer that stands still while a large message moves. Returns a function that cancels it. */
-  setTimeout(expire: () => void, delayMs: number): () => void {
-    const movedMs = this.stopwatch()
+  setTimeout(expire: () => void, delayMs: number, excusedMaxMs?: number): () => void {
+    const movedMs = this.stopwatch(excusedMaxMs)
     let grantedMs = 0
     return setExtensibleTimeout(expire, delayMs, () => {
       const leftMs = movedMs() - grantedMs

@@ -6,7 +6,7 @@
  */
 
 /** A transfer that is slower than this counts as stalled. */
-export const LEAST_BYTES_PER_MS = 1
+const LEAST_BYTES_PER_MS = 1
 
 /** The longest time that these bytes may take. */
 export const travelMsOf = (bytes: number): number => bytes / LEAST_BYTES_PER_MS
@@ -16,11 +16,12 @@ export class TimeCredit {
   /** @param untilMs when the credit runs out, on the caller's clock */
   constructor(
     private readonly capMs: number,
-    public untilMs = Number.NEGATIVE_INFINITY
+    public untilMs = Number.NEGATIVE_INFINITY,
+    private readonly bytesPerMs = LEAST_BYTES_PER_MS
   ) {}
 
   earn(bytes: number, nowMs: number): void {
-    this.untilMs = Math.min(Math.max(this.untilMs, nowMs) + travelMsOf(bytes), nowMs + this.capMs)
+    this.untilMs = Math.min(Math.max(this.untilMs, nowMs) + bytes / this.bytesPerMs, nowMs + this.capMs)
   }
 }
 

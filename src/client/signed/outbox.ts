@@ -32,6 +32,11 @@ const FLIGHTS_MAX = 64
 const GATHER_MS = 2
 /** With one address, a new connection helps only if the old one is dead. That is rarer than a slow ledger. */
 const SINGLE_NODE_TIMEOUT_FACTOR = 2
+/**
+ * A lying node can feign a transfer. So the first of several nodes gets only the time that 4 MiB take on the slowest
+ * link. The next one gets longer, because the link may be the cause.
+ */
+const FIRST_EXCUSED_MAX_MS = 720_000
 
 export interface OutboxOptions {
   maker: BatchMaker
@@ -291,7 +296,8 @@ export class Outbox {
         this.#resetFailoverTimer(this.#failovers + Number(hasLeft))
         this.#watchNode()
       },
-      Math.min(waitMs, TIMER_MS_MAX)
+      Math.min(waitMs, TIMER_MS_MAX),
+      nodes > 1 && this.#failovers === 0 ? FIRST_EXCUSED_MAX_MS : undefined
     )
   }
 

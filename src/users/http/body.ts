@@ -5,7 +5,7 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import { createGunzip } from 'node:zlib'
 import type { Signal } from '../../base/light-signal.js'
-import { LEAST_BYTES_PER_MS, setExtensibleTimeout, TimeCredit } from '../../base/rates/pace.js'
+import { setExtensibleTimeout, TimeCredit } from '../../base/rates/pace.js'
 import { messageOf } from '../../base/thrown.js'
 import { fragmentsMax, type UserLimits } from '../limits.js'
 import { badRequest, HttpError } from './errors.js'
@@ -18,6 +18,8 @@ export interface BodyOptions {
   onGrown(bytes: number): void
 }
 
+/** A body has its connection to itself, so it must reach half of what TCP carries on the slowest link. */
+const BYTES_PER_MS = 3
 const NO_BYTES = Buffer.alloc(0)
 
 const tooLarge = (bytes: number) =>
@@ -87,9 +89,9 @@ export function readBody(request: IncomingMessage, { limits, signal, onGrown }: 
       length += piece.copy(body, length)
     }
     const abort = (): void => end(signal.reason)
-    const credit = new TimeCredit(2 * pingMs, performance.now() + 2 * pingMs)
+    const credit = new TimeCredit(2 * pingMs, performance.now() + 2 * pingMs, BYTES_PER_MS)
     const tooSlow = (): void =>
-      end(new HttpError(408, 'slow_body', `the body arrives with less than ${LEAST_BYTES_PER_MS} kB/s: send it again`))
+      end(new HttpError(408, 'slow_body', `the body arrives with less than ${BYTES_PER_MS} kB/s: send it again`))
     const cancelTimer = setExtensibleTimeout(tooSlow, 2 * pingMs, () => credit.untilMs - performance.now())
     signal.addEventListener('abort', abort)
     request.on('data', take).on('end', end)

@@ -14,12 +14,12 @@ beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
 /** A message comes every 5 s. Returns the seconds until a failover of 10 s, and until a call's timeout. */
-function secondsUntilExpiry(messages: unknown[], options: CallOptions = {}): number[] {
+function secondsUntilExpiry(messages: unknown[], options: CallOptions = {}, excusedMaxMs?: number): number[] {
   const transfers = new Transfers()
   const startMs = performance.now()
   const seconds = [0, 0]
   const note = (at: number) => () => seconds.splice(at, 1, Math.round((performance.now() - startMs) / 1000))
-  transfers.setTimeout(note(0), 10_000)
+  transfers.setTimeout(note(0), 10_000, excusedMaxMs)
   void withDeadline(options, (ending) => new Promise(() => ending.addEventListener('abort', note(1))), transfers)
   for (const message of messages) {
     transfers.take(message, TAG)
@@ -38,6 +38,10 @@ it.for([
   ['a transfer without end', uploaded(1000, 30_000), [3610, 3660]]
 ] as [string, unknown[], number[]][])('timeouts excuse only what bytes have earned: %s', ([, messages, seconds]) => {
   expect(secondsUntilExpiry(messages)).toEqual(seconds)
+})
+
+it('can fail over from a transfer without end while the call still has time', () => {
+  expect(secondsUntilExpiry(uploaded(1000, 30_000), {}, 720_000)).toEqual([730, 3660])
 })
 
 it('keeps a timeout and a life that the caller has chosen', () => {

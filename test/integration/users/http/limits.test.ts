@@ -168,8 +168,8 @@ describe('a body', () => {
   })
 
   it.for([
-    { bytes: 24_000, status: 200 },
-    { bytes: 4000, status: 408 }
+    { bytes: 32_000, status: 200 },
+    { bytes: 24_000, status: 408 }
   ])('that brings $bytes bytes every 20 s gets $status', async ({ bytes, status }) => {
     const { open, server } = await startHttp({ limits: { pingMs: 15_000 } })
     const caller = open(head('POST /v1/request', `Content-Length: ${2 * bytes + 1}`, 'Expect: 100-continue'))
