@@ -63,7 +63,7 @@ describe.each(['json', 'bson'])("HotPocket's client with %s", (protocol) => {
     const currentUnl = unl.toSorted().map((key) => (protocol === 'json' ? key : Buffer.from(key, 'hex')))
     const peers = expect.arrayContaining([expect.stringMatching(/^127\.0\.0\.1:\d+$/)])
     expect(await user.client.getStatus()).toMatchObject({
-      roundTime: 1000,
+      roundTime: 45_000,
       readRequestsEnabled: true,
       currentUnl,
       peers
