@@ -37,7 +37,7 @@ async function installPackage(): Promise<void> {
   const { scripts: _, ...manifest } = JSON.parse(await readFile(join(PACKAGE_DIR, 'package.json'), 'utf8'))
   // A copy without scripts is packed, because `prepare` would rebuild the program under the other tests.
   await shell(
-    `mkdir copy path; tar -cC "$PACKAGE_DIR" LICENSE templates src/sdk dist/sdk dist/library dist/native dist/cli dist/program/main.cjs dist/program/hp-client.js dist/program/hp-seal.js .gitignore | tar -xC copy`
+    `mkdir copy path; tar -cC "$PACKAGE_DIR" LICENSE templates dist/sdk dist/library dist/native dist/cli dist/program/main.cjs dist/program/hp-client.js dist/program/hp-seal.js .gitignore | tar -xC copy`
   )
   await writeFile(join(root, 'copy/package.json'), JSON.stringify(manifest))
   await shell('tar -xf "$(npm pack --silent ./copy)"')
