@@ -23,7 +23,7 @@ it(
       rangeOf: async (): Promise<object> => ledgers
     }
     const { signal } = new AbortController()
-    const { exportLedgers } = createOperations({ ledgers, signal } as unknown as NodeView)
+    const { exportLedgers } = createOperations({ config: { dir }, ledgers, signal } as unknown as NodeView)
     process.seteuid?.(NOBODY)
     try {
       await expect(exportLedgers({ path: join(dir, 'file') }, signal)).rejects.toMatchObject({
