@@ -48,7 +48,9 @@ const EXPECTED_REASONS = [
   'needs ext4, XFS or Btrfs',
   'needs a short queue of inotify',
   'the queue of inotify is too long to overflow',
-  'nothing bounds them on this machine: the doctor says so'
+  'nothing bounds them on this machine: the doctor says so',
+  // Node.js 20 lacks it. `.ci/run` repeats these tests on the newest Node.js, where they must run.
+  ...(process.versions.node.startsWith('20.') ? ['needs node:sqlite'] : [])
 ]
 
 export const findUnexpected = (tests: SkippedTest[]): SkippedTest[] =>
