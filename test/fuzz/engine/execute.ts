@@ -29,7 +29,9 @@ export async function execute(target: Target, input: Uint8Array): Promise<Outcom
     const cpuMs = await measureCpu(target, input)
     const [ordinary] = target.seeds
     const ordinaryMs = cpuMs > SLOW_MS && ordinary !== undefined ? await measureCpu(target, ordinary) : 0
-    if (cpuMs > Math.max(SLOW_MS, SLOW_FACTOR * ordinaryMs))
+    const limitMs = Math.max(SLOW_MS, SLOW_FACTOR * ordinaryMs)
+    // The ordinary input ran on code that V8 had meanwhile optimised, so this one gets the same chance.
+    if (cpuMs > limitMs && (await measureCpu(target, input)) > limitMs)
       return found('slow', `${cpuMs.toFixed(0)} ms of CPU for ${input.length} bytes`)
   }
   return outcome
