@@ -1,9 +1,10 @@
 import { beforeAll, expect, it } from 'vitest'
+import { IS_LONG } from '../helpers/long.js'
 import { Fuzzer } from './engine/fuzzer.js'
 import { TARGETS } from './targets/index.js'
 
 /** Enough to notice a fault that is easily met; `npm run fuzz` looks further. */
-const EXECUTIONS = 2000
+const EXECUTIONS = IS_LONG ? 2000 : 400
 const SEED = 20_260_101
 
 // Most inputs end in an error, and capturing its stack costs more than parsing. `npm run fuzz` shows the stacks.

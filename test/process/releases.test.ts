@@ -41,6 +41,8 @@ import { waitUntil } from '../helpers/wait.js'
 
 /** CI repeats the dearer tests for the previous release alone, so that it does not grow with each one. */
 const isInDepth = (name: string): boolean => IS_LONG || PREVIOUS_RELEASE.name === `release 0.${name}`
+/** Its data goes through every migration. */
+const OLDEST = '1'
 
 const startNetwork = (dir: string) => startDevnet(['--dir', dir], onCleanup)
 
@@ -150,10 +152,12 @@ describe.each(listReleases())('what release 0.%s has stored', (name) => {
     await expectSound(dir, 4)
   }
 
-  it('is a network that goes on with a node from its backup, and answers its operators and users as before', () =>
-    expectToGoOn(true))
+  // Three of these four nodes go on as they are.
+  if (isInDepth(name) || name === OLDEST)
+    it('is a network that goes on with a node from its backup, and answers its operators and users as before', () =>
+      expectToGoOn(true))
 
-  if (isInDepth(name)) it('is a network that goes on as it is', () => expectToGoOn(false))
+  if (IS_LONG) it('is a network that goes on as it is', () => expectToGoOn(false))
 
   it('is an export, which a directory without ledgers takes', async () => {
     const base = await makeTempDir()
@@ -173,10 +177,10 @@ describe.each(listReleases())('what release 0.%s has stored', (name) => {
   })
 })
 
-describe('what else release 0.2 has stored', () => {
+describe.each(['2'].filter(isInDepth))('what else release 0.%s has stored', (name) => {
   it('is a hotpocket network that goes on', async () => {
     const base = await makeTempDir()
-    await unpackRelease('2', base)
+    await unpackRelease(name, base)
     const dir = join(base, 'hotpocket-network')
     const network = await startNetwork(dir)
     const user = await HotPocketUser.connect(network.userUrls[0] as string)
@@ -189,7 +193,7 @@ describe('what else release 0.2 has stored', () => {
   })
 })
 
-describe.each(['3', '4', '5', '6'])('what else release 0.%s has stored', (name) => {
+describe.each(['3', '4', '5', '6'].filter(isInDepth))('what else release 0.%s has stored', (name) => {
   it('is a network with a database, which goes on', needsLanguage('python'), async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
@@ -203,7 +207,7 @@ describe.each(['3', '4', '5', '6'])('what else release 0.%s has stored', (name) 
   })
 })
 
-describe.each(['5', '6'])('the counter that release 0.%s has stored', (name) => {
+describe.each(['5', '6'].filter(isInDepth))('the counter that release 0.%s has stored', (name) => {
   it('still runs its job, and has its private event for its user', async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
@@ -219,7 +223,7 @@ describe.each(['5', '6'])('the counter that release 0.%s has stored', (name) => 
   })
 })
 
-describe.each(['4', '5', '6'])('the adapted program that release 0.%s has stored', (name) => {
+describe.each(['4', '5', '6'].filter(isInDepth))('the adapted program that release 0.%s has stored', (name) => {
   it('keeps its random bytes', async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
@@ -251,39 +255,40 @@ describe('the bank that release 0.3 has stored', needsLanguage('python'), () => 
   const auditOf = (balance: number, payments: number) =>
     `sum 240000, balance ${balance}, rows ${payments}, payments ${payments}, names 2998, migrated 1`
 
-  it("goes on with a restored node, first on its own library and then on today's", async () => {
-    const base = await makeTempDir()
-    await unpackRelease('3', base, 'bank')
-    const [dir, project] = [join(base, 'network'), join(base, 'project')]
-    const nodes = [1, 2, 3, 4].map((number) => join(dir, `node${number}`))
-    await rm(join(dir, 'node2'), { recursive: true })
-    expect(await callCli(['restore', join(base, 'node2.hpb'), join(dir, 'node2')])).toMatchObject({ code: 0 })
-    const network = await startNetwork(dir)
-    const id = (await readFile(join(base, 'network.id'), 'utf8')).trim()
-    const keyPair = await loadOrCreateKeyFile(join(base, 'user.key'))
-    const client = await HotPocketClient.connect(network.userUrls, { keyPair, network: id })
-    onCleanup(() => client.close())
-    expect(await client.request('audit')).toBe(auditOf(160, 3))
-    expect(await client.request('pay 5 2 40')).toBe('payment 4')
-    await awaitNewestWire(join(dir, 'node1'))
+  if (isInDepth('3'))
+    it("goes on with a restored node, first on its own library and then on today's", async () => {
+      const base = await makeTempDir()
+      await unpackRelease('3', base, 'bank')
+      const [dir, project] = [join(base, 'network'), join(base, 'project')]
+      const nodes = [1, 2, 3, 4].map((number) => join(dir, `node${number}`))
+      await rm(join(dir, 'node2'), { recursive: true })
+      expect(await callCli(['restore', join(base, 'node2.hpb'), join(dir, 'node2')])).toMatchObject({ code: 0 })
+      const network = await startNetwork(dir)
+      const id = (await readFile(join(base, 'network.id'), 'utf8')).trim()
+      const keyPair = await loadOrCreateKeyFile(join(base, 'user.key'))
+      const client = await HotPocketClient.connect(network.userUrls, { keyPair, network: id })
+      onCleanup(() => client.close())
+      expect(await client.request('audit')).toBe(auditOf(160, 3))
+      expect(await client.request('pay 5 2 40')).toBe('payment 4')
+      await awaitNewestWire(join(dir, 'node1'))
 
-    await callJson(['init', project, '--libraries'])
-    expect(await callCli(['deploy', ...nodes, project, '--wait', '200'])).toMatchObject({ code: 0 })
-    await expect(client.request('pay 6 2 101')).rejects.toThrow('the balance is too low')
-    expect(await client.request('pay 6 2 50')).toBe('payment 5')
-    const paid: unknown[] = []
-    for await (const { value } of await client.subscribe('paid', { cursor: 0 })) if (paid.push(value) === 5) break
-    expect(paid).toEqual([10, 20, 30, 40, 50])
-    await client.close()
-    for (const url of network.userUrls) {
-      const reader = await HotPocketClient.connect(url)
-      onCleanup(() => reader.close())
-      await expect.poll(() => reader.read('audit'), { timeout: 60_000 }).toBe(auditOf(250, 5))
-      await reader.close()
-    }
-    await network.stop()
-    await expectSound(dir, 4)
-  })
+      await callJson(['init', project, '--libraries'])
+      expect(await callCli(['deploy', ...nodes, project, '--wait', '200'])).toMatchObject({ code: 0 })
+      await expect(client.request('pay 6 2 101')).rejects.toThrow('the balance is too low')
+      expect(await client.request('pay 6 2 50')).toBe('payment 5')
+      const paid: unknown[] = []
+      for await (const { value } of await client.subscribe('paid', { cursor: 0 })) if (paid.push(value) === 5) break
+      expect(paid).toEqual([10, 20, 30, 40, 50])
+      await client.close()
+      for (const url of network.userUrls) {
+        const reader = await HotPocketClient.connect(url)
+        onCleanup(() => reader.close())
+        await expect.poll(() => reader.read('audit'), { timeout: 60_000 }).toBe(auditOf(250, 5))
+        await reader.close()
+      }
+      await network.stop()
+      await expectSound(dir, 4)
+    })
 
   it('has a receipt and an export that still verify', async () => {
     const base = await makeTempDir()
