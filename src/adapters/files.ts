@@ -1,6 +1,6 @@
 /**
- * File system helpers for the mirror of bin/ and for a read server's copy of the state: recursive listings, and the
- * comparison of two listings.
+ * File system helpers for the adapter's private copies of bin/ (mirror.ts) and of the state (http/state-copy.ts):
+ * recursive listings, and the comparison of two listings.
  */
 import { accessSync, type BigIntStats, constants, lstatSync, readdirSync, statfsSync } from 'node:fs'
 

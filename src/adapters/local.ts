@@ -4,7 +4,7 @@
  * Invariant: what a server finds at these paths follows from the ledgers alone, however the contents differ. So the files
  * of an earlier start are never there, and they vanish at the same points on all nodes.
  *
- * - Those beside the code stay in the mirror of bin/ (mirror.ts), for as long as the server runs.
+ * - Those beside the code stay in the server's private copy of bin/ (mirror.ts), for as long as the server runs.
  * - Those in the state are removed at the end of each ledger, before the node hashes it. The state can hold no link that
  *   leads out of it, and a file cannot be moved off its mount while it is open. A log that is open thus goes nowhere.
  */

@@ -1,14 +1,15 @@
 /**
- * Writes the code of the mirror (mirror.ts), as mirror-plan.ts has planned it. Each start of the adapter needs the
- * mirror, and a program may have tens of thousands of files, so a large one is copied only once:
+ * Copies a program's code into the mirror, the private copy of bin/ from which it runs (mirror.ts). mirror-plan.ts says what
+ * to copy. Each start of the adapter needs the mirror, and a program may have tens of thousands of files, so a large one is
+ * copied only once:
  *
  * - A mirror that fits into the sandbox's /tmp is made there, which is quick.
  * - Any other is kept beside the state. The next adapter compares it with bin/, and repairs it.
  * - A read in a sandbox can write only to its own /tmp, and must not see what the ledgers' server does to the kept
- *   mirror. So that has a read-only twin of hard links. The twin's data and local paths are links into `TMP_PLACE`, and so
- *   lead each reader to its own files.
+ *   mirror. So reads get a second, read-only mirror of hard links, the twin. Its data and local paths are links into
+ *   `TMP_PLACE`, and so lead each reader to its own files.
  *
- * Invariant: a kept mirror that has been repaired equals a new one, or nodes would differ by their past.
+ * Invariant: a kept mirror that has been repaired equals a new one, or results would depend on what a node ran before.
  */
 import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'

@@ -1,5 +1,6 @@
 /**
- * Decides what the mirror of bin/ (mirror.ts) consists of. Ledgers, reads and the surveys of `check` all use this plan.
+ * An adapted program runs from a private copy of bin/, the mirror (mirror.ts). This file decides which files are really
+ * copied, and which are only linked. Ledgers, reads and `check` all use this plan.
  *
  * Whatever is not copied is `shared`: a link to a folder that has no data beside it. Runtimes resolve links, so shared
  * code does not find the data from its own location. That suits installed packages, which are most of a program.

@@ -1,6 +1,6 @@
 /**
- * The result of a survey: a run for `hp-p2p check` in which the adapter lets the program write beside its code, and
- * records where and when it writes. `check` derives its proposals for contract.json from it.
+ * The result of a survey: a profiling run for `hp-p2p check`, in which the adapter lets the program write beside its code,
+ * and records where and when it writes. `check` derives its proposals for contract.json from it.
  */
 import { writeFileSync } from 'node:fs'
 import type { HttpRequest, HttpResponse } from './http/message.js'

@@ -1,6 +1,6 @@
 /**
- * Finds out which release a program was written for, which is the edition of its contract library or adapter. Where two
- * releases differ, the node treats a program as that release did.
+ * Finds a program's edition: the release that it was written for, as its contract library or adapter shows. Like a Rust
+ * edition, it keeps old programs working: where two releases differ, the node treats a program as its release did.
  *
  * A library may be bundled, minified or compiled, so it is recognised by string constants. The result depends only on
  * the program's files, and is therefore the same on all nodes.

@@ -1,7 +1,8 @@
 /**
  * Where two releases give the same call of a contract library different meanings, or different defaults, a project keeps
- * those that it was written for. Its edition is one line in its copy of the library. So it is part of the program and its
- * hash, and holds in the test harness too. src/compat/edition.ts finds it in a built program.
+ * those of the release that it was written for. That release is its edition, and is recorded in one line of its copy of the
+ * library. So the edition is part of the program and its hash, and holds in the test harness too. src/compat/edition.ts
+ * finds it in a built program.
  */
 import { type Edition, statementOf } from './edition.js'
 import { fits, OLD_LIBRARIES } from './old-libraries.js'

@@ -1,7 +1,7 @@
 /**
- * An adapted program brings the first content of its data in bin/hp-first-data (src/adapters/data.ts). That is often a
- * database with real people in it. What lies in the state can be erased, whereas a program never changes, and reaches
- * every backup and every new node. So the first content leaves the program once the state has it.
+ * An adapted program brings its initial data, the "first content", in bin/hp-first-data (src/adapters/data.ts). That is
+ * often a database with real people in it. What lies in the state can be erased, whereas a program never changes, and
+ * reaches every backup and every new node. So the first content leaves the program once the state has it.
  *
  * A link in the code may lead into that content, and no program may have a link to nothing. An empty stand-in therefore
  * stays at such a place. The adapter never uses it, because the state has the path or lists it as provided.

@@ -1,9 +1,10 @@
 /**
  * Tells the server who calls, as a reverse proxy does, so that it can limit or block one caller without all others.
  *
- * A ledger must not hold the caller's address. The node that takes the request puts a stand-in into the message instead
- * (src/services/http/stand-ins.ts). But users can also write whole messages, and would then choose a new address for
- * each guess of a password. So a stand-in counts only with the signature of a validator. No user gets to see one.
+ * A ledger must not hold the caller's address. The node that takes the request puts a pseudonym, or stand-in, into the
+ * message instead (src/services/http/stand-ins.ts). But users can also write whole messages, and would then choose a
+ * new address for each guess of a password. So a stand-in counts only with the signature of a validator. No user gets
+ * to see one.
  */
 import { createPublicKey, verify } from 'node:crypto'
 import { headerOf } from './headers.js'

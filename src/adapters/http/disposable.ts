@@ -1,5 +1,5 @@
 /**
- * The option `disposable`: the paths and SQLite tables to which a read may write without a ledger, and so in vain.
+ * The option `disposable`: the paths and SQLite tables whose changes by a read are thrown away, and need no ledger.
  * Whatever this list matches by mistake is lost, so it matches whole names only.
  *
  * `cache/` is a folder at any depth, `*.log` a file at any depth, `state/var/tmp/` one folder, and `table:hits` a table.

@@ -1,6 +1,6 @@
 /**
- * Measures when a server saves, in a survey for `hp-p2p check` (../survey.ts). It needs no further start of the server,
- * and in the agreed world hardly any real time.
+ * Measures how long after its responses a server saves. This is part of the survey, the profiling run of `hp-p2p check`
+ * (../survey.ts). It needs no further start of the server, and with the simulated clock (../world.ts) hardly any real time.
  *
  * The time from the last response to a periodic save is chance: it is whatever was left of the period. The worst case is
  * a request that comes just after a save. So once a late write has shown, the survey repeats the requests, waits for the

@@ -1,5 +1,6 @@
 /**
- * Decides which files of a read server's copy can be put right without a restart. It has no say in what is kept.
+ * Decides which files of a read server's copy of the state can be reset or updated without restarting that server. Which
+ * writes of a read must be kept is decided elsewhere (read-verdict.ts).
  *
  * Many servers write a log or a session in every GET, and a restart for each would make them useless. But a server that
  * keeps a file's content in memory would go on showing it. So the server must not have read the file during its start,

@@ -3,11 +3,12 @@
  * (state-copy.ts). After each read, `#observe` finds what it has changed there, `judgeRead` decides whether it needs a
  * ledger (read-verdict.ts), and `#answer` acts on that.
  *
- * Reads run one at a time, and each begins and ends with a quiet server. So what is written in between is that read's.
+ * Reads run one at a time, and the server is idle (../quiet.ts) before and after each. So whatever is written in between
+ * was written by that read.
  *
  * Before each read, the copy is brought up to date. SQLite databases are refreshed while the server is paused, because
  * SQLite notices such a change. After any other change the server restarts, because it may have cached the file, unless
- * passing-writes.ts knows better.
+ * passing-writes.ts finds that it has not.
  */
 import { dirname } from 'node:path'
 import { nextFileTime } from '../changes.js'

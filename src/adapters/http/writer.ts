@@ -5,11 +5,11 @@
  * a new one must still produce the same responses and files. Hence these rules:
  *
  * - The server starts with the first request that needs it, or in the trial of a deploy, and never for an idle ledger.
- * - Requests run one at a time, and each waits until the server is quiet (../quiet.ts).
+ * - Requests run one at a time, and each waits until the server is quiet: all its threads sleep (../quiet.ts).
  * - A request that gets no valid response has no effect. The server is killed, and the node executes the ledger again
  *   with that request answered by an error (../undo-request.ts).
- * - A ledger ends only after late writes have arrived (late-writes.ts) and SQLite's logs are checkpointed
- *   (state-logs.ts).
+ * - A ledger ends only after the server has had time for saves that follow its responses (late-writes.ts), and SQLite's
+ *   write-ahead logs are checkpointed (state-logs.ts).
  * - What the server writes later still is copied before any request runs, so that no undo takes it back (late-copy.ts).
  *
  * For example, an old server may be dying of an earlier request, and drop the connection. A node with a new server

@@ -1,6 +1,7 @@
 /**
- * The agreed keys with which `new` founds a network for a program. A project gets what the release gave that it was
- * written for. All founders of one network must get the same, so nothing but the project's files decides.
+ * Chooses the agreed settings with which `new` creates a network for a program. A project gets the defaults of its edition,
+ * the release that it was written for. All founders of one network must get the same settings, so these depend only on the
+ * project's files.
  */
 import { basename, join } from 'node:path'
 import { findTexts, listFilesBelow } from '../../base/file-texts.js'

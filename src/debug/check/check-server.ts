@@ -2,13 +2,15 @@
  * `hp-p2p check` for an adapted web server. A start can take many seconds, so each run answers several questions:
  *
  * | Run                                      | Starts              | Shows                                             |
- * | The survey, before (find-settings.ts)    | 1                   | Ports, limits, and where and when it writes       |
+ * | The profiling run, or survey (survey.ts) | 1                   | Ports, limits, and where and when it writes       |
  * | A visit as on a network, with a restart  | 2, and 1-2 of reads | What a user would miss, and the reads that write  |
  * | Two machines (server-plan.ts)            | 2                   | Differences, and the answers of the bare program  |
  * | Further machines                         | what is left of 8   | Differences that only a start or a first use has  |
  *
- * Invariant: the combined visit only acquits. If it lacks anything, experiments that change one thing decide what is
- * reported (server-memory.ts and server-reads.ts), whatever starts they take.
+ * A visit sends the inputs as a browser would. The one in the table tests the restart and the reads together.
+ *
+ * Invariant: that combined visit can only show that all is well. If a user would miss anything in it, experiments that
+ * change one thing at a time decide what is reported (server-memory.ts and server-reads.ts), however many starts they take.
  */
 import { compareWorlds, type Experiment } from './compare-worlds.js'
 import { judgeConstantWrites, listWritten } from './disposable.js'

@@ -1,10 +1,12 @@
 /**
  * `hp-p2p check` for an adapted program: finds the settings that its contract.json lacks, and checks it with them.
  *
- * One missing setting hides the next: a late save shows only once its file is data, and a lost session only once the server
- * starts. So each proposal is applied to a copy of the program, and the check goes on from there:
+ * One missing setting hides the next. For example, a save by a timer shows only once its file is listed under `data`, and a
+ * lost session only once the server starts at all. So each proposal is applied to a copy of the program, and the check goes
+ * on from there:
  *
- * 1. Surveys run until one asks for nothing more. They try guesses for failures (guesses.ts), and find writes (survey.ts).
+ * 1. A survey, or profiling run, finds where and when the program writes (survey.ts). If the program fails, likely
+ *    settings are tried (guesses.ts). Surveys are repeated until one asks for no further setting.
  * 2. The check proper runs (check.ts). If it finds a setting, it runs again.
  *
  * Invariant: the report describes the program with exactly the settings that are proposed.

@@ -1,6 +1,6 @@
 /**
  * The settings that `hp-p2p check` tries when an adapted program fails. A failure rarely names its cause, so each of these
- * is a guess from a symptom. A guess is proposed only if a second survey shows that it helps.
+ * is a guess from a symptom. A guess is proposed only if a second profiling run (survey.ts) shows that it helps.
  */
 import { lstatSync, readdirSync, realpathSync } from 'node:fs'
 import { basename, dirname, normalize } from 'node:path'

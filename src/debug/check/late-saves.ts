@@ -1,6 +1,7 @@
 /**
- * Turns a survey's findings on when a server saves (src/adapters/http/late-survey.ts) into the options `linger` and
- * `shutdown`. Both make every ledger slower, so a doubtful finding counts only once `check` has seen a restart lose data.
+ * Proposes the options `linger` and `shutdown` for a server that saves only after it has responded. The times of its saves
+ * come from the survey, the profiling run of `hp-p2p check` (src/adapters/http/late-survey.ts). Both options make every
+ * ledger slower, so a doubtful finding counts only once `check` has seen a restart lose data.
  */
 import { type AdapterOptions, DEFAULT_OPTIONS, LINGER_MS_MAX, overtimeOf } from '../../adapters/options.js'
 import type { LateSave, Survey } from '../../adapters/survey.js'

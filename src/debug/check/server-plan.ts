@@ -1,7 +1,8 @@
 /**
  * The ledgers on which `hp-p2p check` compares a web server between two machines. They begin with the reference visit
- * (visits.ts), which saves that visit its own start. The further rounds follow on the running servers: in the agreed world
- * only timing can make a server differ, and a request can lose a race on an old server as well as on a new one.
+ * (visits.ts), which saves that visit its own start. The further rounds follow on the running servers: with a simulated
+ * clock and random bytes, only timing can make a server differ, and a request can lose a race on an old server as well
+ * as on a new one.
  */
 import type { CheckedLedger } from './report.js'
 import { CROWD_INPUTS_MAX, LEDGER_MS, numberLedger, planCrowd, type Step, senderOf, toRequest } from './scenario.js'

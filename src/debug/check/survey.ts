@@ -1,7 +1,7 @@
 /**
- * The first step of `hp-p2p check` for an adapted program. The adapter runs the program once in survey mode, and reports
- * its ports, its speed, and the files that it wrote beside its code or after its last response. Such writes would be lost
- * on a node, so each finding becomes a proposed setting.
+ * The first step of `hp-p2p check` for an adapted program is a profiling run, called the survey. The adapter runs the
+ * program once, and reports its ports, its speed, and the files that it wrote beside its code or after its last response.
+ * Such writes would be lost on a node, so each finding becomes a proposed setting.
  */
 
 import { copyFile, readFile } from 'node:fs/promises'

@@ -1,5 +1,6 @@
 /**
- * Makes the stand-in that an adapted server sees in place of a caller's address (src/adapters/http/callers.ts).
+ * Makes the pseudonym, or stand-in, that an adapted server sees in place of a caller's address
+ * (src/adapters/http/callers.ts).
  *
  * Other operators read it in the ledgers, and the server may show it to anybody. There are so few IPv4 addresses that
  * whoever knows the function can try them all. It is therefore keyed with this node's secret key, and a caller has

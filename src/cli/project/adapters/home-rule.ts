@@ -1,6 +1,6 @@
 /**
- * Keeps a deploy from giving a home folder to a program that has run without one. What it has failed to write there so
- * far might differ between nodes.
+ * Keeps a deploy from giving a home folder to a program that has run without one. The home folder is the replicated state,
+ * so writes to it that have failed so far would now succeed, and might differ between nodes.
  */
 import { join } from 'node:path'
 import { ADAPTER_FILE, toArguments } from '../../../adapters/options.js'
