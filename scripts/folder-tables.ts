@@ -1,4 +1,4 @@
-import { foldersOf, layers, type Part, parts } from './folders.cjs'
+import { foldersOf, groups, layers, namesOf, type Part, parts } from './folders.cjs'
 
 const GENERATED = /(<!-- Generated table of `src\/?([\w-]*)`.*?-->\n).*?(<!-- End of generated)/gs
 
@@ -17,11 +17,20 @@ function showImports({ imports, isPure, usesNodeJs }: Part): string {
   return partly.size === 0 ? whole : `${whole}; a few files of ${[...partly].join(', ')}`
 }
 
+function tablesOfGroups(): string {
+  const grouped = Object.values(groups).flatMap(namesOf)
+  const misplaced = parts.find(({ name }) => grouped.filter((other) => other === name).length !== 1)
+  if (misplaced !== undefined) throw new Error(`scripts/folders.cjs must have src/${misplaced.name} in one group`)
+  const tables = Object.entries(groups).map(([heading, names]) => {
+    const members = parts.filter(({ name }) => namesOf(names).includes(name))
+    const rows = members.map((row) => [`\`src/${row.name}\``, row.job, showImports(row)])
+    return `### ${heading}\n\n${table(['Folder', 'Contents', 'Imports'], rows)}`
+  })
+  return tables.join('\n')
+}
+
 function tableOf(part: string): string {
-  if (part === '') {
-    const rows = parts.map((row) => [`\`src/${row.name}\``, row.job, showImports(row)])
-    return table(['Folder', 'Contents', 'Imports'], rows)
-  }
+  if (part === '') return tablesOfGroups()
   const inner = layers[part]
   if (inner === undefined) throw new Error(`scripts/folders.cjs has no order for src/${part}`)
   const rows = foldersOf(inner).map((name) => [`\`src/${part}/${name}\``, inner.jobs[name] ?? ''])

@@ -271,6 +271,15 @@ const parts = [
   }
 ]
 
+/** The tables in which the architecture page shows the parts. Each part belongs to exactly one. */
+const groups = {
+  'The engine':
+    'model base crypto codec consensus system native compat ledger state compare network mempool contract replication',
+  'The node around it': 'users config admin logs console backup query programs governance services operator node',
+  'Libraries and adapters': 'sdk adapters client',
+  Tools: 'debug cli'
+}
+
 /**
  * The order within a part: each line of `order` may import from the lines above it. Names in one string know each
  * other, and names in an array do not. A file beside the folders counts by its name. Every folder needs a job.
@@ -379,4 +388,4 @@ const namesOf = (line) => [line].flat().flatMap((names) => names.split(' '))
 /** Returns the folders of a part that have a place in its order and a job, from the top. */
 const foldersOf = ({ order, jobs }) => order.flatMap(namesOf).filter((name) => Object.hasOwn(jobs, name))
 
-module.exports = { parts, layers, namesOf, foldersOf }
+module.exports = { parts, groups, layers, namesOf, foldersOf }

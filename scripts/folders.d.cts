@@ -12,6 +12,7 @@ export interface Layers {
 }
 
 export const parts: Part[]
+export const groups: Record<string, string>
 export const layers: Record<string, Layers>
 export function namesOf(line: string | string[]): string[]
 export function foldersOf(layers: Layers): string[]
