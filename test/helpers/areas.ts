@@ -20,7 +20,12 @@ export const isNamedBy = (start: string, file: string): boolean =>
 export const AREAS: Area[] = [
   {
     files: ['docs/', 'README.md', 'CONTRIBUTING.md', 'SECURITY.md'],
-    tests: ['samples', 'netns/tutorial', ...words('manual web-application caddy procedures-small installed-package')]
+    tests: [
+      'samples',
+      'netns/tutorial',
+      'netns/readme',
+      ...words('manual web-application caddy procedures-small installed-package')
+    ]
   },
   { files: ['protocols/', '.github/', '.ci/', 'LICENSE', 'scripts/bench/'], tests: [] },
   { files: ['templates/', 'examples/'], tests: words('templates examples market new-project web-application') },
