@@ -9,6 +9,7 @@ import { readNodePid } from '../../src/system/directory-lock.js'
 import { openPage } from '../helpers/browser.js'
 import { onCleanup } from '../helpers/cluster.js'
 import { findFreePort } from '../helpers/ports.js'
+import { readSample } from '../helpers/samples.js'
 import { PATIENCE_MS, waitUntil } from '../helpers/wait.js'
 import { NETWORK_ID, OPTIONS, type Reader, startReader } from '../helpers/web-guide.js'
 import {
@@ -37,7 +38,7 @@ import {
   waitForServed
 } from '../helpers/web-page.js'
 
-const WORKER = /^npx tsx/
+const WORKER = /^node worker/
 
 /** Cleo's device gives no key from a passkey, so she has a phrase. She then loses that, and gets a new link. */
 async function tryLostDevice(admin: Page, old: Page, fresh: Page): Promise<void> {
@@ -73,14 +74,15 @@ async function tryLostDevice(admin: Page, old: Page, fresh: Page): Promise<void>
 
 /** The webhook fails at first. The worker then stops, misses an order, and delivers it after its restart. */
 async function tryWorker(reader: Reader, north: Page, south: Page): Promise<void> {
-  const calls: { key: unknown; order: unknown }[] = []
+  const calls: { key: unknown; event: unknown }[] = []
   const readCursor = () => readFileSync(reader.path('../worker.cursor'), 'utf8')
   const server = createServer(async (request, response) => {
-    calls.push({ key: request.headers['idempotency-key'], order: await json(request) })
+    calls.push({ key: request.headers['idempotency-key'], event: await json(request) })
     response.writeHead(calls.length === 1 ? 503 : 204).end()
   }).listen(reader.webhook, '127.0.0.1')
   onCleanup(async () => void server.close().closeAllConnections())
   const start = reader.steps.find((step) => 'command' in step && WORKER.test(step.command))!
+  writeFileSync(reader.path('worker.mjs'), await readSample('docs/events.md', 'Call a webhook'))
   reader.known.link = await invite(south, 'Worker', 'viewer')
   const printed = await reader.followTo(WORKER)
   await order(north, 'Nuts')
@@ -96,8 +98,8 @@ async function tryWorker(reader: Reader, north: Page, south: Page): Promise<void
   reader.steps.unshift(start)
   await reader.followTo(WORKER)
   await waitUntil('the missed invoice', () => calls.length > 2)
-  const ordered = { key: '"order-2-ordered"', order: { item: 'Nuts' } }
-  expect(calls).toMatchObject([ordered, ordered, { key: '"order-2-invoiced"' }])
+  const ordered = { key: calls[0]?.key, event: { topic: 'orders/ordered', value: { item: 'Nuts' } } }
+  expect(calls).toMatchObject([ordered, ordered, { event: { topic: 'orders/invoiced', value: { id: 2 } } }])
 }
 
 /** A second validator stands still, which halts the network. */

@@ -77,7 +77,7 @@ it("the web guide's application is deployed, changed and recovered, apart from i
   const reader = await startReader()
   const { base, origins, followTo, type, path } = reader
   const trialLink = linkIn(await followTo(/North$/, /^npm test/))
-  await followTo(/^hp-p2p new/, /South|^npx|^hp-p2p (dev|status|verify)/)
+  await followTo(/^hp-p2p new/, /South|^npx|^node worker|^hp-p2p (dev|status|verify)/)
   await followTo(/^hp-p2p run/)
   await type(`! ${DEPLOY}`, 'deployment.json lists no organization…')
   const [northLink = '', southLink = ''] = linksIn(await followTo(/^npm run deployment/))
