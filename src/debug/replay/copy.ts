@@ -7,7 +7,7 @@ import { constants } from 'node:fs'
 import { cp, lstat, readdir, realpath } from 'node:fs/promises'
 import { join } from 'node:path'
 import { MIRROR_FOLDER } from '../../adapters/options.js'
-import { makeDirs } from '../../base/files.js'
+import { isReachable, makeDirs } from '../../base/files.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { contractPaths, type NodeConfig } from '../../config/index.js'
 import { adapterOf } from '../../contract/run/agreed-world.js'
@@ -15,6 +15,7 @@ import { listOwnFiles } from '../../contract/run/own-files.js'
 import type { Intercept } from '../../contract/start/types.js'
 import { type FoundProgram, findProgram } from '../../governance/deploy/store.js'
 import type { Hash } from '../../model/index.js'
+import { findDeployedBinary } from '../../programs/command.js'
 import { removeTree } from '../../state/disk/files.js'
 import { hashState, StateError } from '../../state/index.js'
 import { type DiskUse, requireSpare, temporaryUse } from '../../system/disk-reserve.js'
@@ -101,8 +102,17 @@ export class DirectoryCopy {
       await this.#copy(source, join(dir, 'bin'))
     }
     const args = found.args.map((word) => word.replaceAll(`${config.dir}/`, `${dir}/`))
-    const contract = { ...config.contract, binary: found.binary, settings: found.settings ?? [], args }
+    const contract = { ...config.contract, binary: await this.#findBinary(found), settings: found.settings ?? [], args }
     return { ...config, contractId, contract }
+  }
+
+  /**
+   * A node looks up a bare name of hp.cfg on its PATH. Left to the runner, it would mean the system's interpreter,
+   * which may be another version.
+   */
+  async #findBinary({ binary, args }: FoundProgram): Promise<string> {
+    if (binary.includes('/') || (await isReachable(join(this.config.dir, binary)))) return binary
+    return await findDeployedBinary({ binary, args }, '')
   }
 
   async #start(
