@@ -11,6 +11,7 @@ import type { NodeConfig } from '../../config/index.js'
 import type { Intercept } from '../../contract/start/types.js'
 import { findProgram } from '../../governance/deploy/store.js'
 import type { AgreedResult } from '../../model/index.js'
+import { findOtherNodejs } from '../../programs/other-nodejs.js'
 import { executionOf, isConfirmed } from '../../replication/execution/run.js'
 import { AuditError } from '../errors.js'
 import type { ScratchNode, ScratchRun } from '../scratch-node.js'
@@ -121,7 +122,7 @@ async function replayFrom(source: LedgerSource, options: ReplayOptions): Promise
         await replay.take(entry)
       // A server's random generators can only be reproduced from its last restart, so try again from an earlier state.
       const earlier = replay.lacksStart && options.from !== undefined ? await states.startBefore(start) : null
-      if (earlier === null) return replay.report
+      if (earlier === null) return replay.finish()
       start = earlier
     }
   } finally {
@@ -146,6 +147,9 @@ class Replay {
   readonly report: ReplayReport
   /** True if a result has differed on a server that the nodes had started before this replay begins. */
   lacksStart = false
+  /** True once a run has confirmed a change of the state, or an output. */
+  #hasConfirmedWork = false
+  #lastCommand: object | null = null
   readonly #starts: ServerStarts
   readonly #options: ReplayOptions
   readonly #copy: DirectoryCopy
@@ -161,6 +165,14 @@ class Replay {
 
   note(text: string): void {
     if (!this.report.notes.includes(text)) this.report.notes.push(text)
+  }
+
+  /** Idle ledgers agree under almost any program and interpreter, so their success must not pass for a test. */
+  finish(): ReplayReport {
+    const { ok, from, to } = this.report
+    if (ok && from < to && !this.#hasConfirmedWork)
+      this.note('none of these ledgers changed the state or had outputs, so they say little about the program')
+    return this.report
   }
 
   async take(entry: AgreedLedger): Promise<void> {
@@ -202,6 +214,7 @@ class Replay {
     if (node === null) return 'noProgram'
     if (node.runner.sandbox.reason !== null)
       this.note(`the contract ran without a sandbox: ${node.runner.sandbox.reason}`)
+    if (debug === undefined) await this.#noteInterpreter(node)
     if (isSingle) await node.takePrinted()
     const limits = debug === undefined ? {} : { execTimeoutMs: DEBUGGER_TIMEOUT_MS }
     const isUntimed = debug !== undefined || agreed.status === 'ok'
@@ -222,6 +235,7 @@ class Replay {
       verdict = 'noStart'
       this.lacksStart = true
     }
+    this.#hasConfirmedWork ||= seq >= from && !isIdle && VERDICTS[verdict].passes
     const isReported = seq >= from ? isSingle || !VERDICTS[verdict].passes : run.stateRoot !== agreed.stateRoot
     const isExamined = isSingle && debug === undefined && DIFFERING.includes(verdict)
     if (isReported)
@@ -235,6 +249,15 @@ class Replay {
       this.#copy.root = run.stateRoot
     }
     return verdict
+  }
+
+  /** An operator who tries a new Node.js must learn that the program has not run on it. */
+  async #noteInterpreter(node: ScratchNode): Promise<void> {
+    const command = node.program ?? node.config.contract
+    if (command === this.#lastCommand) return
+    this.#lastCommand = command
+    const other = await findOtherNodejs(command, node.dir)
+    if (other !== null) this.note(`the program ran on ${other}, and not on this command's Node.js ${process.version}`)
   }
 
   async #findCause(node: ScratchNode, run: ScratchRun, entry: AgreedLedger): Promise<string[]> {
