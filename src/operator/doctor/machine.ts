@@ -27,6 +27,8 @@ const SYNC_TOTAL_MS = 3000
 const FILES_LITTLE = 4096
 const SYSTEMS: Partial<Record<NodeJS.Platform, string>> = { linux: 'Linux', darwin: 'macOS' }
 const OLDEST_NODE = { major: 20, minor: 19 }
+/** Nodes answer sooner from this version on. */
+const RECOMMENDED_NODE = 24
 
 /**
  * @param dataDir the folder in which the node keeps its data
@@ -38,15 +40,17 @@ export async function examineMachine(dataDir: string, { quick = false, isOwn = t
   return [...own, ...examineSpace(dataDir), ...(quick ? [] : [await examineSync(dataDir)])]
 }
 
-function examineRuntime(): DoctorCheck {
-  const { version } = process
-  const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
+export function examineRuntime(version = process.version): DoctorCheck {
+  const [major = 0, minor = 0] = version.slice(1).split('.').map(Number)
   const isOld = major < OLDEST_NODE.major || (major === OLDEST_NODE.major && minor < OLDEST_NODE.minor)
-  const wanted = `${OLDEST_NODE.major}.${OLDEST_NODE.minor}`
-  if (isOld) return check('Node.js', 'problem', version, `install Node.js ${wanted} or later`)
+  if (isOld) return check('Node.js', 'problem', version, `install Node.js ${RECOMMENDED_NODE} or later`)
   const system = SYSTEMS[process.platform]
-  if (system !== undefined) return check('Node.js', 'ok', `${version} on ${system} ${process.arch}`)
-  return check('Node.js', 'problem', `${version} on ${process.platform}`, 'run nodes on Linux or macOS')
+  if (system === undefined)
+    return check('Node.js', 'problem', `${version} on ${process.platform}`, 'run nodes on Linux or macOS')
+  const found = `${version} on ${system} ${process.arch}`
+  if (major >= RECOMMENDED_NODE) return check('Node.js', 'ok', found)
+  const advice = `Node.js ${RECOMMENDED_NODE} or later is faster, but may change the program's results: follow "Change Node.js" in docs/updating.md`
+  return check('Node.js', 'note', found, advice)
 }
 
 /** Checks this process's limit, which is the node's limit if the node is running. */

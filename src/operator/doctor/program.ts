@@ -5,7 +5,9 @@
 
 import type { DoctorCheck } from '../../admin/index.js'
 import { messageOf } from '../../base/thrown.js'
+import { findProgram } from '../../governance/deploy/store.js'
 import type { FaultReport } from '../../programs/known-faults.js'
+import { findOtherNodejs } from '../../programs/other-nodejs.js'
 import { checkOriginal } from '../../programs/published.js'
 import { describeUnmetNeeds } from '../deploys.js'
 import type { NodeView } from '../node-view.js'
@@ -16,6 +18,15 @@ export const toFaultChecks = (reports: FaultReport[]): DoctorCheck[] =>
     check('program', isDestructive ? 'problem' : 'warning', found, remedy)
   )
 
+/** The check of Node.js names the node's version, which an operator would take for the program's too. */
+async function examineInterpreter({ config, chain }: NodeView): Promise<DoctorCheck[]> {
+  // Other checks report a program that cannot be read.
+  const program = await findProgram(config, chain.agreed.program).catch(() => null)
+  const other = program && (await findOtherNodejs(program, config.dir))
+  if (other === null) return []
+  return [check('interpreter', 'note', `the program runs on ${other}, and not on the node's Node.js`)]
+}
+
 /** Finds what the program lacks here, and what would keep a new node from getting it. `quick` does not look at bin/. */
 export async function examineProgram(node: NodeView, quick: boolean): Promise<DoctorCheck[]> {
   const unmet = describeUnmetNeeds(node)
@@ -25,6 +36,7 @@ export async function examineProgram(node: NodeView, quick: boolean): Promise<Do
   const { faults } = node.programs
   checks.push(...toFaultChecks(quick ? faults.reports : await faults.settled()))
   if (quick) return checks
+  checks.push(...(await examineInterpreter(node)))
   const withheld: string[] = []
   try {
     await checkOriginal(node.config, (words) => withheld.push(words))

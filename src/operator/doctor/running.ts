@@ -58,6 +58,7 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
       ...(status.backup ? [examineBackups(status.backup)] : []),
       examineState(node),
       examineContract(node, status),
+      ...examineResults(status, dir),
       ...(await examineProgram(node, quick)),
       ...(quick
         ? []
@@ -150,6 +151,15 @@ function examineKey({ network, publicKey }: NodeView): DoctorCheck {
   const connected = network.peers().filter((peer) => peer.connected).length
   if (connected === 0) return check('key', 'note', 'not checked: only a connected peer can tell if two nodes use it')
   return check('key', 'ok', `no key is used twice, as far as ${formatCount(connected, 'peer')} can tell`)
+}
+
+/** The last execution does not show a difference for long: the node copies the agreed state, and an idle ledger agrees. */
+function examineResults({ lastDifference }: NodeStatus, dir: string): DoctorCheck[] {
+  if (!lastDifference) return []
+  const { seq, isVoid } = lastDifference
+  const found = `${isVoid ? "the validators' results" : "this node's result"} last differed in ledger ${seq}`
+  const advice = `\`hp-p2p status\` shows how; change no other validator's software until \`hp-p2p replay ${shellWord(dir)} --seq ${seq}\` has explained it`
+  return [check('results', 'warning', found, advice)]
 }
 
 function examineContract(node: NodeView, { lastExecution }: NodeStatus): DoctorCheck {

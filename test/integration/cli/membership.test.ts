@@ -311,7 +311,8 @@ describe('doctor', () => {
       'ok',
       'note'
     ])
-    expect([stateOf('secret key'), stateOf('Node.js')]).toEqual(['ok', 'ok'])
+    const isCurrent = Number.parseInt(process.versions.node, 10) >= 24
+    expect([stateOf('secret key'), stateOf('Node.js')]).toEqual(['ok', isCurrent ? 'ok' : 'note'])
     for (const name of ['disk space', 'disk speed', 'open files', 'sandbox']) expect(stateOf(name)).toBeDefined()
     expect(await readFile(join(dir, 'cfg', 'hp.cfg'), 'utf8')).toBe(before)
   })

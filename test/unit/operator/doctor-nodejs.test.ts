@@ -1,0 +1,33 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { ADAPTER_FILE, toArguments } from '../../../src/adapters/options.js'
+import { examineRuntime } from '../../../src/operator/doctor/machine.js'
+import { findOtherNodejs } from '../../../src/programs/other-nodejs.js'
+import { writeTree } from '../../helpers/trees.js'
+
+it.each([
+  ['v20.18.3', 'problem'],
+  ['v20.19.0', 'note'],
+  ['v22.15.0', 'note'],
+  ['v24.0.0', 'ok'],
+  ['v26.1.0', 'ok']
+])('doctor judges Node.js %s as: %s', (version, state) => {
+  const advice = state === 'ok' ? null : expect.stringContaining('Node.js 24 or later')
+  expect(examineRuntime(version)).toMatchObject({ state, found: expect.stringContaining(version), advice })
+})
+
+it("finds a program's Node.js that is not this one", async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'hp-nodejs-'))
+  onTestFinished(() => rmSync(dir, { recursive: true }))
+  const other = join(dir, 'other/node')
+  writeTree(dir, { 'other/node': '#!/bin/sh', 'same/node': `-> ${process.execPath}`, 'bin/main.js': `#!${other}\n` })
+  const find = (binary: string, ...args: string[]) => findOtherNodejs({ binary, args }, dir)
+  const adapt = (...words: string[]) =>
+    find(process.execPath, ADAPTER_FILE, ...toArguments({ name: 'http', options: {}, words }))
+  for (const found of [find(other), find('bin/main.js'), adapt(other, 'bin/app.js'), adapt('bin/main.js')])
+    expect(await found).toBe(other)
+  for (const found of [find(join(dir, 'same/node')), find('/bin/sh'), find('missing'), adapt('node', 'bin/app.js')])
+    expect(await found).toBeNull()
+})
