@@ -54,9 +54,14 @@ export class GalleryNetwork implements Site {
     return await GalleryNetwork.run({ nodeDirs, basePort }, use)
   }
 
-  /** Runs a network that `devnet` has laid out during `use`. `main` is the program of the nodes. */
+  /** Runs a network that `devnet` has laid out during `use`. `main` is the program of the nodes, which `nodejs` runs. */
   static async run<T>(
-    { nodeDirs, basePort, main = MAIN }: { nodeDirs: string[]; basePort: number; main?: string },
+    {
+      nodeDirs,
+      basePort,
+      main = MAIN,
+      nodejs
+    }: { nodeDirs: string[]; basePort: number; main?: string; nodejs?: string },
     use: (network: GalleryNetwork) => Promise<T>
   ): Promise<T> {
     const made = nodeDirs.map(async (path, index) => {
@@ -66,7 +71,10 @@ export class GalleryNetwork implements Site {
       return new NodeProcess(path, keys.publicKey, `ws://${HOST}:${pubport}`, ports)
     })
     const network = new GalleryNetwork(await Promise.all(made))
-    for (const node of network.nodes) node.main = main
+    for (const node of network.nodes) {
+      node.main = main
+      node.nodejs = nodejs ?? null
+    }
     try {
       await Promise.all(network.nodes.map((_, index) => network.startNode(index)))
       return await use(network)

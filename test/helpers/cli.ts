@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process'
-import { MAIN } from './node-process.js'
+import { environmentWith, MAIN } from './node-process.js'
 
 export interface CliResult {
   code: number
@@ -7,10 +7,16 @@ export interface CliResult {
   stderr: string
 }
 
-/** Runs a command of the program to its end; `input` is what it reads. */
-export function runCli(args: string[], timeoutMs = 120_000, input = ''): Promise<CliResult> {
+/** Runs a command of the program to its end; `input` is what it reads, and `nodejs` another Node.js. */
+export function runCli(
+  args: string[],
+  timeoutMs = 120_000,
+  input = '',
+  nodejs: string | null = null
+): Promise<CliResult> {
   return new Promise((resolve, reject) => {
-    execFile(process.execPath, [MAIN, ...args], { timeout: timeoutMs }, (error, stdout, stderr) => {
+    const options = { timeout: timeoutMs, env: environmentWith(nodejs) }
+    execFile(nodejs ?? process.execPath, [MAIN, ...args], options, (error, stdout, stderr) => {
       const code = error === null ? 0 : error.code
       if (typeof code === 'number') resolve({ code, stdout, stderr })
       else reject(error)

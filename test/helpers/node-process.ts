@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, openSync, readFileSync, readlinkSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { AdminError, adminRequest, type NodeStatus, type PeerRow, type StateView } from '../../src/admin/index.js'
 import { waitUntil } from './wait.js'
@@ -17,6 +17,10 @@ process.on('exit', () => {
   for (const child of alive) child.kill('SIGKILL')
 })
 
+/** Returns the environment of a machine on which `node` means this Node.js. */
+export const environmentWith = (nodejs: string | null): NodeJS.ProcessEnv =>
+  nodejs === null ? process.env : { ...process.env, PATH: `${dirname(nodejs)}:${process.env.PATH}` }
+
 export interface LogEntry {
   level: number
   part?: string
@@ -31,6 +35,8 @@ export class NodeProcess {
   readonly logPath: string
   /** Flags of Node.js for the next start. */
   nodeFlags: string[] = []
+  /** Another Node.js for the next start. */
+  nodejs: string | null = null
   /** The program for the next start. */
   main = MAIN
   /** How long `stop` waits before it kills. */
@@ -71,7 +77,7 @@ export class NodeProcess {
     const log = openSync(this.logPath, 'a')
     const level = process.env.HP_P2P_LOGLEVEL
     const node = [
-      process.execPath,
+      this.nodejs ?? process.execPath,
       ...this.nodeFlags,
       this.main,
       'run',
@@ -81,7 +87,7 @@ export class NodeProcess {
     const [program, ...args] = [...this.launcher, ...node] as [string, ...string[]]
     const child = spawn(program, args, {
       stdio: ['ignore', log, log, 'ipc'],
-      env: { UV_THREADPOOL_SIZE: '16', HP_P2P_STRICT: '1', ...process.env }
+      env: { UV_THREADPOOL_SIZE: '16', HP_P2P_STRICT: '1', ...environmentWith(this.nodejs) }
     })
     closeSync(log)
     this.#child = child

@@ -2,7 +2,7 @@
 import { execFile, spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { PACKAGE_DIR } from '../../src/base/package.js'
 import { IS_LONG } from './long.js'
@@ -29,22 +29,34 @@ async function installOnce(name: string, install: (dir: string) => Promise<unkno
 
 async function installFromCondaForge(spec: string): Promise<string> {
   const options = ['--yes', '--quiet', '--no-rc', '--override-channels', '--channel', 'conda-forge']
-  const dir = await installOnce(spec, (temp) =>
+  // make cannot use the headers of a Node.js whose path has a `=`.
+  const dir = await installOnce(spec.replace('=', '-'), (temp) =>
     run('micromamba', ['create', ...options, '-p', join(temp, 'env'), spec])
   )
   return join(dir, 'env')
 }
 
-/** Returns a folder node_modules that holds better-sqlite3. */
-export async function installBetterSqlite(): Promise<string> {
-  const dir = await installOnce(`better-sqlite3-${process.versions.modules}`, async (cwd) => {
+/** Returns the program of this major version of Node.js. */
+export async function installNode(major: number): Promise<string> {
+  const isOwn = Number.parseInt(process.versions.node, 10) === major
+  return isOwn ? process.execPath : join(await installFromCondaForge(`nodejs=${major}`), 'bin/node')
+}
+
+/** Returns the number of the interface for which a Node.js needs its packages compiled. */
+export const abiOf = async (node: string): Promise<string> =>
+  (await run(node, ['-p', 'process.versions.modules'])).stdout.trim()
+
+/** Returns a folder node_modules that holds better-sqlite3, compiled for `node`. */
+export async function installBetterSqlite(node = process.execPath): Promise<string> {
+  const dir = await installOnce(`better-sqlite3-${await abiOf(node)}`, async (cwd) => {
     const manifest = { dependencies: { 'better-sqlite3': '12.4.1' }, allowScripts: { 'better-sqlite3': true } }
     await writeFile(join(cwd, 'package.json'), JSON.stringify(manifest))
     // An npmrc may name the headers of another Node.js than the one that runs the tests.
-    const prefix = join(process.execPath, '../..')
+    const prefix = join(node, '../..')
     const headers = existsSync(join(prefix, 'include/node/node.h')) && { npm_config_nodedir: prefix }
+    const PATH = `${dirname(node)}:${process.env.PATH}`
     // Optimising SQLite would take minutes.
-    const env = { ...process.env, ...headers, CFLAGS: '-O0', CXXFLAGS: '-O0', JOBS: '2' }
+    const env = { ...process.env, ...headers, PATH, CFLAGS: '-O0', CXXFLAGS: '-O0', JOBS: '2' }
     await run('npm', ['install', '--no-audit', '--no-fund'], { cwd, env })
   })
   return join(dir, 'node_modules')
@@ -73,11 +85,12 @@ export function installPythonDatabaseLibraries(): Promise<string> {
 
 /** Returns a Node.js that has `node:sqlite`. */
 export async function installNodeWithSqlite(): Promise<string> {
-  return HAS_NODE_SQLITE ? process.execPath : join(await installFromCondaForge('nodejs=24'), 'bin/node')
+  return HAS_NODE_SQLITE ? process.execPath : await installNode(24)
 }
 
 const HAS_NODE_SQLITE = Number.parseInt(process.versions.node, 10) >= 24
-const NEEDS_CONDA = needs('micromamba on Linux', process.platform === 'linux' && has('micromamba'))
+export const NEEDS_CONDA = needs('micromamba on Linux', process.platform === 'linux' && has('micromamba'))
+export const NEEDS_CXX = needs('c++', has('c++'))
 const PYTHON = ['/usr/bin/python3', '-B']
 
 const pythonWith = (spec: string) => async () => {
@@ -109,7 +122,7 @@ const ALL_BUILDS = [
   {
     name: 'better-sqlite3',
     language: 'node',
-    wanted: needs('c++', has('c++')),
+    wanted: NEEDS_CXX,
     install: async () => ['/usr/bin/env', `NODE_PATH=${await installBetterSqlite()}`, process.execPath]
   }
 ] as const
