@@ -42,8 +42,8 @@ class _Connection:
 
         return sqlite3.Connection
 
-    def __init__(self, current_session: Callable[[], _Session], is_pooled: bool) -> None:
-        self._current_session, self._session = current_session, current_session()
+    def __init__(self, current_session: Callable[[], _Session], session: _Session, is_pooled: bool) -> None:
+        self._current_session, self._session = current_session, session
         self._is_pooled = is_pooled
         # True if a pool has got the connection that the contract uses too.
         self._is_lent = False
@@ -57,7 +57,7 @@ class _Connection:
 
     def __call__(self, *_: Any, isolation_level: Any = "", **__: Any) -> _Connection:
         """As the `factory` of `sqlite3.connect`, gives a library a connection of its own, in the mode that it asks for."""
-        other = _Connection(self._current_session, _is_called_by("sqlalchemy.pool"))
+        other = _Connection(self._current_session, self._current_session(), _is_called_by("sqlalchemy.pool"))
         other._level = isolation_level
         return other
 
@@ -118,7 +118,9 @@ class _Connection:
         return True
 
     def cursor(self, factory: Any = None) -> Any:
-        session = self._enter()
+        session = self._session
+        if session.has_ended:
+            session = self._enter()
         cursor = (_cursor_class(factory) if factory else _cursor_class())(session.link.db)
         cursor._hp_handle, cursor._hp_session = self, session
         if self.row_factory is not None:

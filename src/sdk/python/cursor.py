@@ -17,6 +17,10 @@ if TYPE_CHECKING:
     from typing import Any
 
 
+# The plans of shorter statements are cached. A plan follows from the text alone, so it holds for any schema and connection.
+_KEPT_SQL_LENGTH = 2000
+
+
 def _check_values(values: Any) -> Any:
     """Returns the parameters, unless SQLite would store NULL in place of one. `sqlite3` refuses all else that it cannot store."""
     for value in values.values() if isinstance(values, dict) else values if hasattr(values, "__len__") else ():
@@ -50,7 +54,29 @@ def _cursor_class(factory: Any = None) -> Any:
             return self._hp_handle
 
         def execute(self, sql: str, values: Any = (), /) -> Cursor:
-            return self._hp_run(execute, sql, _check_values(values))
+            # This is `_hp_run` without the steps that do nothing for a plain statement.
+            if type(values) is tuple:
+                for value in values:
+                    if isinstance(value, float):
+                        _check_values((value,))
+            else:
+                _check_values(values)
+            handle, session = self._hp_handle, self._hp_session
+            if type(sql) is not str or len(sql) >= _KEPT_SQL_LENGTH or session.has_ended or not (plan := plan_of(sql)).is_plain:
+                return self._hp_run(execute, sql, values)
+            db = session.link.db
+            if db.in_transaction and (
+                plan.kind == "query" or (handle._owner is None and session.before_plain_change(handle._level is not None))
+            ):
+                handle._is_used, db.text_factory = True, handle.text_factory
+            else:
+                handle._prepare(plan)
+            try:
+                execute(self, plan.sql, values)
+            except BaseException as error:
+                session.after_error(plan, error)
+                raise
+            return self
 
         def executemany(self, sql: str, rows: Iterable[Any], /) -> Cursor:
             return self._hp_run(execute_many, sql, map(_check_values, rows))
@@ -73,7 +99,7 @@ def _cursor_class(factory: Any = None) -> Any:
             handle, session = self._hp_handle, self._hp_session
             if session.has_ended:
                 raise sqlite3.ProgrammingError("Cannot operate on a closed cursor: its request has ended.")
-            plan = plan_of(sql) if len(sql) < 2000 else _Plan(sql)
+            plan = plan_of(sql) if len(sql) < _KEPT_SQL_LENGTH else _Plan(sql)
             if (plan.kind == "setting" or plan.kind in plan.CONTROLS) and self.description:
                 # This drops the rows of the last statement. For an empty one, Python 3.14 would repeat the last error.
                 execute(self, "PRAGMA hp_nothing")

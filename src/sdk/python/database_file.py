@@ -10,6 +10,7 @@ the node need not read the whole file to find what changed. protocols/key-value.
 from __future__ import annotations
 
 import os
+import struct
 import sys
 
 from .state_files import _is_there
@@ -77,19 +78,18 @@ class _WriteAheadLog:
             numbers = self._numbers_of_frames(index.read(), bytes(log[16:24]))
         page_bytes = int.from_bytes(log[8:12], "big")
         step = self.FRAME_HEAD_BYTES + page_bytes
-        end, offsets = self.HEAD_BYTES + len(numbers) * step, {}
+        end = self.HEAD_BYTES + len(numbers) * step
         # The last frame is a commit, which names the size of the database.
         if numbers and (end > len(log) or int.from_bytes(log[end - step + 4 : end - step + 8], "big") * page_bytes != size):
             sys.exit(self.UNPROVEN)
-        for number, at in zip(numbers, range(self.HEAD_BYTES, end, step)):
-            if number == 0 or int.from_bytes(log[at : at + 4], "big") != number:
-                sys.exit(self.UNPROVEN)
-            if number * page_bytes <= size:
-                offsets[number] = at + self.FRAME_HEAD_BYTES
+        view = memoryview(log)
+        if 0 in numbers or numbers != [number for (number,) in struct.iter_unpack(f">I{step - 4}x", view[self.HEAD_BYTES : end])]:
+            sys.exit(self.UNPROVEN)
+        starts = range(self.HEAD_BYTES + self.FRAME_HEAD_BYTES, end, step)
+        offsets = {number: at for number, at in zip(numbers, starts) if number * page_bytes <= size}
         if len(offsets) > self.PAGES_MAX:
             return None
         _UnusedBytes.clear_in_log(log, offsets, old_header)
-        view = memoryview(log)
         return size, [((number - 1) * page_bytes, view[at : at + page_bytes]) for number, at in offsets.items()]
 
     def list_pages(self) -> set[int]:
@@ -208,8 +208,9 @@ class _DatabaseFile:
             self._check_unused()
         if has_changed and pages:
             pieces: list[bytes | memoryview] = [f"{pages[0]} {_DATABASE_NAME}\n".encode()]
+            head_of = struct.Struct(">QI").pack
             for offset, data in [*pages[1], *self._stamps()]:
-                pieces += offset.to_bytes(8, "big") + len(data).to_bytes(4, "big"), data
+                pieces += head_of(offset, len(data)), data
             return pieces
         if has_changed:
             self._stamp()

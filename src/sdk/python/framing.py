@@ -14,6 +14,8 @@ from .values import _is_too_deep, _is_well_formed, _to_json
 
 
 _HEAD = re.compile(rb"\x1e([\w-]{1,64}) (request|confirm) ")
+# The first case is the usual one: a short request without escapes.
+_MESSAGE = re.compile(rb"\x1e([\w-]{1,64}) request ([^\x1e\n\\]{0,1000})\n|\x1e[^\x1e\n]*\n?|[^\x1e\n]+")
 _SWAP = bytes.maketrans(b"\\\x1e", b"\x1e\\")
 
 
@@ -33,7 +35,10 @@ def _unescape(payload: bytes) -> bytes | None:
 
 def _split_messages(data: bytes) -> Iterator[tuple[bytes | None, bytes | None, bytes]]:
     """Yields the id (None for a plain line), the payload (None if malformed), and what to repeat before the answer."""
-    for match in re.finditer(rb"\x1e[^\x1e\n]*\n?|[^\x1e\n]+", data):
+    for match in _MESSAGE.finditer(data):
+        if match[1]:
+            yield match[1], match[2], b""
+            continue
         line = match[0]
         head = _HEAD.match(line)
         if not line.startswith(b"\x1e"):
@@ -46,6 +51,8 @@ def _split_messages(data: bytes) -> Iterator[tuple[bytes | None, bytes | None, b
 
 
 def _encode(request_id: bytes | None, value: object, raw: bool) -> bytes:
+    if type(value) is int and request_id and not raw:
+        return b"\x1e%s json %d\n" % (request_id, value)
     # Only JSON can spell half of a surrogate pair.
     if isinstance(value, Refusal) or (isinstance(value, str) and _is_well_formed(value)):
         kind, payload = b"text" if isinstance(value, str) else b"error", str(value).encode(errors="replace")

@@ -195,10 +195,11 @@ class Ledger:
 
     def _write(self, user: str, data: bytes, share: float) -> bool:
         output = self._outputs[user]
-        if len(data) > min(share * Limits.user_output_bytes - len(output), share * Limits.output_bytes - self._output_bytes):
+        size, start = len(data), len(output)
+        if size > share * Limits.user_output_bytes - start or size > share * Limits.output_bytes - self._output_bytes:
             return False
-        self._writes.append((user, len(output)))
-        self._output_bytes += len(data)
+        self._writes.append((user, start))
+        self._output_bytes += size
         output += data
         return True
 

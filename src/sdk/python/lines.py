@@ -95,9 +95,11 @@ class _Channel:
             self._target.flush()
 
     def write_pieces(self, kind: str, pieces: list[bytes | memoryview]) -> None:
-        """Begins a large frame without joining it first. The next `answer` flushes its end."""
+        """Begins a large frame without joining all of it first. The next `answer` flushes its end."""
         self._target.write(f"{kind} - {sum(map(len, pieces))}\n".encode())
-        self._target.writelines(pieces)
+        # The stream's buffer holds hardly more than one page of a database, and each write wakes the node.
+        for start in range(0, len(pieces), 64):
+            self._target.write(b"".join(pieces[start : start + 64]))
 
     def _read(self, end: float | None) -> tuple[str, str, bytes] | None:
         while True:

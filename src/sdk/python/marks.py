@@ -29,7 +29,7 @@ class _Marks:
         if self._fd is None:
             return None
         self._request = ((place << 32 | index) << 32).to_bytes(10, "big")
-        self.write(self.REQUEST)
+        os.write(self._fd, _REQUEST_MARK + self._request)
         for each in self._stopped:
             if each["user"] == user and each["first"] <= index <= each["last"]:
                 return each["reason"]
@@ -95,3 +95,6 @@ class _Marks:
             os.write(self._fd, bytes((0, kind)) + self._request)
         if kind == self.END:
             self._request = None
+
+
+_REQUEST_MARK = bytes((0, _Marks.REQUEST))

@@ -61,4 +61,4 @@ class _WatchedRequest(Request):
 
 
 def _request_of(user: str, data: bytes, read_only: bool) -> Request:
-    return (Request if _IS_EDITION_0_3 or _is_utf8(data) else _WatchedRequest)(user, data, read_only)
+    return (Request if data.isascii() or _IS_EDITION_0_3 or _is_utf8(data) else _WatchedRequest)(user, data, read_only)

@@ -65,6 +65,20 @@ class _Session:
         if not self.link.db.in_transaction:
             raise _sqlite_error("OperationalError", self.LOST)
 
+    def before_plain_change(self, begins: bool) -> bool:
+        """Does the work of `claim(None)`, of the implicit transaction if it `begins`, and of `before`, in the usual case.
+
+        Returns False, and does nothing, if one of those might have to refuse the change or to note more.
+        """
+        if self._has_unreviewed_schema or self._may_roll_back or self.owner is not None:
+            return False
+        if not self.savepoints:
+            self.is_joined = False
+            if begins:
+                self.push(_Session.IMPLICIT)
+        self.has_written = self.link.has_counted = True
+        return True
+
     def before(self, plan: _Plan) -> None:
         """Call this before SQLite runs a statement, and `after_error` if that fails."""
         link = self.link

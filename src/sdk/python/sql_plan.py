@@ -46,6 +46,8 @@ class _Plan:
 
     # It is known to leave only its compiled form in the connection. After any other, the connection is not kept.
     is_routine = False
+    # It is a routine query or change of rows, so nothing but its kind matters before it runs.
+    is_plain = False
     # A table in it that would show what the connection has done before.
     looks_back = ""
     # The name of a savepoint or a pragma, and whether the pragma is switched on.
@@ -64,7 +66,8 @@ class _Plan:
         lower = sql.lower()
         has_special = any(word in lower for word in ("rollback", "pragma_", "sqlite_stmt", *self.DIRTYING_NAMES.split("|")))
         if lower[:7] in ("select ", "insert ", "update ", "delete ") and not has_special:
-            self.kind, self.is_routine = "query" if lower[:7] == "select " else "write", True
+            self.kind = "query" if lower[:7] == "select " else "write"
+            self.is_routine = self.is_plain = True
             return
         tokens = [token for token in re.finditer(_SQL_TOKEN, sql) if token[1] is None]
         while tokens and tokens[-1][0] == ";":
@@ -81,6 +84,7 @@ class _Plan:
                 self.is_routine &= not re.search(self.NOT_ROUTINE, lower)
                 self.makes_dirty |= bool(re.search(self.DIRTYING_NAMES, lower))
                 self.looks_back = self._find_look_back(words)
+            self.is_plain = self.is_routine and not has_special and self.kind != "define"
         elif ";" in words:
             raise _sqlite_error("ProgrammingError", "You can only execute one statement at a time.")
         elif words[0] == "pragma":

@@ -44,11 +44,11 @@ class _Transaction:
     def open(self) -> Any:
         from .connection import _Connection, _is_called_by
 
-        self._enter()
+        session = self._enter()
         if _is_called_by("sqlalchemy.pool"):
-            return _Connection(self._enter_latest, True)
+            return _Connection(self._enter_latest, session, True)
         if self._handle is None:
-            self._handle = _Connection(self._enter_latest, False)
+            self._handle = _Connection(self._enter_latest, session, False)
         return self._handle
 
     @staticmethod
@@ -60,7 +60,8 @@ class _Transaction:
         if self._session is None:
             from .session import _Session
 
-            self._session = _Session(self._clean_link())
+            link = self._link
+            self._session = _Session(self._clean_link() if link is None or link.is_dirty else link)
         return self._session
 
     def _clean_link(self) -> _Link:

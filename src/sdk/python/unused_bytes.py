@@ -12,6 +12,7 @@ what is cleared depends only on the pages' own content, so all nodes still write
 from __future__ import annotations
 
 import os
+import struct
 from collections.abc import Callable
 
 
@@ -26,8 +27,6 @@ class _UnusedBytes:
 
     def __init__(self, header: bytes, changed_page: Callable[[int], bytes | memoryview | None]) -> None:
         """`changed_page` returns a page by its number from 1, or None if it has not changed."""
-        import struct
-
         self._page_bytes = self._page_bytes_of(header)
         self._page_count, number = struct.unpack_from(">II", header, 28)
         self._usable_bytes = self._page_bytes - header[20]
