@@ -13,7 +13,6 @@ import { clearUnusedInFile } from './unused-bytes.js'
 import {
   beginLog,
   discardLog,
-  encodeWrites,
   isInWalMode,
   listLoggedPages,
   type Part,
@@ -21,6 +20,7 @@ import {
   readLog,
   removeLog
 } from './write-ahead-log.js'
+import { encodeWrites, type Writes } from './write-frame.js'
 
 /** The header counts the file's changes in both places. */
 const COUNTER_OFFSETS = [24, 92] as const
@@ -102,7 +102,7 @@ export class DatabaseFile {
    * @param leaveToNode sends changed pages in a `write` frame, if the node accepts one
    * @returns what the next ledger must have `found` to use the connection, or null if it is closed
    */
-  end(connection: Connection, isReusable: boolean, leaveToNode?: (writes: Buffer) => void): string | null {
+  end(connection: Connection, isReusable: boolean, leaveToNode?: (writes: Writes) => void): string | null {
     const hasLog = this.#hasLog
     const header = this.#header
     const pages = hasLog && leaveToNode !== undefined ? readLog(FILE, measure(connection), header) : null

@@ -16,6 +16,7 @@ import { Link } from './db/link.js'
 import { checkForeignKeys, DbSession } from './db/session.js'
 import { IS_EDITION_0_3 } from './edition.js'
 import { connect } from './sqlite-driver.js'
+import type { Writes } from './write-frame.js'
 
 /** One transaction, with a savepoint for each request. It begins when the contract first asks for the database. */
 export class Transaction {
@@ -106,7 +107,7 @@ export class Transaction {
   }
 
   /** @param leaveToNode sends changed pages in a `write` frame, if the node accepts one */
-  commit(leaveToNode?: (writes: Buffer) => void): void {
+  commit(leaveToNode?: (writes: Writes) => void): void {
     const link = this.#link
     const file = this.#file
     this.#link = undefined

@@ -32,6 +32,7 @@ import { countMigrations, MIGRATIONS } from './state-files.js'
 import type { Tree } from './tree.js'
 import { settled } from './unfinished.js'
 import { UPLOAD_MARK, Uploads } from './uploads.js'
+import type { Writes } from './write-frame.js'
 
 /** What the node says about a ledger or a read. */
 export interface Facts extends BudgetFacts {
@@ -60,7 +61,7 @@ export interface Job {
   /** The party line's transport, or null in a read. */
   line: Line | null
   /** Sends changed database pages to the node in a `write` frame. */
-  leaveToNode?: ((writes: Buffer) => void) | undefined
+  leaveToNode?: ((writes: Writes) => void) | undefined
   /** Present in a resident program. */
   cache?: Cache | undefined
   /** Tells the test harness that `onLedger` has thrown something other than a refusal. */

@@ -15,6 +15,7 @@ import { EVENTS } from './outputs.js'
 import type { Line, Listener } from './party.js'
 import { watchForLoops } from './stuck.js'
 import { watchLeftovers, whenIdle, withoutExit } from './unfinished.js'
+import type { Writes } from './write-frame.js'
 
 interface Frame {
   kind: string
@@ -83,9 +84,9 @@ class Channel implements Line {
     this.write(frameOf('party', '-', message.toString('latin1')))
   }
 
-  sendWrites(writes: Buffer): void {
+  sendWrites(writes: Writes): void {
     this.write(`write - ${writes.length}\n`)
-    fs.writeFileSync(this.#target, writes)
+    for (const chunk of writes.chunks) fs.writeFileSync(this.#target, chunk)
   }
 
   listen(listener: Listener): void {
@@ -142,7 +143,7 @@ export async function serveResident(fds: [number, number], contract: Contract): 
     seen = { state: facts.state, lcl: facts.lcl, time: facts.time }
     running.facts = facts
     const inputOf = (user: string): string => inputs.get(user) ?? ''
-    const leaveToNode = facts.writes ? (writes: Buffer) => channel.sendWrites(writes) : undefined
+    const leaveToNode = facts.writes ? (writes: Writes) => channel.sendWrites(writes) : undefined
     const execution = new Execution(
       { facts, users: facts.users, inputOf, line: facts.readonly ? null : channel, leaveToNode, cache },
       contract

@@ -82,14 +82,3 @@ export function discardLog(file: string): void {
 export function removeLog(file: string): void {
   for (const suffix of ['-wal', '-shm']) fs.rmSync(file + suffix, { force: true })
 }
-
-/** The bytes of a frame `write`. */
-export function encodeWrites(name: string, { size, parts }: Pages): Buffer {
-  const encoded = parts.flatMap(([offset, bytes]) => {
-    const head = Buffer.allocUnsafe(12)
-    head.writeBigUInt64BE(BigInt(offset))
-    head.writeUInt32BE(bytes.length, 8)
-    return [head, bytes]
-  })
-  return Buffer.concat([Buffer.from(`${size} ${name}\n`), ...encoded])
-}

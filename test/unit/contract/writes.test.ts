@@ -5,11 +5,13 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { DEFAULT_LIMITS } from '../../../src/contract/limits.js'
 import { AnswerReader } from '../../../src/contract/resident/frames.js'
 import { applyWrites, parseWrites, WRITE_LIMITS } from '../../../src/contract/resident/writes.js'
-import { encodeWrites } from '../../../src/sdk/node/write-ahead-log.js'
+import type { Pages, Part } from '../../../src/sdk/node/write-ahead-log.js'
+import { encodeWrites } from '../../../src/sdk/node/write-frame.js'
 import { fixture, makeDir, makeExecution, makeRunner } from './helpers.js'
 
-const bodyOf = (name: string, size = 6, offset = 2) =>
-  encodeWrites(name, { size, parts: [[offset, Buffer.from('new')]] })
+const joinWrites = (name: string, pages: Pages) =>
+  Buffer.concat(Array.from(encodeWrites(name, pages).chunks, (chunk) => Buffer.from(chunk)))
+const bodyOf = (name: string, size = 6, offset = 2) => joinWrites(name, { size, parts: [[offset, Buffer.from('new')]] })
 
 function makeState() {
   const dir = makeDir()
@@ -40,7 +42,7 @@ describe('the frame "write"', () => {
     const { dir, read } = makeState()
     const runner = makeRunner(process.execPath, { dir, args: [fixture('resident.cjs')], settings: ['resident=true'] })
     const run = async (letter: string, length: number) => {
-      const head = encodeWrites('db', { size: length, parts: [[0, Buffer.alloc(length)]] }).subarray(0, -length)
+      const head = joinWrites('db', { size: length, parts: [[0, Buffer.alloc(length)]] }).subarray(0, -length)
       const body = `${JSON.stringify(head.toString('latin1'))} + '${letter}'.repeat(${length})`
       const { written } = await runner.execute(makeExecution([[`write('write', '-', ${body})`]]))
       expect(read('state/db')).toBe(letter.repeat(length))
@@ -49,6 +51,21 @@ describe('the frame "write"', () => {
     const [first, second] = [await run('a', 0x30000), await run('b', 0x20000)]
     expect(second?.parts[0]?.bytes.buffer).toBe(first?.parts[0]?.bytes.buffer)
     expect(first?.changes?.map(({ bytes }) => String(bytes))).toEqual(['a'.repeat(0x30000)])
+  })
+
+  it.each([512, 4096, 65_536])('is encoded whole in chunks, with pages of %i bytes on both sides of 4 GiB', (bytes) => {
+    const parts = Array.from(
+      { length: 2 ** 20 / bytes },
+      (_, at): Part => [2 ** 32 + (at - 3) * bytes, Buffer.alloc(bytes, at)]
+    )
+    const pages = { size: 2 ** 33, parts }
+    const expected = parts.flatMap(([offset, page]) => [
+      Buffer.from(offset.toString(16).padStart(16, '0') + bytes.toString(16).padStart(8, '0'), 'hex'),
+      page
+    ])
+    const body = joinWrites('db', pages)
+    expect(body.equals(Buffer.concat([Buffer.from(`${2 ** 33} db\n`), ...expected]))).toBe(true)
+    expect(encodeWrites('db', pages).length).toBe(body.length)
   })
 
   it('needs no permission to read the file', async () => {

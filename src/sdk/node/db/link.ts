@@ -13,7 +13,7 @@
  * protocols/key-value.md lists the conditions under "Keeping the connection".
  */
 import type { Connection, DriverStatement } from '../sqlite-driver.js'
-import { EARLIER_CHANGES, type Ordinary } from './plan.js'
+import { EARLIER_CHANGES, KEPT_LIMITS, type Ordinary } from './plan.js'
 
 /** Such a schema lets a request roll back the transaction, or keep it from committing. */
 const FIND_RISK = "SELECT 1 FROM sqlite_master WHERE sql LIKE '%rollback%' OR sql LIKE '%deferred%'"
@@ -24,9 +24,7 @@ const FIND_LOOK_BACK = `SELECT 1 FROM sqlite_master WHERE sql LIKE '%pragma!_%' 
 const FIND_MEMORY = `SELECT 1 FROM sqlite_master WHERE type = 'table'
   AND (rootpage = 0 OR name LIKE 'sqlite_stat_' OR sql LIKE '%without%rowid%')`
 const HAS_SEQUENCE = "type = 'table' AND rootpage > 0 AND sql LIKE '%autoincrement%'"
-
-/** A connection keeps this many statements of the contract, of at most this length. */
-const SHARED_LIMITS = { statements: 256, length: 2000 }
+const DELETE_NOTHING = 'DELETE FROM temp.hp_counters WHERE 0'
 
 const quote = (name: unknown): string => `"${String(name).replaceAll('"', '""')}"`
 
@@ -51,7 +49,7 @@ export class Link {
   isShared = false
   /** True if `changes()` and `last_insert_rowid()` must be reset before the next request. */
   hasCounted = false
-  #earlierChanges = 0n
+  #earlierChanges = 0
   #guards = 0
   #now = { date: '', time: '' }
   readonly #shared = new Map<string, DriverStatement>()
@@ -63,7 +61,7 @@ export class Link {
     connection.function('current_date', () => this.#now.date)
     connection.function('current_time', () => this.#now.time)
     connection.function('current_timestamp', () => `${this.#now.date} ${this.#now.time}`)
-    connection.function(EARLIER_CHANGES, () => this.#earlierChanges)
+    connection.function(EARLIER_CHANGES, () => BigInt(this.#earlierChanges))
     // The last pragma opens the temporary database, which an earlier read might have done.
     if (use === 'read') connection.exec('PRAGMA temp_store = MEMORY; PRAGMA query_only = ON; PRAGMA temp.user_version')
     else connection.exec(`PRAGMA foreign_keys = ${use === 'ledger' ? 'ON' : 'OFF'}`)
@@ -105,8 +103,8 @@ export class Link {
   /** Returns a cached statement that all requests use. Callers must not configure it, or leave it half read. */
   share(sql: string, compile: () => DriverStatement): DriverStatement {
     const known = this.#shared.get(sql)
-    if (known !== undefined || sql.length > SHARED_LIMITS.length) return known ?? compile()
-    if (this.#shared.size === SHARED_LIMITS.statements) this.#shared.clear()
+    if (known !== undefined || sql.length > KEPT_LIMITS.length) return known ?? compile()
+    if (this.#shared.size === KEPT_LIMITS.statements) this.#shared.clear()
     const statement = compile()
     this.#shared.set(sql, statement)
     return statement
@@ -160,9 +158,12 @@ export class Link {
   beginRequest(): void {
     if (this.hasCounted && this.use === 'ledger') {
       // SQL has no other way to set `last_insert_rowid()` and `changes()` to 0.
-      this.run('REPLACE INTO temp.hp_counters(rowid) VALUES (0)')
-      this.run('DELETE FROM temp.hp_counters WHERE 0')
-      this.#earlierChanges = BigInt(this.ask('SELECT total_changes()') as number)
+      // Most requests insert nothing. But a view of a schema that is not plain may count the replaced rows.
+      if (!this.isPlain || this.#compiled(DELETE_NOTHING).run().lastInsertRowid !== 0) {
+        this.run('REPLACE INTO temp.hp_counters(rowid) VALUES (0)')
+        this.run(DELETE_NOTHING)
+      }
+      this.#earlierChanges = this.#compiled('SELECT total_changes() AS count').get()?.count as number
       this.hasCounted = false
     }
     this.run('SAVEPOINT hp_0')
@@ -175,7 +176,9 @@ export class Link {
   }
 
   #compiled(sql: string): DriverStatement {
-    const statement = this.#statements.get(sql) ?? this.connection.prepare(sql)
+    const known = this.#statements.get(sql)
+    if (known !== undefined) return known
+    const statement = this.connection.prepare(sql)
     this.#statements.set(sql, statement)
     return statement
   }

@@ -67,6 +67,22 @@ const CONTROL =
   /^(?:(?:(begin)(?: deferred| immediate| exclusive)?|(commit|end)|(rollback))(?: transaction(?: \?)?)?|(savepoint) \?|(release)(?: savepoint)? \?|(rollback)(?: transaction(?: \?)?)? to(?: savepoint)? \?)$/
 const CONTROL_KINDS = ['begin', 'commit', 'rollback', 'savepoint', 'release', 'rollback to'] as const
 
+/** So many statements of the contract are kept, of at most this length: their plans here, and compiled in a connection. */
+export const KEPT_LIMITS = { statements: 256, length: 2000 }
+const keptPlans = new Map<string, Plan>()
+
+/** A plan follows from the text alone, so it holds for any schema and connection. Callers must not change it. */
+export function keptPlanOf(sql: string): Plan {
+  if (sql.length > KEPT_LIMITS.length) return planOf(sql)
+  let plan = keptPlans.get(sql)
+  if (plan === undefined) {
+    plan = planOf(sql)
+    if (keptPlans.size === KEPT_LIMITS.statements) keptPlans.clear()
+    keptPlans.set(sql, plan)
+  }
+  return plan
+}
+
 export function planOf(sql: string): Plan {
   checkSurrogates(sql)
   const plain = PLAIN.exec(sql)

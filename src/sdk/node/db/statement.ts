@@ -8,7 +8,7 @@ import type { Statement } from '../api.js'
 import { IS_EDITION_0_3 } from '../edition.js'
 import type { DriverStatement } from '../sqlite-driver.js'
 import type { Link } from './link.js'
-import { isOrdinary, type Ordinary, type Plan, planOf } from './plan.js'
+import { isOrdinary, keptPlanOf, type Ordinary, type Plan } from './plan.js'
 import type { DbSession } from './session.js'
 import { type Callback, narrow, toParameters } from './values.js'
 
@@ -53,7 +53,7 @@ export class HandleStatement<Row> implements Statement<Row> {
     if (typeof sql !== 'string') throw new TypeError('the SQL must be a string')
     this.source = sql
     this.#owner = owner
-    this.#plan = planOf(sql)
+    this.#plan = keptPlanOf(sql)
     this.#ordinary = isOrdinary(this.#plan) ? this.#plan : NOTHING
     this.#options = options
     this.#keepsBigInts = Object(options[0]).readBigInts ?? keepsBigInts
@@ -101,16 +101,22 @@ export class HandleStatement<Row> implements Statement<Row> {
     return result
   }
 
+  /** In edition 0.3, better-sqlite3 rounds a large integer. `node:sqlite` threw for one, so no program relies on that. */
+  get #rounds(): boolean {
+    return IS_EDITION_0_3 && 'safeIntegers' in this.#current
+  }
+
   #exact(result: unknown): unknown {
-    // In edition 0.3, better-sqlite3 rounds a large integer. `node:sqlite` threw for one, so no program relies on that.
-    return this.#keepsBigInts ? result : narrow(result, IS_EDITION_0_3 && 'safeIntegers' in this.#current)
+    return this.#keepsBigInts ? result : narrow(result, this.#rounds)
   }
 
   run(...values: unknown[]): Result {
     const { changes, lastInsertRowid } = this.#call('run', values) as Result
     // `node:sqlite` would repeat the count of an earlier statement.
     const count = this.#ordinary.kind === 'write' ? changes : typeof changes === 'bigint' ? 0n : 0
-    return this.#exact({ changes: count, lastInsertRowid }) as Result
+    if (this.#keepsBigInts) return { changes: count, lastInsertRowid } as Result
+    const rounds = this.#rounds
+    return { changes: narrow(count, rounds), lastInsertRowid: narrow(lastInsertRowid, rounds) } as Result
   }
 
   get(...values: unknown[]): Row | undefined {

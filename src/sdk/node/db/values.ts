@@ -6,6 +6,7 @@ import { IS_EDITION_0_3 } from '../edition.js'
 import { tokensOf } from './sql-text.js'
 
 const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER)
+const SAFE_MIN = -SAFE_MAX
 const LONE_SURROGATE = /\p{Surrogate}/u
 
 /** What this file needs to know of a connection. */
@@ -46,6 +47,7 @@ function checkCount(sql: string, values: unknown[]): void {
 
 /** Throws if something else would come back. Looks into arrays and sets of named parameters. */
 export function toParameters(sql: string, values: unknown[], link: Link): unknown[] {
+  if (values.every(Number.isFinite)) return values
   if (values.every(isPlain)) return values.map((value) => toValue(value, link))
   // Libraries for better-sqlite3 hand over one array, which `node:sqlite` does not take.
   const given: unknown[] = values.length === 1 && Array.isArray(values[0]) ? values[0] : values
@@ -70,7 +72,7 @@ export function toParameters(sql: string, values: unknown[], link: Link): unknow
  * exactly stays as it is, unless `rounds` is set.
  */
 export function narrow(value: unknown, rounds = false): unknown {
-  if (typeof value === 'bigint') return !rounds && (value > SAFE_MAX || value < -SAFE_MAX) ? value : Number(value)
+  if (typeof value === 'bigint') return !rounds && (value > SAFE_MAX || value < SAFE_MIN) ? value : Number(value)
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value
   const row = value as Record<string, unknown>
   if (Array.isArray(row)) for (let at = 0; at < row.length; at++) row[at] = narrow(row[at], rounds)
