@@ -20,7 +20,8 @@ const BANKS = {
   node: { template: 'node', source: 'state.mjs', target: 'bin/contract.mjs' },
   go: { template: 'go', source: 'state.go', target: 'contract.go' },
   python: { template: 'python', source: 'state.py', target: 'bin/contract.py' },
-  sqlite: { template: 'python', source: 'db.py', target: 'bin/contract.py' }
+  sqlite: { template: 'python', source: 'db.py', target: 'bin/contract.py' },
+  'node-sqlite': { template: 'node', source: 'db.mjs', target: 'bin/contract.mjs' }
 }
 export type BankName = keyof typeof BANKS
 export const BANK_NAMES = Object.keys(BANKS) as BankName[]

@@ -1,5 +1,6 @@
 /** `npm run bench bank` compares a bank on two builds and on CometBFT. The method is in docs/development/benchmarks.md. */
 import { appendFileSync, writeFileSync } from 'node:fs'
+import { isBuiltin } from 'node:module'
 import { cpus, homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { PACKAGE_DIR } from '../../../dist/base/package.js'
@@ -22,13 +23,15 @@ const RIVALS = ['comet-bank', 'comet-signed', 'cometbft'] as const
 const LIBRARIES = ['node', 'go', 'python'] as const
 /** A new network answers one user for so long, a part of it at each node, before anything counts. */
 const WARM_UP_MS = 4000
+const HAS_NODE_SQLITE = isBuiltin('node:sqlite')
+const LACKS_NODE_SQLITE = 'the row sqlite-200mb-node needs Node.js 22.15 or later'
 
 const USAGE = `usage: npm run bench bank -- [options]
   --this DIR      the built copy that is compared with all others (default: this one)
   --before DIR    another built copy, such as the last release
   --rivals LIST   of ${RIVALS.join()}, or none (default: all)
   --rows LIST     of ${ROW_NAMES.join()}
-                  (default: all but the last two)
+                  (default: all but the last two; sqlite-200mb-node only if this Node.js has node:sqlite)
   --seconds N     the time for each row's rounds; four times as long halves an interval (default: 25 to 100, by row)
   --nodes N       validators (default: 4)
   --delay MS      between the nodes in the rows with delay, each way (default: 25)
@@ -60,7 +63,8 @@ const { values } = parseOptions(USAGE, {
 
 const rowOf = (name: RowName): Row => ROWS[name]
 const chosen = readList('rows', values.rows, ROW_NAMES)
-const rows = ROW_NAMES.filter((name) => chosen?.includes(name) ?? !rowOf(name).scene.hasOneDown)
+const isUsual = ({ hasOneDown, isOnNodeSqlite }: Scene): boolean => !hasOneDown && (HAS_NODE_SQLITE || !isOnNodeSqlite)
+const rows = ROW_NAMES.filter((name) => chosen?.includes(name) ?? isUsual(rowOf(name).scene))
 const builds = new Map([[SUBJECT, readBuild('this', values.this)]])
 if (values.before !== undefined) builds.set('before', readBuild('before', values.before))
 const rivals = values.rivals === 'none' ? [] : [...new Set(readList('rivals', values.rivals, RIVALS) ?? RIVALS)]
@@ -75,11 +79,13 @@ const window = readCount(values.window, 'window', 1)
 const users = readCount(values.users, 'users', 1)
 const cache = new Cache(resolve(values.cache))
 
-function ownSystem(packageDir: string, sqliteAccounts: number | undefined): System {
+function ownSystem(packageDir: string, { sqliteAccounts, isOnNodeSqlite }: Scene): System {
   if (sqliteAccounts === undefined)
     return (site) => createBankCluster(site, { name: library, accounts, window, packageDir })
+  if (isOnNodeSqlite && !HAS_NODE_SQLITE) throw new Error(LACKS_NODE_SQLITE)
+  const name = isOnNodeSqlite ? 'node-sqlite' : 'sqlite'
   const database = cache.database(sqliteAccounts)
-  return (site) => createBankCluster(site, { name: 'sqlite', accounts: sqliteAccounts, window, packageDir, database })
+  return (site) => createBankCluster(site, { name, accounts: sqliteAccounts, window, packageDir, database })
 }
 
 function rivalSystem(name: (typeof RIVALS)[number]): System {
@@ -92,10 +98,10 @@ function rivalSystem(name: (typeof RIVALS)[number]): System {
 /** The contenders of a row, by their names. */
 function systemsOf({ scene, isOwn, alsoAccounts }: Row): Map<string, System> {
   const systems = new Map<string, System>()
-  for (const [name, dir] of builds) systems.set(name, ownSystem(dir, scene.sqliteAccounts))
+  for (const [name, dir] of builds) systems.set(name, ownSystem(dir, scene))
   if (alsoAccounts !== undefined) {
     const name = `${SUBJECT} with ${alsoAccounts.toLocaleString('en-US')} accounts`
-    systems.set(name, ownSystem(builds.get(SUBJECT) as string, alsoAccounts))
+    systems.set(name, ownSystem(builds.get(SUBJECT) as string, { ...scene, sqliteAccounts: alsoAccounts }))
   }
   if (!isOwn) for (const name of rivals) systems.set(name, rivalSystem(name))
   return systems

@@ -8,6 +8,8 @@ import type { Network, Player } from './contest.js'
 export interface Scene {
   /** The accounts of a bank in SQLite, each of which takes 200 bytes. Without them, the bank is on `ledger.state`. */
   sqliteAccounts?: number
+  /** The bank in SQLite is a Node.js contract on `node:sqlite`. The default is Python. */
+  isOnNodeSqlite?: boolean
   isDelayed?: boolean
   /** The last validator is killed before the first turn. */
   hasOneDown?: boolean
@@ -161,6 +163,12 @@ export const ROWS = {
   'sqlite-200mb': {
     title: 'Transfers in batches, SQLite of 200 MB',
     scene: SQLITE_200_MB,
+    seconds: 90,
+    playerOf: transfers
+  },
+  'sqlite-200mb-node': {
+    title: 'Transfers in batches, SQLite of 200 MB, Node.js',
+    scene: { ...SQLITE_200_MB, isOnNodeSqlite: true },
     seconds: 90,
     playerOf: transfers
   },
