@@ -5,7 +5,7 @@ const PROJECTS = ['long', 'alone', 'process', 'sources', 'isolated', 'shared']
 
 /** A fresh clone has no durations on record, and vitest's guess by file size would start these files late. */
 const SLOW = [
-  /process\/(web-application|releases|templates|recovery)\.test/,
+  /process\/(web-application|releases|rolling-update|histories)\.test/,
   /test\/(sim|fuzz|smoke|libraries)\//,
   /integration\/(ledger\/crash|state\/(sizes|crash\/kill|disk-full|cut-sync\.property|network-copy))\.test/,
   /integration\/(contract\/(resident|ways)|adapters\/world|backup\/backup)\.test/,
