@@ -13,12 +13,12 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Logger } from 'pino'
 import { commandLog } from '../../base/command-log.js'
 import { replaceFile, syncDir, syncFolder } from '../../base/durable-file.js'
-import { exists, listIfThere, makeDirs, removeAll, statOrNull, withTempDir } from '../../base/files.js'
+import { exists, isReachable, listIfThere, makeDirs, removeAll, statOrNull, withTempDir } from '../../base/files.js'
 import { NodeError } from '../../base/node-error.js'
 import { SetAside } from '../../base/set-aside.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { CodecError } from '../../codec/index.js'
-import { contractPaths, findOriginalRoot, isDeployed, type NodeConfig } from '../../config/index.js'
+import { contractPaths, findInPath, findOriginalRoot, isDeployed, type NodeConfig } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import type { Hash } from '../../model/index.js'
 import { findDeployedBinary } from '../../programs/command.js'
@@ -223,6 +223,13 @@ export async function findProgram(
   const manifest = await store.verified(hash)
   if (manifest === null) return null
   const { args, settings = [] } = manifest
-  const binary = await findDeployedBinary(manifest, commandOf(config).binary)
+  const binary = await findDeployedBinary(manifest, await findOriginalBinary(config))
   return { bin: join(store.rootOf(hash), 'bin'), binary, args, settings }
+}
+
+/** A command that loads hp.cfg without checking its files still has the bare name, which a node has looked up on PATH. */
+async function findOriginalBinary(config: NodeConfig): Promise<string> {
+  const { binary } = config.contract
+  const isBare = !binary.includes('/') && !(await isReachable(join(config.dir, binary)))
+  return (isBare ? await findInPath(binary) : null) ?? commandOf(config).binary
 }

@@ -3,6 +3,7 @@ import { delimiter, dirname, join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { resolveBinary } from '../../../src/contract/binary.js'
 import { CONTRACT_PATH } from '../../../src/contract/index.js'
+import { findProgram, ProgramStore } from '../../../src/governance/deploy/store.js'
 import { findDeployedBinary } from '../../../src/programs/command.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 
@@ -43,4 +44,15 @@ describe("a deployed program's bare command", () => {
 it('a deployed program keeps a path that it names', async () => {
   const original = await install('own/sh')
   for (const binary of [SYSTEM_SHELL, 'bin/sh']) expect(await find(binary, original)).toBe(binary)
+})
+
+it('a command that has not looked up the bare name of hp.cfg finds the interpreter of the node', async () => {
+  const original = await install('bin/python3.12', true)
+  await install('bin/python3', true)
+  const verified = vi
+    .spyOn(ProgramStore.prototype, 'verified')
+    .mockResolvedValue({ binary: 'python3', args: [] } as never)
+  onTestFinished(() => verified.mockRestore())
+  const config = { dir: await makeTempDir(), contract: { binary: 'python3.12', args: [] } }
+  expect(await findProgram(config as never, 'ab'.repeat(32) as never)).toMatchObject({ binary: original })
 })
