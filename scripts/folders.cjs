@@ -234,6 +234,7 @@ const parts = [
       'replication',
       'governance',
       'services',
+      'programs',
       'operator'
     ]
   },
