@@ -70,7 +70,9 @@ export const AREAS: Area[] = [
     files: ['src/cli/'],
     tests: [
       'cli/',
-      ...words('devnet operat new- rollout programs query join check.test manual service pipes receipt-page')
+      ...words(
+        'devnet operat new- rollout programs query join check.test check-causes manual service pipes receipt-page'
+      )
     ]
   },
   { files: ['test/chaos/'], tests: ['chaos/', ...words('chaos histories')] }

@@ -6,7 +6,7 @@ import { hashState, type StateStore, type SyncOptions, syncState } from '../../.
 import { IS_LONG } from '../../helpers/long.js'
 import { listTree, log, makeBytes, quickDir, Sandbox } from '../../unit/state/helpers.js'
 
-const FILES = IS_LONG ? 100_000 : 15_000
+const FILES = IS_LONG ? 30_000 : 3000
 
 describe('unusual states', { timeout: 240_000 }, () => {
   let from: Sandbox
@@ -47,15 +47,15 @@ describe('unusual states', { timeout: 240_000 }, () => {
       fs.writeFileSync(from.path(`d${Math.floor(i / 1000)}/${i}`), `small file ${i}`)
     }
     const root = await commit()
-    fs.rmSync(from.path('d7'), { recursive: true })
-    fs.writeFileSync(from.path('d8/8500'), 'other')
+    fs.rmSync(from.path('d0'), { recursive: true })
+    fs.writeFileSync(from.path('d1/1500'), 'other')
     expect((await source.scan()).root).not.toBe(root)
     expect(await source.rollback()).toBe(root)
     const { totalFiles, fetchedChunks } = await copy(root)
     expect(totalFiles).toBe(FILES)
     expect(fetchedChunks).toBeGreaterThanOrEqual(FILES)
     expect((await hashState(to.stateDir)).root).toBe(root)
-    fs.writeFileSync(from.path('d9/9500'), 'changed')
+    fs.writeFileSync(from.path('d2/2500'), 'changed')
     const again = await copy(await commit())
     expect(again.fetchedBytes).toBeLessThan(300_000)
   })

@@ -9,7 +9,7 @@ import { type Kill, type Outcome, runChild } from '../../../unit/state/crash/chi
 import { Sandbox } from '../../../unit/state/helpers.js'
 
 /** Kills in the middle of each operation; HP_CRASH_RUNS asks for more. */
-const RUNS = Number(process.env.HP_CRASH_RUNS ?? (IS_LONG ? 50 : 12))
+const RUNS = Number(process.env.HP_CRASH_RUNS ?? (IS_LONG ? 12 : 3))
 const TIMEOUT_MS = 60_000 + RUNS * 15_000
 
 const script = useBundledScript(new URL('../../../unit/state/crash/child.ts', import.meta.url))

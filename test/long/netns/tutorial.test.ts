@@ -1,10 +1,10 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { it } from 'vitest'
-import { startReader, stepsOf } from './reader.js'
-import { createInternet, describeLab } from './setup.js'
+import { startReader, stepsOf } from '../../netns/reader.js'
+import { createInternet, describeLab } from '../../netns/setup.js'
 
-const PAGE = readFileSync(new URL('../../docs/tutorial.md', import.meta.url), 'utf8')
+const PAGE = readFileSync(new URL('../../../docs/tutorial.md', import.meta.url), 'utf8')
 const [, contract = ''] = /```js\n(.*?)```/s.exec(PAGE) ?? []
 const steps = [...PAGE.matchAll(/```console\n(.*?)```/gs)].flatMap(([, block = '']) => stepsOf(block))
 

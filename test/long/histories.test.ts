@@ -1,0 +1,25 @@
+import { expect, it } from 'vitest'
+import { runHistory } from '../chaos/histories/run.js'
+import { describeFindings } from '../chaos/histories/totals.js'
+import { lackOf, VARIANTS, type Variant } from '../chaos/histories/variants.js'
+import { NEEDS_LINUX, skipFor } from '../helpers/needs.js'
+
+const variant = VARIANTS.find(({ name }) => name === 'python-db') as Variant
+
+it('one order explains what users of a database see during a kill and a partition', {
+  ...skipFor(lackOf(variant)),
+  ...NEEDS_LINUX,
+  timeout: 600_000
+}, async () => {
+  const { histories, findings, error, faults, keptIn } = await runHistory({
+    ...{ seed: 12, variant, users: 3, pauseMs: 100, seconds: 0 },
+    script: ['kill', 'partition'],
+    operations: [],
+    override: { validators: 4, observers: 0, roundtimeMs: 45_000, sandbox: 'off', holdMaxMs: 3000, ballastBytes: [] }
+  })
+  expect(describeFindings(findings), `the evidence is in ${keptIn}`).toEqual([])
+  expect(error, `the evidence is in ${keptIn}`).toBeNull()
+  expect([...faults.keys()]).toEqual(['kill', 'partition'])
+  expect(histories[0]?.order.length).toBeGreaterThan(0)
+  expect(histories[0]?.finals).toHaveLength(4)
+})
