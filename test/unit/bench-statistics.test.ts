@@ -1,6 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { formatRow } from '../../scripts/bench/bank/report.js'
+import { parseResults } from '../../scripts/bench/bank/chart.js'
+import { formatHead, formatRow } from '../../scripts/bench/bank/report.js'
+import { formatResults, resultsOf } from '../../scripts/bench/bank/results.js'
 import { compare, figureOf, orderOf, type Quotient } from '../../scripts/bench/bank/statistics.js'
+import { Random } from '../sim/random.js'
 
 const turnsOf = (...amounts: number[]): Quotient[] => amounts.map((amount) => ({ amount, per: 1 }))
 
@@ -75,5 +78,36 @@ describe('a comparison of turns', () => {
       '| CPU |  | 3 | 2.00 [2.00, 2.00] (1.5) |  |',
       '| this / smaller |  | 2.00 [2.00, 2.00] (1) |  |  |'
     ])
+  })
+})
+
+describe('a percentile', () => {
+  it("is that of all turns' waits together", () => {
+    const turnsAt = (share: number) => [[1, 2, 3, 4], [], [100]].map((waits) => ({ waits, share }))
+    expect(figureOf(turnsAt(0.5))).toBe(3)
+    expect(figureOf(turnsAt(0.99))).toBe(100)
+  })
+
+  it.each([0.5, 0.99])('of %f has the true ratio in about 9 of 10 intervals or more', (share) => {
+    const random = new Random(1)
+    const play = (meanMs: number) =>
+      Array.from({ length: 6 }, () => ({
+        waits: Array.from({ length: 100 }, () => -meanMs * Math.log(1 - random.fraction())),
+        share
+      }))
+    const ratios = Array.from({ length: 40 }, () => compare(play(20), play(10)))
+    expect(ratios.filter(({ low, high }) => low <= 2 && high >= 2).length).toBeGreaterThanOrEqual(35)
+  })
+})
+
+describe('the results', () => {
+  it('name the version of Node.js, and keep every figure with its ratio', () => {
+    const play = (ms: number) => turnsOf(ms, ms, ms, ms).map((turn) => ({ ms: turn, p99: { waits: [9], share: 0.99 } }))
+    const turns = new Map(Object.entries({ this: play(2), before: play(3) }))
+    const warmUp = { seconds: 8, isSteady: true }
+    const [, before] = parseResults(formatResults(resultsOf('next', turns, new Map([['before', warmUp]]))))
+    expect(before).toMatchObject({ row: 'next', system: 'before', value: 3, node: process.version, rounds: 4, warmUp })
+    expect(before).toMatchObject({ figures: { ms: { ratio: { value: 0.6667 } }, p99: { value: 9 } } })
+    expect(formatHead(['this'])).toContain(`Node.js ${process.version}`)
   })
 })

@@ -1,13 +1,7 @@
 /** Draws the results of the bank benchmark as bars, in SVG. */
 import { formatFigure, SUBJECT } from './report.js'
+import type { Result } from './results.js'
 import type { RowName } from './rows.js'
-
-/** One line of the file that `--save` writes: the main figure of one contender in one row. */
-export interface Result {
-  row: RowName
-  system: string
-  value: number
-}
 
 interface Bar {
   row: RowName

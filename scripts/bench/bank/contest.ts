@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Cluster, System } from '../rival/cluster.js'
 import { Loads } from '../rival/loads.js'
-import { orderOf, type Quotient, ROUNDS_MIN } from './statistics.js'
+import { orderOf, type Reading, ROUNDS_MIN } from './statistics.js'
 
 /** A network that needs longer to start, or for a turn, is stuck. */
 const STEP_MAX_MS = 300_000
@@ -26,13 +26,24 @@ export interface Network {
 }
 
 /** What a turn has measured, by the figures' labels. */
-export type Turn = Record<string, Quotient>
+export type Turn = Record<string, Reading>
 
 export interface Player {
-  /** Takes one turn of a network. Round 0 is the warm-up, and does not count. */
+  /** Takes one turn of a network. The round's number picks its node or its seed. */
   (round: number): Promise<Turn>
   /** Called after the last round, so that the player's users do not weigh on the next row. */
   leave?(): Promise<void>
+}
+
+export interface Seat {
+  network: Network
+  player: Player
+}
+
+/** Rounds go on for so long, and until there are so many. */
+export interface Length {
+  ms: number
+  rounds?: number
 }
 
 function signalAll({ cluster }: Network, signal: 'SIGSTOP' | 'SIGCONT'): void {
@@ -106,18 +117,22 @@ export class Contest {
     }
   }
 
-  /** Plays whole rounds for about `ms`. @returns each network's turns, by its name */
-  async play(networks: Network[], playerOf: (network: Network) => Player, ms: number): Promise<Map<string, Turn[]>> {
-    const seats = networks.map((network) => ({ network, player: playerOf(network), turns: [] as Turn[] }))
-    for (const { network, player } of seats) await this.run(network, () => player(0))
+  /** Plays whole rounds, from round 1. @returns each network's turns, by its name */
+  async play(seats: readonly Seat[], { ms, rounds = ROUNDS_MIN }: Length): Promise<Map<string, Turn[]>> {
+    const turns = new Map(seats.map(({ network }) => [network.name, [] as Turn[]]))
     const endMs = performance.now() + ms
-    for (let round = 1; round <= ROUNDS_MIN || performance.now() < endMs; round++) {
-      for (const { network, player, turns } of orderOf(seats, round)) {
-        turns.push(await this.run(network, () => player(round)))
-      }
+    for (let round = 1; round <= rounds || performance.now() < endMs; round++) {
+      for (const seat of orderOf(seats, round)) turns.get(seat.network.name)?.push(await this.takeTurn(seat, round))
     }
+    return turns
+  }
+
+  takeTurn({ network, player }: Seat, round: number): Promise<Turn> {
+    return this.run(network, () => player(round))
+  }
+
+  async leave(seats: readonly Seat[]): Promise<void> {
     for (const { network, player } of seats) if (player.leave) await this.run(network, player.leave)
-    return new Map(seats.map(({ network, turns }) => [network.name, turns]))
   }
 
   async close(): Promise<void> {

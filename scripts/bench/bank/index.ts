@@ -7,40 +7,41 @@ import { PACKAGE_DIR } from '../../../dist/base/package.js'
 import { parseOptions, readCount, refuse } from '../../options.js'
 import type { System } from '../rival/cluster.js'
 import { createCometCluster } from '../rival/comet.js'
-import { prepareProcess, readBuild, readList } from '../rival/series.js'
+import { prepareProcess, readBuild, readList, readScale } from '../rival/series.js'
 import { SPARING_NODES_MIN } from '../rival/turn.js'
 import { Cache } from './cache.js'
-import type { Result } from './chart.js'
 import { createBankCluster } from './cluster.js'
 import { createCometBank } from './comet.js'
 import { Contest, type Network } from './contest.js'
-import { formatHead, formatRow, quotientsOf, SUBJECT } from './report.js'
-import { ROWS, type Row, type RowName, type Scene } from './rows.js'
-import { figureOf } from './statistics.js'
+import { Heater } from './heater.js'
+import { formatHead, formatRow, formatWarmth, SUBJECT } from './report.js'
+import { formatResults, resultsOf } from './results.js'
+import { RIVALS, type Rival, ROWS, type Row, type RowName, type Scene } from './rows.js'
 
 const ROW_NAMES = Object.keys(ROWS) as RowName[]
-const RIVALS = ['comet-bank', 'comet-signed', 'cometbft'] as const
 const LIBRARIES = ['node', 'go', 'python'] as const
-/** A new network answers one user for so long, a part of it at each node, before anything counts. */
-const WARM_UP_MS = 4000
+/** A network with delay answers users for so long before its pings are checked, so that all its nodes have met. */
+const MEETING_MS = 4000
 const HAS_NODE_SQLITE = isBuiltin('node:sqlite')
 const LACKS_NODE_SQLITE = 'the row sqlite-200mb-node needs Node.js 22.15 or later'
 
 const USAGE = `usage: npm run bench bank -- [options]
   --this DIR      the built copy that is compared with all others (default: this one)
   --before DIR    another built copy, such as the last release
-  --rivals LIST   of ${RIVALS.join()}, or none (default: all)
+  --rivals LIST   of ${RIVALS.join()}, or none (default: one or two, by row)
   --rows LIST     of ${ROW_NAMES.join()}
                   (default: all but the last two; sqlite-200mb-node only if this Node.js has node:sqlite)
-  --seconds N     the time for each row's rounds; four times as long halves an interval (default: 25 to 100, by row)
-  --nodes N       validators (default: 4)
+  --seconds N     the time for each row's rounds; four times as long halves an interval (default: 25 to 240, by row)
+  --scale X       multiplies that time (default: 1)
+  --warm-up N     the most seconds for which one load warms a contender whose rate still rises (default: 40)
+  --nodes N       validators, except in the rows that name their number (default: 4)
   --delay MS      between the nodes in the rows with delay, each way (default: 25)
   --library NAME  of the bank on ledger.state: ${LIBRARIES.join()} (default: node)
   --accounts N    of the bank on ledger.state, and of CometBFT's bank (default: 100000)
   --window N      transfers that each of hp-p2p's 50 users keeps under way (default: 64)
   --users N       in the rows crowd and http, where each has one transfer under way (default: 800)
   --cache DIR     keeps the rivals' programs and the filled databases (default: ~/.cache/hp-p2p-bench)
-  --save FILE     writes each row's main figures there, for npm run bench chart`
+  --save FILE     writes each row's figures there as soon as it ends, also for npm run bench chart`
 
 const { values } = parseOptions(USAGE, {
   args: process.argv.slice(3),
@@ -50,6 +51,8 @@ const { values } = parseOptions(USAGE, {
     rivals: { type: 'string' },
     rows: { type: 'string' },
     seconds: { type: 'string' },
+    scale: { type: 'string', default: '1' },
+    'warm-up': { type: 'string', default: '40' },
     nodes: { type: 'string', default: '4' },
     delay: { type: 'string', default: '25' },
     library: { type: 'string', default: 'node' },
@@ -67,8 +70,11 @@ const isUsual = ({ hasOneDown, isOnNodeSqlite }: Scene): boolean => !hasOneDown 
 const rows = ROW_NAMES.filter((name) => chosen?.includes(name) ?? isUsual(rowOf(name).scene))
 const builds = new Map([[SUBJECT, readBuild('this', values.this)]])
 if (values.before !== undefined) builds.set('before', readBuild('before', values.before))
-const rivals = values.rivals === 'none' ? [] : [...new Set(readList('rivals', values.rivals, RIVALS) ?? RIVALS)]
-const columns = [...builds.keys(), ...rivals]
+const chosenRivals = values.rivals === 'none' ? [] : readList('rivals', values.rivals, RIVALS)
+const rivalsOf = ({ rivals }: Row): readonly Rival[] => (rivals.length === 0 ? [] : (chosenRivals ?? rivals))
+const columns = [...builds.keys(), ...RIVALS.filter((rival) => rows.some((it) => rivalsOf(rowOf(it)).includes(rival)))]
+const scale = readScale(values.scale)
+const warmUpSeconds = readCount(values['warm-up'], 'warm-up', 1)
 const seconds = values.seconds === undefined ? undefined : readCount(values.seconds, 'seconds')
 const losesNode = rows.some((name) => name === 'start' || rowOf(name).scene.hasOneDown)
 const size = readCount(values.nodes, 'nodes', losesNode ? SPARING_NODES_MIN : 1)
@@ -88,7 +94,7 @@ function ownSystem(packageDir: string, { sqliteAccounts, isOnNodeSqlite }: Scene
   return (site) => createBankCluster(site, { name, accounts: sqliteAccounts, window, packageDir, database })
 }
 
-function rivalSystem(name: (typeof RIVALS)[number]): System {
+function rivalSystem(name: Rival): System {
   const binary = cache.cometbft()
   if (name === 'cometbft') return (site) => createCometCluster(site, binary, 'persistent_kvstore')
   const program = cache.application()
@@ -96,30 +102,40 @@ function rivalSystem(name: (typeof RIVALS)[number]): System {
 }
 
 /** The contenders of a row, by their names. */
-function systemsOf({ scene, isOwn, alsoAccounts }: Row): Map<string, System> {
+function systemsOf(row: Row): Map<string, System> {
+  const { scene, alsoAccounts } = row
   const systems = new Map<string, System>()
   for (const [name, dir] of builds) systems.set(name, ownSystem(dir, scene))
   if (alsoAccounts !== undefined) {
     const name = `${SUBJECT} with ${alsoAccounts.toLocaleString('en-US')} accounts`
     systems.set(name, ownSystem(builds.get(SUBJECT) as string, { ...scene, sqliteAccounts: alsoAccounts }))
   }
-  if (!isOwn) for (const name of rivals) systems.set(name, rivalSystem(name))
+  for (const name of rivalsOf(row)) systems.set(name, rivalSystem(name))
   return systems
 }
 
-async function warmUp({ cluster, loads }: Network, { isDelayed, hasOneDown }: Scene): Promise<void> {
-  for (let node = 0; node < size; node++) {
-    const user = await cluster.connect(node)
-    await loads.oneByOne(user, WARM_UP_MS / size)
-    user.close()
+async function prepare({ cluster, loads }: Network, { isDelayed, hasOneDown }: Scene): Promise<void> {
+  if (isDelayed) {
+    for (let node = 0; node < cluster.size; node++) {
+      const user = await cluster.connect(node)
+      await loads.oneByOne(user, MEETING_MS / cluster.size)
+      user.close()
+    }
+    await cluster.checkDelay?.()
   }
-  if (isDelayed) await cluster.checkDelay?.()
-  if (hasOneDown) await cluster.kill(size - 1)
+  if (hasOneDown) await cluster.kill(cluster.size - 1)
 }
 
-/** Prints each row once the books of all its networks have been checked. */
-async function measureScene(scene: Scene, names: RowName[], interrupted: AbortSignal): Promise<void> {
-  const contest = new Contest(size, scene.isDelayed ? delayMs : undefined, interrupted)
+const tell = (name: RowName, step: string): void => console.error(`${process.uptime().toFixed(0)} s, ${name}: ${step}`)
+
+/**
+ * Prints and saves each row once the books of all its networks have been checked.
+ *
+ * @returns the rows behind one that has failed, which need new networks
+ */
+async function measureScene(scene: Scene, names: RowName[], interrupted: AbortSignal): Promise<RowName[]> {
+  const contest = new Contest(scene.size ?? size, scene.isDelayed ? delayMs : undefined, interrupted)
+  const heater = new Heater(contest, users, warmUpSeconds)
   const entered = new Map<string, Network>()
   const left = [...names]
   try {
@@ -127,29 +143,30 @@ async function measureScene(scene: Scene, names: RowName[], interrupted: AbortSi
       const row = rowOf(name)
       const networks: Network[] = []
       for (const [contender, system] of systemsOf(row)) {
-        if (!entered.has(contender)) console.error(`${name}: starting ${contender}`)
-        const network = entered.get(contender) ?? (await contest.enter(contender, system, (it) => warmUp(it, scene)))
+        if (!entered.has(contender)) tell(name, `starting ${contender}`)
+        const network = entered.get(contender) ?? (await contest.enter(contender, system, (it) => prepare(it, scene)))
         entered.set(contender, network)
         networks.push(network)
       }
-      console.error(`${name}: taking turns`)
-      const turns = await contest.play(networks, (it) => row.playerOf(it, users), 1000 * (seconds ?? row.seconds))
+      if (row.warmUp !== undefined) tell(name, 'warming up')
+      const { seats, warmths } = await heater.seat(row, networks)
+      tell(name, 'taking turns')
+      const ms = 1000 * scale * (seconds ?? row.seconds)
+      const turns = await contest.play(seats, row.rounds === undefined ? { ms } : { ms: 0, rounds: row.rounds })
+      await contest.leave(seats)
       for (const network of networks) await contest.run(network, async () => network.cluster.audit?.())
       console.log(formatRow(row.title, columns, turns))
+      if (warmths.size > 0) console.log(formatWarmth(columns, warmths))
+      if (values.save !== undefined) appendFileSync(values.save, formatResults(resultsOf(name, turns, warmths)))
       left.shift()
-      for (const [system, own] of turns) save({ row: name, system, value: figureOf(quotientsOf(own)) })
     }
   } catch (error) {
-    console.error(`no figures for ${left.join()}: ${(error as Error).message}`)
+    console.error(`no figures for ${left.shift()}: ${(error as Error).message}`)
     process.exitCode = 1
   } finally {
     await contest.close()
   }
-}
-
-function save(result: Result): void {
-  const value = Number(result.value.toPrecision(4))
-  if (values.save !== undefined) appendFileSync(values.save, `${JSON.stringify({ ...result, value })}\n`)
+  return left
 }
 
 try {
@@ -165,6 +182,6 @@ console.log(
 )
 console.log(`A cell has a ratio, [its 95 % confidence interval], and (the other's figure).\n\n${formatHead(columns)}`)
 for (const scene of new Set(rows.map((name) => rowOf(name).scene))) {
-  const names = rows.filter((name) => rowOf(name).scene === scene)
-  if (!interrupted.aborted) await measureScene(scene, names, interrupted)
+  let names = rows.filter((name) => rowOf(name).scene === scene)
+  while (names.length > 0 && !interrupted.aborted) names = await measureScene(scene, names, interrupted)
 }

@@ -1,6 +1,7 @@
 /** Turns the turns of a row into lines of a Markdown table. */
 import type { Turn } from './contest.js'
-import { compare, figureOf, type Quotient } from './statistics.js'
+import { compare, figureOf, type Reading } from './statistics.js'
+import type { Warmth } from './warm-up.js'
 
 /** The contender that every other is compared with. */
 export const SUBJECT = 'this'
@@ -10,12 +11,16 @@ export const formatFigure = (value: number): string => value.toLocaleString('en-
 const formatLine = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`
 
 export function formatHead(names: readonly string[]): string {
-  const head = ['Row', 'Rounds', ...names.map((name) => (name === SUBJECT ? name : `${SUBJECT} / ${name}`))]
+  const head = [
+    `Row, on Node.js ${process.version}`,
+    'Rounds',
+    ...names.map((name) => (name === SUBJECT ? name : `${SUBJECT} / ${name}`))
+  ]
   return [head, head.map(() => '---')].map(formatLine).join('\n')
 }
 
 /** The turns' values of one figure. The default is the row's main figure, which is the first. */
-export const quotientsOf = (turns: readonly Turn[], index = 0): Quotient[] =>
+export const readingsOf = (turns: readonly Turn[], index = 0): Reading[] =>
   turns.flatMap((turn) => Object.values(turn)[index] ?? [])
 
 /**
@@ -26,10 +31,10 @@ export function formatRow(title: string, names: readonly string[], turns: Readon
   const own = turns.get(SUBJECT) ?? []
   const formatCell = (name: string, index: number): string => {
     if (!turns.has(name)) return ''
-    const other = quotientsOf(turns.get(name) ?? [], index)
+    const other = readingsOf(turns.get(name) ?? [], index)
     const figure = formatFigure(figureOf(other))
     if (name === SUBJECT) return figure
-    const { value, low, high } = compare(quotientsOf(own, index), other)
+    const { value, low, high } = compare(readingsOf(own, index), other)
     return `${value.toFixed(2)} [${low.toFixed(2)}, ${high.toFixed(2)}] (${figure})`
   }
   const lines = Object.keys(own[0] ?? {}).map((label, index) => [
@@ -41,4 +46,13 @@ export function formatRow(title: string, names: readonly string[], turns: Readon
     lines.push([`${SUBJECT} / ${extra}`, '', ...names.map((name) => (name === SUBJECT ? formatCell(extra, 0) : ''))])
   }
   return lines.map(formatLine).join('\n')
+}
+
+/** The line that says how long each contender was warmed, and whose rate had not settled by then. */
+export function formatWarmth(names: readonly string[], warmths: ReadonlyMap<string, Warmth>): string {
+  const cells = names.map((name) => {
+    const warmth = warmths.get(name)
+    return warmth === undefined ? '' : `${warmth.seconds.toFixed(0)}${warmth.isSteady ? '' : ', not steady'}`
+  })
+  return formatLine(['warm-up, s', '', ...cells])
 }

@@ -1,8 +1,15 @@
 /** The rows of the bank benchmark: on which networks each runs, and what one turn does. */
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Cluster, User } from '../rival/cluster.js'
+import { type Cluster, connectInTurn, type User } from '../rival/cluster.js'
 import { CROWD, PAUSE_MS } from '../rival/loads.js'
+import { drawArrivals, offer } from './arrivals.js'
 import type { Network, Player } from './contest.js'
+
+export const RIVALS = ['comet-bank', 'comet-signed', 'cometbft'] as const
+export type Rival = (typeof RIVALS)[number]
+
+/** @param users the size of a crowd in which each user has one transfer under way */
+export type Load = (network: Network, users: number) => Player
 
 /** Rows of one scene share their networks. */
 export interface Scene {
@@ -13,6 +20,8 @@ export interface Scene {
   isDelayed?: boolean
   /** The last validator is killed before the first turn. */
   hasOneDown?: boolean
+  /** The number of validators, whatever the command line says. */
+  size?: number
 }
 
 export interface Row {
@@ -20,33 +29,44 @@ export interface Row {
   scene: Scene
   /** The default time for the row's rounds. */
   seconds: number
-  /** @param users the size of a crowd in which each user has one transfer under way */
-  playerOf(network: Network, users: number): Player
-  /** The rivals have no part in the row. */
-  isOwn?: boolean
+  /** The row has just so many rounds, whatever time they take. */
+  rounds?: number
+  playerOf: Load
+  /** Its main figure must be answers per seconds. Rows of a scene that have the same load here are warmed only once. */
+  warmUp?: Load
+  /** Those that take part unless the command line names others. With none, no rival can. */
+  rivals: readonly Rival[]
   /** This build also takes turns with so many accounts in SQLite. */
   alsoAccounts?: number
 }
 
 const LOOPBACK: Scene = {}
+/** No other row may use these networks first. */
+const JUST_STARTED: Scene = {}
 const DELAYED: Scene = { isDelayed: true }
 const ONE_DOWN: Scene = { isDelayed: true, hasOneDown: true }
 const SQLITE_200_MB = { sqliteAccounts: 1_000_000 }
 const SQLITE_1_GB = { sqliteAccounts: 5_000_000 }
 
+const BANK: Rival[] = ['comet-bank']
+const BANK_AND_STORE: Rival[] = ['comet-bank', 'cometbft']
+const BOTH_BANKS: Rival[] = ['comet-bank', 'comet-signed']
+
+const RATE = 'a second'
 const CPU = 'CPU time for one answer, ms'
 const LONE_TURN_MS = 600
 const TRANSFERS_TURN_MS = 1000
 const SINGLES_TURN_MS = 1500
 const READS_TURN_MS = 400
-/** A larger crowd would warm nothing else up, and takes long to connect. */
-const WARM_UP_USERS_MAX = 800
 /** The nodes get so long to close the connections of a crowd that leaves. */
 const LEAVING_MS = 1000
-/** A crowd makes the node compile other code, and start more processes for reads. */
-const CROWD_WARM_UP_MS = 2500
-/** The first write to each 64 KiB of a database costs more than later ones. */
-const LARGE_WARM_UP_MS = 15_000
+const ARRIVALS_TURN_MS = 2500
+/** The first arrivals of a turn do not count, because they find no other request under way. */
+const ARRIVALS_LEAD_IN_MS = 300
+/** Even rare arrivals come from so many users. */
+const ARRIVING_USERS_MIN = 16
+/** So many turns of a crowd are about a network's first 10 s under load. */
+const FIRST_ROUNDS = 6
 /** A node is killed with so many transfers just behind it. */
 const TRANSFERS_BEFORE_KILL = 64
 
@@ -70,12 +90,66 @@ const loneUser =
     }
   }
 
+/** Warms a network for a lone user. Without pauses, that runs the code of a ledger most often. */
+const loneRate =
+  ({ hasOneDown }: Scene = {}): Load =>
+  ({ cluster, loads }) =>
+  async (round) => {
+    const user = await cluster.connect(round % (hasOneDown ? cluster.size - 1 : cluster.size))
+    const { count, seconds } = await loads.burst([user], TRANSFERS_TURN_MS, 1)
+    user.close()
+    return { [RATE]: { amount: count, per: seconds } }
+  }
+
+const alone = loneRate()
+const aloneWithOneDown = loneRate(ONE_DOWN)
+
+/** A player whose users stay from one turn to the next, if the nodes let them. */
+function playerWith(
+  cluster: Cluster,
+  connect: () => Promise<User[]>,
+  takeTurn: (users: User[], round: number) => ReturnType<Player>
+): Player {
+  let users: User[] = []
+  const closeAll = (): void => {
+    for (const user of users.splice(0)) user.close()
+  }
+  const play: Player = async (round) => {
+    if (users.length === 0) users = await connect()
+    const turn = await takeTurn(users, round)
+    if (cluster.dropsSilentUsers) closeAll()
+    return turn
+  }
+  play.leave = async () => {
+    if (users.length === 0) return
+    closeAll()
+    await delay(LEAVING_MS)
+  }
+  return play
+}
+
+/** Transfers arrive at random at all nodes, and in one round at the same times for every contender. */
+const atRandom =
+  (perSecond: number): Load =>
+  ({ cluster, loads }) =>
+    playerWith(
+      cluster,
+      () => connectInTurn(Math.max(ARRIVING_USERS_MIN, perSecond), cluster.connect),
+      async (users, round) => {
+        // The first answer meets a network that has just woken.
+        await loads.burst(users.slice(0, 1), 0, 1)
+        const arrivals = drawArrivals(round, perSecond, ARRIVALS_LEAD_IN_MS + ARRIVALS_TURN_MS)
+        const all = await offer(users, arrivals)
+        const waits = all.slice(arrivals.filter((time) => time < ARRIVALS_LEAD_IN_MS).length)
+        return { 'median, ms': { waits, share: 0.5 }, '99th percentile, ms': { waits, share: 0.99 } }
+      }
+    )
+
 interface Crowd {
   connect(cluster: Cluster, count: number): Promise<User[]>
   /** The row takes its number of users from the command line. */
   isSized?: boolean
   turnMs: number
-  warmUpMs?: number
   /** The default is the cluster's. */
   window?: number
   /** Each user gets one answer before the turn counts. */
@@ -84,27 +158,17 @@ interface Crowd {
 
 /** Many users keep their windows full, and then wait for the last answers. */
 const crowd =
-  ({ connect, turnMs, warmUpMs = CROWD_WARM_UP_MS, window, hasLeadIn, isSized }: Crowd) =>
-  ({ cluster, loads }: Network, chosen: number): Player => {
-    const size = isSized ? chosen : CROWD
-    let users: User[] = []
-    const closeAll = (): void => {
-      for (const user of users.splice(0)) user.close()
-    }
-    const play: Player = async (round) => {
-      if (users.length === 0) users = await connect(cluster, round === 0 ? Math.min(size, WARM_UP_USERS_MAX) : size)
-      if (hasLeadIn) await loads.burst(users, 0, 1)
-      const { count, seconds, cpuMs } = await loads.burst(users, round === 0 ? warmUpMs : turnMs, window)
-      if (users.length < size || cluster.dropsSilentUsers) closeAll()
-      return { 'a second': { amount: count, per: seconds }, [CPU]: { amount: cpuMs, per: count } }
-    }
-    play.leave = async () => {
-      if (users.length === 0) return
-      closeAll()
-      await delay(LEAVING_MS)
-    }
-    return play
-  }
+  ({ connect, turnMs, window, hasLeadIn, isSized }: Crowd): Load =>
+  ({ cluster, loads }, chosen) =>
+    playerWith(
+      cluster,
+      () => connect(cluster, isSized ? chosen : CROWD),
+      async (users) => {
+        if (hasLeadIn) await loads.burst(users, 0, 1)
+        const { count, seconds, cpuMs } = await loads.burst(users, turnMs, window)
+        return { [RATE]: { amount: count, per: seconds }, [CPU]: { amount: cpuMs, per: count } }
+      }
+    )
 
 async function connectReaders({ connectReader }: Cluster, count: number): Promise<User[]> {
   if (connectReader === undefined) throw new Error('this system has no reads')
@@ -124,6 +188,8 @@ async function connectOverHttp({ connectHttpCrowd }: Cluster, count: number): Pr
 
 /** Each user has one transfer under way, so no two transfers share a signature. */
 const SINGLES: Crowd = { ...TRANSFERS, turnMs: SINGLES_TURN_MS, window: 1, isSized: true }
+const singles = crowd(SINGLES)
+const singlesOverHttp = crowd({ ...SINGLES, connect: connectOverHttp })
 
 const startAfterKill =
   ({ cluster, loads }: Network): Player =>
@@ -135,48 +201,80 @@ const startAfterKill =
     return { 's of CPU': { amount: cpuS, per: 1 }, 'until it answers, s': { amount: readyS, per: 1 } }
   }
 
-/** A scene's rows run in this order, so that a crowd's transfers do not weigh on the other rows. */
+const PAUSED = { playerOf: loneUser(PAUSE_MS), warmUp: alone, rivals: BANK_AND_STORE }
+const NEXT = { playerOf: loneUser(0), warmUp: alone, rivals: BANK_AND_STORE }
+const BATCHES = { playerOf: transfers, warmUp: transfers, rivals: BANK_AND_STORE }
+
+const pausedWith = (size: number): Row => ({
+  ...PAUSED,
+  title: `Answer after a pause, ${size} validators`,
+  scene: { size },
+  seconds: 90,
+  rivals: BANK
+})
+
+/** A scene's rows run in this order, so that a crowd's transfers do not weigh on the rows of a lone user. */
 export const ROWS = {
-  'paused-delay': {
-    title: 'Answer after a pause, with delay',
-    scene: DELAYED,
-    seconds: 45,
-    playerOf: loneUser(PAUSE_MS)
+  'paused-delay': { ...PAUSED, title: 'Answer after a pause, with delay', scene: DELAYED, seconds: 45 },
+  'next-delay': { ...NEXT, title: 'Answer, next request at once, with delay', scene: DELAYED, seconds: 25 },
+  paused: { ...PAUSED, title: 'Answer after a pause', scene: LOOPBACK, seconds: 90 },
+  next: { ...NEXT, title: 'Answer, next request at once', scene: LOOPBACK, seconds: 60 },
+  'random-5': {
+    title: 'Answer at 5 random arrivals a second',
+    scene: LOOPBACK,
+    // A percentile needs many answers, and these are rare.
+    seconds: 240,
+    playerOf: atRandom(5),
+    warmUp: alone,
+    rivals: BANK
   },
-  'next-delay': {
-    title: 'Answer, next request at once, with delay',
-    scene: DELAYED,
-    seconds: 25,
-    playerOf: loneUser(0)
+  reads: { title: 'Reads', scene: LOOPBACK, seconds: 45, playerOf: reads, warmUp: reads, rivals: BANK_AND_STORE },
+  rate: { ...BATCHES, title: 'Transfers in batches', scene: LOOPBACK, seconds: 100 },
+  crowd: {
+    title: 'Transfers of a crowd, over WebSocket',
+    scene: LOOPBACK,
+    seconds: 90,
+    playerOf: singles,
+    warmUp: singles,
+    rivals: BOTH_BANKS
   },
-  paused: { title: 'Answer after a pause', scene: LOOPBACK, seconds: 90, playerOf: loneUser(PAUSE_MS) },
-  next: { title: 'Answer, next request at once', scene: LOOPBACK, seconds: 60, playerOf: loneUser(0) },
-  reads: { title: 'Reads', scene: LOOPBACK, seconds: 45, playerOf: reads },
-  rate: { title: 'Transfers in batches', scene: LOOPBACK, seconds: 100, playerOf: transfers },
-  crowd: { title: 'Transfers of a crowd, over WebSocket', scene: LOOPBACK, seconds: 90, playerOf: crowd(SINGLES) },
+  'random-100': {
+    title: 'Answer at 100 random arrivals a second',
+    scene: LOOPBACK,
+    seconds: 120,
+    playerOf: atRandom(100),
+    // The row's own load would take minutes to run the code of a request as often.
+    warmUp: singles,
+    rivals: BANK
+  },
   http: {
     title: 'Transfers of a crowd, over HTTP',
     scene: LOOPBACK,
     seconds: 90,
-    playerOf: crowd({ ...SINGLES, connect: connectOverHttp })
+    playerOf: singlesOverHttp,
+    warmUp: singlesOverHttp,
+    rivals: BOTH_BANKS
   },
-  'sqlite-200mb': {
-    title: 'Transfers in batches, SQLite of 200 MB',
-    scene: SQLITE_200_MB,
-    seconds: 90,
-    playerOf: transfers
+  'crowd-cold': {
+    title: 'Transfers of a crowd, over WebSocket, on a network that has just started',
+    scene: JUST_STARTED,
+    seconds: 0,
+    rounds: FIRST_ROUNDS,
+    playerOf: singles,
+    rivals: BOTH_BANKS
   },
+  'sqlite-200mb': { ...BATCHES, title: 'Transfers in batches, SQLite of 200 MB', scene: SQLITE_200_MB, seconds: 90 },
   'sqlite-200mb-node': {
+    ...BATCHES,
     title: 'Transfers in batches, SQLite of 200 MB, Node.js',
     scene: { ...SQLITE_200_MB, isOnNodeSqlite: true },
-    seconds: 90,
-    playerOf: transfers
+    seconds: 90
   },
   'sqlite-1gb': {
+    ...BATCHES,
     title: 'Transfers in batches, SQLite of 1 GB',
     scene: SQLITE_1_GB,
     seconds: 100,
-    playerOf: crowd({ ...TRANSFERS, warmUpMs: LARGE_WARM_UP_MS }),
     alsoAccounts: SQLITE_200_MB.sqliteAccounts
   },
   start: {
@@ -184,19 +282,26 @@ export const ROWS = {
     scene: SQLITE_1_GB,
     seconds: 30,
     playerOf: startAfterKill,
-    isOwn: true
+    warmUp: transfers,
+    rivals: []
   },
+  'paused-10': pausedWith(10),
+  'paused-16': pausedWith(16),
   'paused-down': {
     title: 'Answer after a pause, with delay and one validator down',
     scene: ONE_DOWN,
     seconds: 45,
-    playerOf: loneUser(PAUSE_MS, ONE_DOWN)
+    playerOf: loneUser(PAUSE_MS, ONE_DOWN),
+    warmUp: aloneWithOneDown,
+    rivals: BANK_AND_STORE
   },
   'next-down': {
     title: 'Answer, next request at once, with delay and one validator down',
     scene: ONE_DOWN,
     seconds: 45,
-    playerOf: loneUser(0, ONE_DOWN)
+    playerOf: loneUser(0, ONE_DOWN),
+    warmUp: aloneWithOneDown,
+    rivals: BANK_AND_STORE
   }
 } satisfies Record<string, Row>
 

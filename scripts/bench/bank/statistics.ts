@@ -6,12 +6,23 @@
  * time, for both contenders together, so a drift that slows both alike cancels. It works on the logarithm of the
  * ratio, which makes the interval of b / a the inverse of that of a / b.
  */
+import { quantile } from '../measures.js'
 
 /** What one turn adds to a figure, such as answers per seconds. */
 export interface Quotient {
   amount: number
   per: number
 }
+
+/** What one turn adds to a percentile. A turn has too few waits for a percentile of its own, so all turns are pooled. */
+export interface Waits {
+  waits: readonly number[]
+  /** The part of the waits that lies below the figure, such as 0.99. */
+  share: number
+}
+
+/** All turns of one figure are of the same kind. */
+export type Reading = Quotient | Waits
 
 /** A ratio with its 95 % confidence interval. */
 export interface Ratio {
@@ -31,16 +42,23 @@ const tQuantile = (degrees: number): number => T_QUANTILES[degrees - 3] ?? 1.96 
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)
 
-/** Divides the totals, so that a stall counts with its whole length. */
-export const figureOf = (turns: readonly Quotient[]): number =>
-  sum(turns.map(({ amount }) => amount)) / sum(turns.map(({ per }) => per))
+/** Divides the totals, so that a stall counts with its whole length, or takes the percentile of all waits. */
+export function figureOf(turns: readonly Reading[]): number {
+  const pooled = turns.filter((turn) => 'waits' in turn)
+  if (pooled[0] !== undefined) {
+    const sorted = pooled.flatMap(({ waits }) => waits).sort((a, b) => a - b)
+    return quantile(sorted, pooled[0].share)
+  }
+  const quotients = turns.filter((turn) => 'per' in turn)
+  return sum(quotients.map(({ amount }) => amount)) / sum(quotients.map(({ per }) => per))
+}
 
 /**
  * Returns the ratio of two figures. Turns with the same index must be of the same round.
  *
  * @throws Error if the turns allow no interval
  */
-export function compare(own: readonly Quotient[], other: readonly Quotient[]): Ratio {
+export function compare(own: readonly Reading[], other: readonly Reading[]): Ratio {
   const rounds = own.length
   if (other.length !== rounds || rounds < ROUNDS_MIN) {
     throw new Error(`a comparison needs ${ROUNDS_MIN} whole rounds, and has ${rounds} and ${other.length} turns`)

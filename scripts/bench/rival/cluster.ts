@@ -29,7 +29,7 @@ export interface Cluster {
   pids(): number[]
   start(node: number): void
   kill(node: number): Promise<void>
-  /** Connects a user who sends one input at a time. Rejects while the node is not ready for that. */
+  /** Connects a user who sends one input at a time. The nodes count round and round. Rejects while the node is not ready. */
   connect(node: number): Promise<User>
   connectCrowd(count: number): Promise<User[]>
   /** Connects users who each send one input at a time over HTTP, to all nodes. */

@@ -172,7 +172,7 @@ export async function createCometNetwork(
         .map(({ pid }) => pid as number),
     connectCaller: async (index) => {
       await requireReady()
-      return await connectCaller(nodeAt(index).rpc, site)
+      return await connectCaller(nodeAt(index % size).rpc, site)
     },
     start: (index) => {
       children[index] = startNode(binary, (apps[index] as Application).address, nodeAt(index).home, site)
