@@ -39,7 +39,7 @@ export async function offer(users: readonly User[], arrivals: readonly number[])
   for (const arrival of arrivals) {
     const dueMs = startMs + arrival
     // A timer may fire early.
-    while (performance.now() < dueMs) await delay(dueMs - performance.now())
+    while (performance.now() < dueMs) await delay(Math.max(1, dueMs - performance.now()))
     waits.push(waitOf(dueMs))
   }
   return await Promise.all(waits)
