@@ -164,6 +164,7 @@ describe('the client of the packed package', { timeout: 600_000 }, () => {
     // The sources have more types, and the bundle has the libraries. They look for these functions before they call them.
     const files = [join(PACKAGE_DIR, 'src/client/index.ts'), forBrowsers]
     expect(findNewerApis(files, data)).toEqual([
+      'AuthenticatorAttestationResponse.getTransports',
       'PublicKeyCredential.signalUnknownCredential',
       'Uint8Array.fromHex',
       'Uint8Array.toHex'
