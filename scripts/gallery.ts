@@ -20,12 +20,17 @@
  *
  * The exit code is 1 if an acknowledged write is lost, if a program fails that `check` has passed, or if a project lacks
  * a setting that `check` proposes.
+ *
+ * With --pages, it only times each program's page, on one validator (test/gallery/pages.ts). The exit code is then 1 if a
+ * program could not be timed.
  */
 import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { messageOf } from '../src/base/thrown.js'
 import { findMissingTools, install, setRequestTimeout } from '../test/gallery/install.js'
+import { listPageCells, listPageTitles } from '../test/gallery/page-table.js'
+import { type PageTimes, timePages } from '../test/gallery/pages.js'
 import { type Outcome, type Place, visitBare, visitBoth } from '../test/gallery/run.js'
 import { type Checked, checkSettings } from '../test/gallery/settings.js'
 import { NODES, type Step, WRITES_MIN } from '../test/gallery/tour.js'
@@ -40,12 +45,14 @@ const WRITES_MAX = 200
 const USAGE = `usage: npm run gallery -- [options] [program...]
   programs        ${NAMES.join(' ')} (default: all)
   --only PART     ${PARTS.join(', ')} (default: check and network)
-  --writes N      of a visit, from ${WRITES_MIN} to ${WRITES_MAX} (default: ${WRITES_MAX})
+  --pages         only time each program's page, on one validator. Standard output gets only the table
+  --before DIR    with --pages: also time the build in this checkout, in the same turns
+  --writes N      of a visit, from ${WRITES_MIN} to ${WRITES_MAX} (default: ${WRITES_MAX}). With --pages, from 1 (default: 5)
   --nodes N       (default: ${NODES})
   --rounds N      of check (default: its own)
   --timeout N     for a slow or busy machine: N seconds for a request. The nodes' limits grow with it, and a
                   write that has no answer after 30 s is asked for again, with its Idempotency-Key
-  --pairs N       how often a page is timed (default: 15)
+  --pairs N       how often a page is timed (default: 15, and 41 with --pages)
   --cache DIR     keeps the installs (default: ~/.cache/hp-p2p-gallery)
   --keep          leave the nodes' directories, also after a success
   --verbose       print each step, and the report of check`
@@ -54,24 +61,31 @@ const { values, positionals } = parseOptions(USAGE, {
   allowPositionals: true,
   options: {
     only: { type: 'string' },
-    writes: { type: 'string', default: String(WRITES_MAX) },
+    pages: { type: 'boolean', default: false },
+    before: { type: 'string' },
+    writes: { type: 'string' },
     nodes: { type: 'string', default: String(NODES) },
     rounds: { type: 'string' },
     timeout: { type: 'string' },
-    pairs: { type: 'string', default: '15' },
+    pairs: { type: 'string' },
     cache: { type: 'string', default: join(homedir(), '.cache', 'hp-p2p-gallery') },
     keep: { type: 'boolean', default: false },
     verbose: { type: 'boolean', default: false }
   }
 })
 if (values.only !== undefined && !PARTS.includes(values.only)) refuse(`--only takes ${PARTS.join(', ')}`)
+if (values.pages && values.only !== undefined) refuse('--pages and --only exclude each other')
+if (values.before !== undefined && !values.pages) refuse('--before needs --pages')
 const parts = values.only === undefined ? ['check', 'network'] : [values.only]
-const writes = readCount(values.writes, 'writes', WRITES_MIN)
+const checkouts = values.before === undefined ? [undefined] : [undefined, resolve(values.before)]
+const writes = values.pages
+  ? readCount(values.writes ?? '5', 'writes', 1)
+  : readCount(values.writes ?? String(WRITES_MAX), 'writes', WRITES_MIN)
 if (writes > WRITES_MAX) refuse(`--writes takes at most ${WRITES_MAX}`)
 const nodes = readCount(values.nodes, 'nodes', 1)
 const rounds = values.rounds === undefined ? undefined : readCount(values.rounds, 'rounds', 1)
 const timeout = values.timeout === undefined ? undefined : readCount(values.timeout, 'timeout', 5)
-const pairs = readCount(values.pairs, 'pairs', 1)
+const pairs = readCount(values.pairs ?? (values.pages ? '41' : '15'), 'pairs', 1)
 const visits = (positionals.length > 0 ? positionals : NAMES).map(
   (name) => VISITS.find((visit) => visit.name === name) ?? refuse(`the programs are ${NAMES.join(' ')}`)
 )
@@ -80,11 +94,13 @@ interface Row {
   visit: Visit
   outcome?: Outcome
   checked?: Checked
+  times?: PageTimes[]
   /** The program could not be tried to the end. */
   error?: string
 }
 
-const say = (text: string) => console.log(text.replace(/^/gm, '  '))
+const report = values.pages ? console.error : console.log
+const say = (text: string) => report(text.replace(/^/gm, '  '))
 const sayStep = ({ name, seen, error }: Step) =>
   say(`${new Date().toISOString().slice(11, 19)} ${name}: ${error ?? seen}`)
 
@@ -94,6 +110,11 @@ async function tryProgram(row: Row, dir: string): Promise<void> {
   if (lacking.length > 0) throw new Error(`this machine lacks ${lacking.join(' and ')}`)
   const project = await install(visit.name, resolve(values.cache))
   const place: Place = { project, dir, writes, timeout, onStep: values.verbose ? sayStep : undefined }
+  if (values.pages) {
+    if (timeout !== undefined) await setRequestTimeout(project, timeout)
+    row.times = await timePages(visit, place, checkouts, pairs)
+    return
+  }
   if (parts.includes('bare')) await visitBare(visit, place, async () => {})
   if (parts.includes('check')) {
     row.checked = await checkSettings(project, dir, { rounds, timeout })
@@ -134,11 +155,16 @@ const COLUMNS: Record<string, (row: Row) => string | number | undefined> = {
   'Set by hand': ({ visit, checked }) => [visit.departure ?? [], checked?.extra ?? []].flat().join(', ')
 }
 const formatCells = (cells: unknown[]): string => `| ${cells.join(' | ')} |`
-const formatRow = (row: Row): string => formatCells(Object.values(COLUMNS).map((cellOf) => cellOf(row)))
+const formatRow = (row: Row): string =>
+  formatCells(
+    values.pages
+      ? [row.visit.name, ...listPageCells(row.times ?? [])]
+      : Object.values(COLUMNS).map((cellOf) => cellOf(row))
+  )
 
 const rows: Row[] = visits.map((visit) => ({ visit }))
 for (const row of rows) {
-  console.log(row.visit.name)
+  report(row.visit.name)
   const dir = await realpath(await mkdtemp(join(tmpdir(), `hp-gallery-${row.visit.name}-`)))
   const startMs = performance.now()
   await tryProgram(row, dir).catch((error: unknown) => {
@@ -149,7 +175,7 @@ for (const row of rows) {
   if (values.keep || row.error !== undefined || row.outcome?.faults.length) say(`evidence: ${dir}`)
   else await rm(dir, { recursive: true, force: true })
 }
-const titles = Object.keys(COLUMNS)
+const titles = values.pages ? ['Program', ...listPageTitles(checkouts.length > 1)] : Object.keys(COLUMNS)
 console.log(`\n${formatCells(titles)}\n|${'---|'.repeat(titles.length)}`)
 for (const row of rows) console.log(formatRow(row))
 process.exit(rows.some(isBroken) ? 1 : 0)

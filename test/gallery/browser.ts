@@ -34,6 +34,13 @@ export class Session {
 
   /** @param isPatient keeps asking for an answer that is slow to come, as on an overloaded machine */
   constructor(readonly isPatient = false) {}
+
+  /** Takes over another's login. */
+  copy({ cookies, headers, known }: Session): void {
+    for (const [name, value] of cookies) this.cookies.set(name, value)
+    for (const [name, value] of known) this.known.set(name, value)
+    Object.assign(this.headers, headers)
+  }
 }
 
 function encode({ json, form, body }: Sent): { body: RequestInit['body']; type: Record<string, string> } {
@@ -46,6 +53,8 @@ export class Browser {
   readonly seen: string[] = []
   /** The time from each request to the end of its answer, added up. */
   waitedMs = 0
+  /** How many requests have gone through a ledger. A node gives each of those a key. */
+  ledgers = 0
 
   constructor(
     readonly origin: string,
@@ -58,6 +67,7 @@ export class Browser {
     const { response, bytes } = await this.#ask(method, path, sent)
     this.waitedMs += performance.now() - startMs
     const [{ status, headers }, text] = [response, bytes.toString()]
+    if (headers.has('idempotency-key')) this.ledgers++
     for (const cookie of headers.getSetCookie()) {
       const [, name = '', value = ''] = /^([^=]*)=([^;]*)/.exec(cookie) ?? []
       if (/max-age=0\b/i.test(cookie)) this.session.cookies.delete(name)

@@ -1,6 +1,7 @@
 /** A project on real nodes, configured as `devnet` does it. */
 
 import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
 import { DIFFERENCE_EVENTS, LOG_EVENT } from '../../src/base/log-events.js'
 import { prepareContract } from '../../src/cli/devnet/contract.js'
 import { openNetwork } from '../../src/cli/devnet/network.js'
@@ -34,6 +35,28 @@ function findServers(nodePid: number): number[] {
   return [...new Set(adapters.flatMap(({ pid }) => below(pid)).map(({ pid }) => pid))]
 }
 
+interface Layout {
+  project: string
+  dir: string
+  nodes: number
+  timeout?: number | undefined
+  /** Another built checkout of hp-p2p, which takes the place of this one. */
+  checkout?: string | undefined
+}
+
+/** A program keeps the adapter with which it was packed, so another build must lay out its network itself. */
+async function loadBuild(checkout: string | undefined) {
+  const own = { prepareContract, openNetwork, main: MAIN }
+  if (checkout === undefined) return own
+  const load = (name: string): Promise<Partial<typeof own>> => import(join(checkout, 'src/cli/devnet', name))
+  return {
+    ...own,
+    ...(await load('contract.ts')),
+    ...(await load('network.ts')),
+    main: join(checkout, 'dist/cli/bin.cjs')
+  }
+}
+
 export class GalleryNetwork implements Site {
   /** The unrest up to `expectCalm`. */
   during: Unrest | null = null
@@ -44,14 +67,15 @@ export class GalleryNetwork implements Site {
 
   /** Runs the project in `dir` during `use`. */
   static async with<T>(
-    { project, dir, nodes, timeout }: { project: string; dir: string; nodes: number; timeout?: number | undefined },
+    { project, dir, nodes, timeout, checkout }: Layout,
     use: (network: GalleryNetwork) => Promise<T>
   ): Promise<T> {
+    const build = await loadBuild(checkout)
     const basePort = await findFreeRow(nodes * PORTS_PER_NODE)
-    const contract = await prepareContract(project, `${dir}-build`)
+    const contract = await build.prepareContract(project, `${dir}-build`)
     const prepared = { ...contract, keys: { ...contract.keys, ...(timeout !== undefined && limitsFor(timeout)) } }
-    const { nodeDirs } = await openNetwork({ dir, nodes, contract: undefined, prepared, basePort })
-    return await GalleryNetwork.run({ nodeDirs, basePort }, use)
+    const { nodeDirs } = await build.openNetwork({ dir, nodes, contract: undefined, prepared, basePort })
+    return await GalleryNetwork.run({ nodeDirs, basePort, main: build.main }, use)
   }
 
   /** Runs a network that `devnet` has laid out during `use`. `main` is the program of the nodes, which `nodejs` runs. */
@@ -133,6 +157,12 @@ export class GalleryNetwork implements Site {
   async expectCalm(): Promise<void> {
     await this.settle()
     this.during = this.countUnrest()
+  }
+
+  /** @throws if a node has run the program without the sandbox or the tracer, and so in another way than usual */
+  expectAgreedWorld(): void {
+    const lack = this.nodes.flatMap((node) => node.warnings()).find(({ lacksWorld }) => lacksWorld)
+    if (lack !== undefined) throw new Error(lack.msg)
   }
 
   countUnrest(): Unrest {

@@ -12,13 +12,15 @@ export interface Timing {
   ratio: number
 }
 
-const medianOf = (values: number[]): number => values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN
+export const medianOf = (values: number[]): number => values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN
+
+/** The side that goes second meets the first one's work after its answer, so the order alternates. */
+export const inTurn = <Side>(sides: Side[], round: number): Side[] => (round % 2 === 0 ? sides : sides.toReversed())
 
 export async function timePage(visit: Visit, browsers: [bare: Browser, node: Browser], pairs: number): Promise<Timing> {
   const sides = browsers.map((browser) => ({ browser, times: [] as number[] }))
   for (let pair = -WARM_UPS; pair < pairs; pair++) {
-    // The side that goes second meets the first one's work after its answer.
-    for (const { browser, times } of pair % 2 === 0 ? sides : sides.toReversed()) {
+    for (const { browser, times } of inTurn(sides, pair)) {
       const beforeMs = browser.waitedMs
       await visit.list(browser)
       if (pair >= 0) times.push(browser.waitedMs - beforeMs)
