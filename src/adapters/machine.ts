@@ -24,6 +24,25 @@ export function orElse<T>(read: () => T, fallback: T): T {
 }
 
 const readText = (path: string): string => orElse(() => fs.readFileSync(path, 'latin1'), '')
+const record = Buffer.allocUnsafeSlow(8192)
+
+/**
+ * Reads a file that /proc makes in one piece, such as a thread's status. Each page needs dozens of them, and
+ * `readFileSync` would add two calls and two large buffers to each.
+ */
+function readRecord(path: string): string {
+  let fd: number | undefined
+  try {
+    fd = fs.openSync(path, 'r')
+    const length = fs.readSync(fd, record, 0, record.length, 0)
+    return length < record.length ? record.toString('latin1', 0, length) : readText(path)
+  } catch {
+    return ''
+  } finally {
+    if (fd !== undefined) fs.closeSync(fd)
+  }
+}
+
 const listNames = (path: string): string[] => orElse(() => fs.readdirSync(path), [])
 
 /** True if nobody outside this contract can connect to its loopback. */
@@ -38,7 +57,7 @@ export const IS_SANDBOXED =
 
 /** The fields of /proc/PID/stat after the name: state, parent, and so on. */
 function statOf(pid: number | string): string[] {
-  const text = readText(`/proc/${pid}/stat`)
+  const text = readRecord(`/proc/${pid}/stat`)
   return text.slice(text.lastIndexOf(')') + 2).split(' ')
 }
 
@@ -78,12 +97,23 @@ export function withDescendants(pids: number[]): number[] {
   return [...family]
 }
 
+function listAncestry(): Set<number> {
+  const own = new Set([1])
+  for (let pid = process.pid; pid > 1; pid = Number(statOf(pid)[1])) own.add(pid)
+  return own
+}
+
+/** It cannot change, because the sandbox ends with any of these processes. */
+let ancestry: Set<number> | undefined
+
 /** In a sandbox, every process but the adapter and its ancestors is the program's, also one that has left its parent. */
 export function listSandboxed(): number[] {
   if (!IS_SANDBOXED) return []
-  const own = new Set([1])
-  for (let pid = process.pid; pid > 1; pid = Number(statOf(pid)[1])) own.add(pid)
-  return listNames('/proc').flatMap((name) => (/^\d/.test(name) && !own.has(Number(name)) ? Number(name) : []))
+  ancestry ??= listAncestry()
+  const own = ancestry
+  return listNames('/proc')
+    .map(Number)
+    .filter((pid) => pid > 0 && !own.has(pid))
 }
 
 /** Lists the living processes of a process group. */
@@ -117,7 +147,7 @@ export function listThreads(pids: number[]): Thread[] {
   }
   return pids.flatMap((pid) =>
     listNames(`/proc/${pid}/task`).map((id) => {
-      const text = readText(`/proc/${pid}/task/${id}/status`)
+      const text = readRecord(`/proc/${pid}/task/${id}/status`)
       const [, name = '', state = 'X'] = /^Name:\t(.*)[\s\S]*?^State:\t(\w)/m.exec(text) ?? []
       return threadOf(id, name, state, text.match(/ctxt_switches:.*/g)?.join() ?? '')
     })
