@@ -7,6 +7,8 @@
  */
 
 import type { Logger } from 'pino'
+import type { Header } from '../../adapters/http/message.js'
+import { BoundedMap } from '../../base/collections/index.js'
 import { answerOfRead } from '../../codec/frames.js'
 import type { Signer } from '../../crypto/index.js'
 import type { Programs } from '../../governance/deploy/programs.js'
@@ -28,6 +30,8 @@ import { vouchFor } from './stand-ins.js'
 import { UndatedKeys } from './undated-keys.js'
 import { createAdapterFallback } from './web-adapter.js'
 import { WritingReads } from './writing-reads.js'
+
+const STAND_INS_MAX = 4096
 
 export interface HttpParts extends ProgramParts {
   networkId: Hash
@@ -75,9 +79,11 @@ export function createHttpService(parts: HttpParts): HttpService {
       async (_, installed) => (installed.program ?? config.contract).settings?.includes('adapter=http') === true
     )
   const { files, deepLinks } = createPageFallbacks((names) => program.use((bin) => page.find(bin, names)))
+  // An address always gets the same header, whose signature is too costly to make for each page.
+  const standIns = new BoundedMap<string, Header>(STAND_INS_MAX)
   const nameCaller = (address: string) => {
     const mayVouch = wireOf(chain.agreed) >= WIRE.standIns && chain.agreed.unl.includes(parts.signer.publicKey)
-    return mayVouch ? [vouchFor(parts.signer, address)] : []
+    return mayVouch ? [standIns.touch(address, () => vouchFor(parts.signer, address))] : []
   }
   const adapter = createAdapterFallback(node, calls, hasAdapter, nameCaller, new WritingReads(parts.log))
   const fallbacks: HttpFallback[] = [files, adapter, deepLinks]

@@ -33,6 +33,8 @@ const isShown = (names: string[]): boolean =>
 /** Returns null unless the real path lies in the page's folder. A link could lead to the state, which users can write. */
 function locate(bin: string, names: string[]): { place: string; info: Stats } | null {
   try {
+    // Each page of an adapted server is looked for here first, and an exception would cost several times this call.
+    if (fs.lstatSync(join(bin, PAGE_FOLDER), { throwIfNoEntry: false }) === undefined) return null
     const root = join(fs.realpathSync.native(bin), PAGE_FOLDER)
     const place = fs.realpathSync.native(join(root, ...names))
     return isShown(names) && isShown(relative(root, place).split(sep)) ? { place, info: fs.statSync(place) } : null
