@@ -18,7 +18,7 @@ import { NodeError } from '../../base/node-error.js'
 import { SetAside } from '../../base/set-aside.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { CodecError } from '../../codec/index.js'
-import { contractPaths, findInPath, findOriginalRoot, isDeployed, type NodeConfig } from '../../config/index.js'
+import { contractPaths, findOriginalRoot, isDeployed, type NodeConfig } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import type { Hash } from '../../model/index.js'
 import { findDeployedBinary } from '../../programs/command.js'
@@ -227,9 +227,12 @@ export async function findProgram(
   return { bin: join(store.rootOf(hash), 'bin'), binary, args, settings }
 }
 
-/** A command that loads hp.cfg without checking its files still has the bare name, which a node has looked up on PATH. */
+/**
+ * A node has looked a bare name of hp.cfg up on its PATH. A command that loads hp.cfg without checking its files has
+ * not, and holds that name as a path in the node's directory, where there is no such file.
+ */
 async function findOriginalBinary(config: NodeConfig): Promise<string> {
-  const { binary } = config.contract
-  const isBare = !binary.includes('/') && !(await isReachable(join(config.dir, binary)))
-  return (isBare ? await findInPath(binary) : null) ?? commandOf(config).binary
+  const { binary } = commandOf(config)
+  if (binary.includes('/') || (await isReachable(join(config.dir, binary)))) return binary
+  return await findDeployedBinary({ binary, args: [] }, '')
 }

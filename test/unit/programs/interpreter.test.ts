@@ -1,6 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { createContractDir, loadConfig } from '../../../src/config/index.js'
 import { resolveBinary } from '../../../src/contract/binary.js'
 import { CONTRACT_PATH } from '../../../src/contract/index.js'
 import { findProgram, ProgramStore } from '../../../src/governance/deploy/store.js'
@@ -46,13 +47,25 @@ it('a deployed program keeps a path that it names', async () => {
   for (const binary of [SYSTEM_SHELL, 'bin/sh']) expect(await find(binary, original)).toBe(binary)
 })
 
-it('a command that has not looked up the bare name of hp.cfg finds the interpreter of the node', async () => {
-  const original = await install('bin/python3.12', true)
-  await install('bin/python3', true)
-  const verified = vi
-    .spyOn(ProgramStore.prototype, 'verified')
-    .mockResolvedValue({ binary: 'python3', args: [] } as never)
-  onTestFinished(() => verified.mockRestore())
-  const config = { dir: await makeTempDir(), contract: { binary: 'python3.12', args: [] } }
-  expect(await findProgram(config as never, 'ab'.repeat(32) as never)).toMatchObject({ binary: original })
+describe("a command that loads hp.cfg without checking its files finds the node's interpreter", () => {
+  async function findFor(original: string, deployed: string): Promise<string | undefined> {
+    const dir = join(await makeTempDir(), 'node')
+    await createContractDir(dir, { binary: original })
+    const verified = vi
+      .spyOn(ProgramStore.prototype, 'verified')
+      .mockResolvedValue({ binary: deployed, args: [], files: [] })
+    onTestFinished(() => verified.mockRestore())
+    return (await findProgram(await loadConfig(dir, { checkFiles: false }), 'ab'.repeat(32)))?.binary
+  }
+
+  it('by the bare name in hp.cfg', async () => {
+    const original = await install('bin/python3.12', true)
+    await install('bin/python3', true)
+    expect(await findFor('python3.12', 'python3')).toBe(original)
+  })
+
+  it("although the operator's PATH has a version manager's shim", async () => {
+    await install('shims/sh', true)
+    expect(await findFor('sh', 'sh')).toBe(SYSTEM_SHELL)
+  })
 })
