@@ -8,9 +8,9 @@ import type { Command } from 'commander'
 import { adminPost, adminRequest, type GuestRow, MAX_BAN_S, MAX_PINGS } from '../../admin/index.js'
 import { CliError } from '../errors.js'
 import { loadNames, resolveName, saveName, withName } from '../operator/node-names.js'
-import { formatPeers, formatWidePeers, shortKey } from '../operator/peer-table.js'
+import { explainMissing, formatPeers, formatWidePeers, shortKey } from '../operator/peer-table.js'
 import { type JsonOption, nodeAddress, requireContractDir, seconds, wholeNumber } from '../options.js'
-import { formatJson, formatMs, formatTime, formatYesNo, printLine, printValue } from '../terminal/output.js'
+import { formatJson, formatMs, formatTime, formatYesNo, printLine, printNote, printValue } from '../terminal/output.js'
 import { readHex32, readPeer } from '../terminal/pasted.js'
 import { readPrefix } from '../terminal/prefix.js'
 import { formatTable } from '../terminal/table.js'
@@ -41,6 +41,8 @@ async function showPeers(dir: string, options: PeersOptions): Promise<void> {
     printLine(`${formatTime(Date.now())}, ${peers.filter(({ connected }) => connected).length} connected`)
   }
   printLine(peers.length === 0 ? 'no peers are known' : (options.wide ? formatWidePeers : formatPeers)(peers, names))
+  const missing = options.wide ? explainMissing(peers, names) : []
+  if (missing.length > 0) printNote(['', ...missing].join('\n'))
 }
 
 async function runPeers(dir: string, options: PeersOptions): Promise<void> {

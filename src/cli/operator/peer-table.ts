@@ -65,11 +65,16 @@ function columnsOf(names: NodeNames, address: (peer: PeerRow) => string): Column
   ]
 }
 
-/** Everything that is known of each peer. */
+/** Everything that is known of each peer, and nothing below the table: scripts take each line for a peer. */
 export function formatWidePeers(peers: PeerRow[], names: NodeNames): string {
   const columns = columnsOf(names, (peer) => text(peer.address))
+  return formatTable(peers, columns)
+}
+
+/** The lines that say why peers are not connected, for which the wide table has no column. */
+export function explainMissing(peers: PeerRow[], names: NodeNames): string[] {
   const missing = peers.filter(({ diagnosis }) => diagnosis !== undefined)
-  return withTroubles(formatTable(peers, columns), missing, names, terminalWidth() ?? WIDTH)
+  return missing.flatMap((peer) => explain(peer, names, terminalWidth() ?? WIDTH))
 }
 
 /** The peer's trouble. For one that is not connected, what was tried and the remedy follow, indented. */
@@ -87,11 +92,6 @@ function explain(peer: PeerRow, names: NodeNames, width: number): string[] {
       wrapText(printable(detail), width - 4, true).map((line, index) => `${index === 0 ? '  ' : '    '}${line}`)
     )
   ]
-}
-
-function withTroubles(table: string, peers: PeerRow[], names: NodeNames, width: number): string {
-  const troubles = peers.flatMap((peer) => explain(peer, names, width))
-  return [table, ...(troubles.length === 0 ? [] : ['', ...troubles])].join('\n')
 }
 
 /** What an operator looks at first, within 120 columns. Troubles are sentences, and follow below the table. */
@@ -119,5 +119,6 @@ export function formatPeers(peers: PeerRow[], names: NodeNames, terminal = termi
           null
         )
       : formatTable(peers, brief(shortAddress), width)
-  return withTroubles(table, peers, names, width)
+  const troubles = peers.flatMap((peer) => explain(peer, names, width))
+  return [table, ...(troubles.length === 0 ? [] : ['', ...troubles])].join('\n')
 }

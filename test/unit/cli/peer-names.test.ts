@@ -36,12 +36,13 @@ const REMOVAL: PendingChangeView = {
   needed: 2,
   own: false
 }
+const diagnosis = { tried: [], remedy: 'start it' }
 const server = await createAdminServer({
   dir,
   log: pino({ level: 'silent' }),
   source: {
     ...createFakeSource(),
-    peers: () => [ONE, TWO].map((publicKey) => ({ ...ABSENT_PEER, publicKey })),
+    peers: () => [ONE, TWO].map((publicKey) => ({ ...ABSENT_PEER, publicKey, diagnosis })),
     status: () => ({ ...STATUS, quorum: { ...STATUS.quorum, missing: [ONE] }, pendingChanges: [REMOVAL] }),
     unl: () => ({ ...UNL, validators: UNL.validators.map((row) => ({ ...row, publicKey: ONE })), pending: [REMOVAL] }),
     wish: async () => ({ outcome: 'pending', change: REMOVAL, notes: [] }),
@@ -54,6 +55,12 @@ const server = await createAdminServer({
 afterAll(async () => {
   await server.stop()
   await rm(base, { recursive: true })
+})
+
+it('peers --wide prints one line for each peer, as scripts expect, and the remedies apart', async () => {
+  const { stdout, stderr } = await callCli(['peers', dir, '--wide'])
+  expect(stdout.trimEnd().split('\n').slice(1)).toEqual([expect.stringContaining(ONE), expect.stringContaining(TWO)])
+  expect(stderr).toContain('-> start it')
 })
 
 it('a name is shown and accepted immediately, and can be removed', async () => {
