@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { createWriteStream, fstatSync } from 'node:fs'
 import { open, rm, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
+import { PassThrough } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { formatBytes } from '../base/format.js'
 import { decodeSavedText } from '../base/saved-text.js'
@@ -58,15 +59,22 @@ export async function readNamedText(path: string, bytesMax = TEXT_BYTES_MAX): Pr
 /**
  * For work that reads a file more than once, or by position. Standard input is saved in a temporary file first, and so
  * is a file for a service's account.
+ *
+ * @param isForNode the work brings a node back, so the copy may take the disk space that is reserved for nodes
  */
-export async function withInputFile<T>(path: string, work: (path: string) => Promise<T>): Promise<T> {
+export async function withInputFile<T>(
+  path: string,
+  work: (path: string) => Promise<T>,
+  { isForNode = false } = {}
+): Promise<T> {
   if (path !== STDIO && !hasLeftRoot()) return await work(path)
   if (path === STDIO && process.stdin.isTTY)
     throw usageError('"-" means the standard input: pipe the file into this command')
   return await inWorkFolder('input', async (folder) => {
     const copy = join(folder, 'stdin')
     const { sparingReserve, temporaryUse } = await loadReserve()
-    const guard = sparingReserve(folder, temporaryUse(`a copy of ${describeFile(path)}`))
+    const use = temporaryUse(`a copy of ${describeFile(path)}`)
+    const guard = isForNode ? new PassThrough() : sparingReserve(folder, use)
     const source = path === STDIO ? process.stdin : await openOperatorFile(path)
     await untilSignal((signal) => pipeline(source, guard, createWriteStream(copy, { mode: 0o600 }), { signal }))
     return await work(copy)

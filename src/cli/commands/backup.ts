@@ -110,9 +110,9 @@ async function runRestore(file: string, dir: string, options: JsonOption & { rep
   const { restoreBackup } = await loadBackup()
   const { isProgramWhole } = await loadPrograms()
   const { replay } = options
-  const report = await withInputFile(file, (path) =>
+  const restore = (path: string) =>
     runLongTask(options, (task) => restoreBackup(path, dir, { replay, isProgramWhole, ...task }))
-  )
+  const report = await withInputFile(file, restore, { isForNode: true })
   if (report.isNewKey) await withCommandLock(dir, async () => (await loadRekey()).adoptNewKey(dir, report.publicKey))
   for (const note of report.notes) printNote(`note: ${note}`)
   if (options.json) return printValue(report)

@@ -52,7 +52,8 @@ export function noteUnconfirmed(first: number, last: number): void {
 async function runImport(dir: string, file: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const { importDirectory } = await loadBackup()
-  const result = await withInputFile(file, (path) => runLongTask(options, (task) => importDirectory(dir, path, task)))
+  const take = (path: string) => runLongTask(options, (task) => importDirectory(dir, path, task))
+  const result = await withInputFile(file, take, { isForNode: true })
   noteUnconfirmed(result.first, result.last)
   if (options.json) return printValue(result)
   printFields([

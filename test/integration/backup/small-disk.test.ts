@@ -7,6 +7,7 @@ import { pino } from 'pino'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { type BackupParts, backUp, exportLedgers, readBackupStatus, restoreBackup } from '../../../src/backup/index.js'
 import { extractState } from '../../../src/backup/stored-state.js'
+import { STDIO, withInputFile } from '../../../src/cli/named-file.js'
 import {
   contractPaths,
   createContractDir,
@@ -154,6 +155,17 @@ it('refuses an export, a backup, a query and a dry run before they touch the res
   const copy = new DirectoryCopy(await loadConfig(node.dir), disk, new AbortController().signal)
   await expect(copy.restore(node.state.stateDir, node.state.committedRoot)).rejects.toThrow(NO_ROOM)
   expect(mostUsed).toBeLessThanOrEqual(room)
+})
+
+it('takes a backup from the standard input within the reserve for a restore, but not for a query', async () => {
+  const { path, bytes } = await backUp(node, join(root, 'backup'), {})
+  room = 0
+  const measure = (isForNode: boolean) => {
+    vi.spyOn(process, 'stdin', 'get').mockReturnValue(fs.createReadStream(path) as never)
+    return withInputFile(STDIO, async (copy) => fs.statSync(copy).size, { isForNode })
+  }
+  expect(await measure(true)).toBe(bytes)
+  await expect(measure(false)).rejects.toThrow(NO_ROOM)
 })
 
 /** Gives `folders` a device of their own, with less free than a reserve. */
