@@ -93,6 +93,15 @@ describe('a deploy over an adapter of release 0.6', NEEDS_PYTHON, () => {
     expect(await withDisposableRule(programOf(), own, dir)).toEqual({ manifest: programOf(), notes: [] })
   })
 
+  it('is not refused for a damaged database that a user has uploaded', async () => {
+    const upload = `SQLite format 3\0${'x'.repeat(200)}`
+    const dir = writeTree(await makeTempDir(), { [ADAPTER_FILE]: 'old', 'state/a.db': upload, 'state/logs/a': '' })
+    expect(await withDisposableRule(programOf(), programOf(), dir)).toEqual({
+      manifest: programOf({ inherited: [...DEFAULT_DISPOSABLE, 'state/logs/'] }),
+      notes: [expect.stringContaining('state/a.db could not be searched'), expect.anything()]
+    })
+  })
+
   it.each(['cache/sessions/a', 'media/cache/a.jpg'])('goes on keeping %s', async (path) => {
     expect(findEntry(inheritList(writeTree(await makeTempDir(), { [path]: '' })).list, { path })).toBeUndefined()
   })

@@ -29,14 +29,25 @@ const CACHE = /(^|[._-])(caches?|te?mp)($|[._-])|cache$/i
 const NEEDED_LATER = /sess|\.(jpe?g|png|gif|webp|avif|svg|css|js)$/i
 const SETTING = '"disposable" in "adapteroptions"'
 
-/** Returns the list for a state, and what was thrown away by its name and is not on that list. */
-export function inheritList(stateDir: string): { list: string[]; kept: string[] } {
+/** Returns the list for a state, what was thrown away by its name and is not on that list, and what could not be read. */
+export function inheritList(stateDir: string): { list: string[]; kept: string[]; unread: string[] } {
   const [logs, kept, defaults] = [new Set<string>(), new Set<string>(), new Set(DEFAULT_DISPOSABLE)]
   const sort = (words: string, entry: string) =>
     LOG.test(words) ? logs.add(entry) : CACHE.test(words) && kept.add(entry)
+  const unread: string[] = []
+  // Users may have uploaded a damaged database, or named a folder in Latin-1. That must not block every deploy.
+  const read = <T>(path: string, list: (place: string) => T[]): T[] => {
+    try {
+      return list(join(stateDir, path))
+    } catch (error) {
+      if (path === '') throw error
+      unread.push(nameOf({ path }))
+      return []
+    }
+  }
   const folders = ['']
   for (const folder of folders) {
-    for (const found of readdirSync(join(stateDir, folder), { withFileTypes: true })) {
+    for (const found of read(folder, (place) => readdirSync(place, { withFileTypes: true }))) {
       const path = folder + found.name + (found.isDirectory() ? '/' : '')
       const usual = findEntry(DEFAULT_DISPOSABLE, { path })
       if (usual?.endsWith('cache/') && NEEDED_LATER.test(path)) defaults.delete(usual)
@@ -44,8 +55,8 @@ export function inheritList(stateDir: string): { list: string[]; kept: string[] 
       if (usual === undefined && !/\.log([.-]\d.*)?$|-(wal|shm|journal)$/.test(path)) sort(found.name, nameOf({ path }))
       if (logs.has(nameOf({ path }))) continue
       if (found.isDirectory()) folders.push(path)
-      else if (usual === undefined && journalModeOf(join(stateDir, path)) !== null) {
-        for (const table of listTables(join(stateDir, path)))
+      else if (usual === undefined) {
+        for (const table of read(path, (place) => (journalModeOf(place) === null ? [] : listTables(place))))
           sort(table.replace(/(?<=[a-z])(?=[A-Z])/g, '_'), nameOf({ path, table }))
       }
     }
@@ -53,7 +64,7 @@ export function inheritList(stateDir: string): { list: string[]; kept: string[] 
   // Users may have named these files, and must not bring in a pattern.
   const plain = [...logs].filter((entry) => isDisposableEntry(entry) && !entry.includes('*')).sort()
   const list = [...defaults, ...plain].slice(0, DISPOSABLE_MAX)
-  return { list, kept: [...kept, ...logs].filter((entry) => !list.includes(entry)).sort() }
+  return { list, kept: [...kept, ...logs].filter((entry) => !list.includes(entry)).sort(), unread }
 }
 
 /** @param dir a node whose bin/ holds the program `current` */
@@ -64,8 +75,12 @@ export async function withDisposableRule(next: ContractManifest, current: Progra
   let { inherited } = old.options
   if (!(await findTexts(join(dir, ADAPTER_FILE), [WROTE])).has(WROTE)) {
     try {
-      const { list, kept } = inheritList(join(dir, 'state'))
+      const { list, kept, unread } = inheritList(join(dir, 'state'))
       if (`${list}` !== `${DEFAULT_DISPOSABLE}`) inherited = list
+      if (unread.length > 0)
+        notes.push(
+          `${unread.slice(0, 8).join(', ')} could not be searched for logs: if GETs write one there, add it to ${SETTING}`
+        )
       if (kept.length > 0)
         notes.push(
           `a GET that writes to ${kept.slice(0, 8).join(', ')} now takes a ledger: if nobody needs such a write, add its place to ${SETTING}`
