@@ -8,14 +8,16 @@ import { makeTempDir } from '../helpers/cluster.js'
 import { checkOut, hasCommit, OLD_RELEASES } from '../helpers/old-release.js'
 import { type Report, runOldTests } from '../helpers/old-tests.js'
 
-/** A pattern for each test that today's library fails on purpose. docs/reference/compatibility.md names these changes. */
+/** A pattern for each test that today's library fails on purpose. The pages on updating and compatibility name these changes. */
 const CHANGED: Record<string, string[]> = {
   // These demand the errors with which 0.3 broke programs of 0.2.
   'release 0.3': [
     "keep to the node's size and rate",
     'in the options . key: .* is named',
     'in the options . networkId: .* is named'
-  ]
+  ],
+  // Its browser answers no sign-in, from which a new passkey's key now comes. Today's test of that name has one.
+  'release 0.6': ['never replaces a passkey of the same name']
 }
 
 const LIBRARY = join(PACKAGE_DIR, 'dist/client/node.js')
