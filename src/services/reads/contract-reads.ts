@@ -5,8 +5,7 @@
  * - A read sees only agreed state, and at least as new a state as any answer or read that this node has already sent.
  * - A read cannot change the state. The sandbox prevents writes. Without a sandbox, the replica is checked afterwards
  *   and a read that has written fails.
- * - A newly deployed program serves reads only after it has run a ledger, in which it may migrate the state. A network's
- *   first program is asked at once, as its validators may be long in coming. The read waits if it needs a migration.
+ * - A newly deployed program serves reads only after it has run a ledger, in which it may migrate the state.
  */
 
 import { setMaxListeners } from 'node:events'
@@ -49,11 +48,6 @@ export const RUNNERS_PER_READ = 2
 /** Users can repeat a fault at will, and must not fill the log that way. */
 const FAULT_LOG_MS = 60_000
 const NOT_MIGRATED = 'the new program has failed in each of its ledgers, so the state is not ready for its reads'
-/** Every contract library refuses a read with these words while a migration is due. */
-const MIGRATION_DUE = 'the state is not migrated yet'
-
-const needsMigration = (outputs: Uint8Array[]): boolean =>
-  outputs.some((output) => Buffer.from(output).includes(MIGRATION_DUE))
 
 export interface ContractReadsOptions {
   config: NodeConfig
@@ -278,12 +272,10 @@ export class ContractReads implements Reads, OrderedReads {
     const { outputs, following, durationMs } = outcome
     if (following === undefined || this.#isServer(execution)) this.#groupSize.reset()
     else if (!isApart) this.#groupSize.succeeded(users.length, durationMs)
-    const answers = [outputs, ...(following ?? [])].map((own) => ({
+    return [outputs, ...(following ?? [])].map((own) => ({
       outputs: own.flatMap(({ content }) => splitOutput(content, config)),
       seq: version.seq
     }))
-    // Users would take that refusal for the contract's last word, and not ask again.
-    return version.seq === 0 && answers.some((answer) => needsMigration(answer.outputs)) ? null : answers
   }
 
   /** Tells an adapted server what has changed, so that it need not compare a large database with its copy. */

@@ -5,6 +5,11 @@ import { type Answer, type Arguments, message, type Name } from '../src/api.js'
 import { client } from './network.js'
 
 const RETRY_MS = 3000
+/** The contract library refuses all reads like this until a new network's first ledger has run, which emits no event. */
+const TOO_EARLY = 'the state is not migrated yet'
+
+const isRefusal = (error: unknown): error is HotPocketClientError =>
+  error instanceof HotPocketClientError && error.code === 'contract_error' && !error.message.startsWith(TOO_EARLY)
 
 interface Live<Value> {
   /** Missing until the first answer, and while the contract refuses the read. */
@@ -29,7 +34,7 @@ async function follow<Value>(read: string, show: (live: Live<Value>) => void, si
         show({ value })
       } catch (error) {
         // The contract would repeat a refusal, but a busy or lost node may recover. Until then the last answer stays.
-        if (error instanceof HotPocketClientError && error.code === 'contract_error') {
+        if (isRefusal(error)) {
           value = undefined
           show({ problem: error.message })
           continue

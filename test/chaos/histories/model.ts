@@ -90,7 +90,7 @@ const hasReply = ({ outcome }: Call): boolean =>
 const mayStay = ({ isRead, command }: Call): boolean =>
   !isRead && command.verb === 'write' && ENDINGS[command.ending].reply === 'answer'
 
-/** Nodes of 0.6 pass on the library's refusal to read a database that no ledger has made yet, which is position 0. */
+/** The library refuses a read of a database that no ledger has made yet. That is true only of position 0. */
 const isBeforeMigration = ({ isRead, outcome }: Call): boolean =>
   isRead && outcome.kind === 'refused' && outcome.text.startsWith('the state is not migrated yet')
 
