@@ -47,5 +47,7 @@ export async function measureLatency(user: HotPocketClient, count: number, pause
 
 export function latencyOf(times: number[]): Latency {
   times.sort((a, b) => a - b)
-  return { p50Ms: quantile(times, 0.5), p99Ms: quantile(times, 0.99), maxMs: times.at(-1) as number }
+  // A slow contender's turn may have only two answers, whose median is not the slower one.
+  const p50Ms = ((times[(times.length - 1) >> 1] as number) + quantile(times, 0.5)) / 2
+  return { p50Ms, p99Ms: quantile(times, 0.99), maxMs: times.at(-1) as number }
 }

@@ -17,10 +17,15 @@ async function warm(groups: Curve[][], capSeconds: number) {
 describe('a warm-up', () => {
   it('lasts until the rate has stopped rising, for each group by itself', async () => {
     const [quick, slow] = await warm([[flat], [doublingIn20]], 40)
-    expect(quick).toEqual({ seconds: 8, isSteady: true })
+    expect(quick).toEqual({ seconds: 12, isSteady: true })
     expect(slow?.isSteady).toBe(true)
     expect(slow?.seconds).toBeGreaterThan(20)
-    expect(slow?.seconds).toBeLessThan(28)
+    expect(slow?.seconds).toBeLessThan(32)
+  })
+
+  it('goes on after a stall', async () => {
+    const stalling: Curve = (seconds) => (seconds === 9 ? 0 : doublingIn20(seconds))
+    expect((await warm([[stalling]], 40))[0]?.seconds).toBeGreaterThan(20)
   })
 
   it('gives the members of a group as many turns', async () => {
@@ -37,9 +42,9 @@ describe('a warm-up', () => {
     expect(formatWarmth(['this', 'absent', 'rival'], warmths)).toBe('| warm-up, s |  | 12, not steady |  | 8 |')
   })
 
-  it('needs two spans, however long one turn is', () => {
+  it('needs three spans, however long one turn is', () => {
     const turn = { amount: 100, per: 30 }
-    expect(warmthOf([turn]).isSteady).toBe(false)
-    expect(warmthOf([turn, turn]).isSteady).toBe(true)
+    expect(warmthOf([turn, turn]).isSteady).toBe(false)
+    expect(warmthOf([turn, turn, turn]).isSteady).toBe(true)
   })
 })

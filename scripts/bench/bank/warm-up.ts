@@ -3,7 +3,7 @@ import { figureOf, type Quotient } from './statistics.js'
 
 /** Shorter spans would hide a rate that doubles in 20 s behind the noise of single turns. */
 const SPAN_SECONDS = 4
-/** A rate is steady once a span is no more than so much faster than the span before it. */
+/** A rate is steady once two spans in a row are no more than so much faster than the one before. One could be a stall. */
 const GAIN_MAX = 1.05
 
 /** How a contender's warm-up has ended. */
@@ -26,10 +26,10 @@ function popSpan(turns: Quotient[]): number | undefined {
 /** @param turns answers per seconds, the oldest first */
 export function warmthOf(turns: readonly Quotient[]): Warmth {
   const left = [...turns]
-  const [last, earlier] = [popSpan(left), popSpan(left)]
+  const [last = 0, middle = 0, first] = [popSpan(left), popSpan(left), popSpan(left)]
   return {
     seconds: turns.reduce((total, { per }) => total + per, 0),
-    isSteady: last !== undefined && earlier !== undefined && last <= GAIN_MAX * earlier
+    isSteady: first !== undefined && middle <= GAIN_MAX * first && last <= GAIN_MAX * middle
   }
 }
 
