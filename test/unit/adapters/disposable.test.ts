@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process'
+import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { DEFAULT_DISPOSABLE, findEntry } from '../../../src/adapters/http/disposable.js'
@@ -14,7 +15,7 @@ import { inheritList, withDisposableRule } from '../../../src/cli/project/adapte
 import { proposeDisposable } from '../../../src/debug/check/disposable.js'
 import type { ContractManifest } from '../../../src/programs/manifest.js'
 import { makeTempDir } from '../../helpers/cluster.js'
-import { NEEDS_PYTHON } from '../../helpers/needs.js'
+import { NEEDS_LINUX, NEEDS_PYTHON } from '../../helpers/needs.js'
 import { writeTree } from '../../helpers/trees.js'
 
 const argumentsOf = (options: Partial<AdapterOptions>) => toArguments({ name: 'http', options, words: ['app'] })
@@ -100,6 +101,12 @@ describe('a deploy over an adapter of release 0.6', NEEDS_PYTHON, () => {
       manifest: programOf({ inherited: [...DEFAULT_DISPOSABLE, 'state/logs/'] }),
       notes: [expect.stringContaining('state/a.db could not be searched'), expect.anything()]
     })
+  })
+
+  it('goes on keeping a cache with a folder that cannot be read', NEEDS_LINUX, async () => {
+    const dir = writeTree(await makeTempDir(), { 'cache/a': '' })
+    mkdirSync(Buffer.from(`${dir}/cache/caf\xe9`, 'latin1'))
+    expect(findEntry(inheritList(dir).list, { path: 'cache/a' })).toBeUndefined()
   })
 
   it.each(['cache/sessions/a', 'media/cache/a.jpg'])('goes on keeping %s', async (path) => {

@@ -42,6 +42,9 @@ export function inheritList(stateDir: string): { list: string[]; kept: string[];
     } catch (error) {
       if (path === '') throw error
       unread.push(nameOf({ path }))
+      // What cannot be read may be sessions.
+      const usual = findEntry(DEFAULT_DISPOSABLE, { path })
+      if (usual?.endsWith('cache/')) defaults.delete(usual)
       return []
     }
   }
