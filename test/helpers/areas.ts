@@ -61,7 +61,10 @@ export const AREAS: Area[] = [
     tests: ['debug/', ...words('check replay differences dry-run adapted-life')]
   },
   { files: ['src/query/'], tests: words('query dry-run') },
-  { files: ['src/backup/'], tests: ['backup/', ...words('recovery releases histories procedures-small')] },
+  {
+    files: ['src/backup/', 'src/replication/recovery/', 'src/ledger/recovery.ts', 'src/config/recoveries.ts'],
+    tests: ['backup/', ...words('operator/ ledger/ recovery releases histories procedures-small whole-restore')]
+  },
   {
     files: ['src/console/', 'src/logs/', 'src/admin/', 'src/operator/'],
     tests: ['admin/', 'operator/', ...words('monitoring operat health peers membership recovery releases')]
@@ -69,7 +72,7 @@ export const AREAS: Area[] = [
   {
     files: ['src/cli/'],
     tests: [
-      'cli/',
+      ...words('cli/ templates recovery'),
       ...words(
         'devnet operat new- rollout programs query join check.test check-causes manual service pipes receipt-page'
       )
