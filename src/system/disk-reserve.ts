@@ -96,8 +96,13 @@ export function sparingReserve(path: string, use: DiskUse) {
   }
 }
 
-/** For writes that cannot be announced, such as a program's: aborts `work` once the disk is down to its reserve. */
+/**
+ * For writes that cannot be announced, such as a program's: aborts `work` once the disk is down to its reserve.
+ *
+ * @param path the work's folder. It is made here, because the first measurement may come before the work's first step.
+ */
 export async function whileSpare<T>(path: string, use: DiskUse, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  fs.mkdirSync(path, { recursive: true, mode: 0o700 })
   const short = new AbortController()
   const timer = setInterval(() => {
     try {

@@ -205,6 +205,12 @@ it('lets the query of a backup fill a separate /tmp', async () => {
   expect(listed()).toContain('state/data')
 })
 
+it('lets a program go on that is slow to make its folder', async () => {
+  vi.mocked(fs.statfsSync).mockRestore()
+  const work = (signal: AbortSignal) => delay(200, 'done', { signal })
+  expect(await whileSpare(join(disk, 'trial'), temporaryUse('the copy'), work)).toBe('done')
+})
+
 it('ends a program that writes into the reserve', async () => {
   const running = whileSpare(disk, temporaryUse('the copy'), (signal) => delay(600_000, null, { signal }))
   room = -1
