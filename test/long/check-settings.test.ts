@@ -38,7 +38,7 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
       if (line === 'POST /login') return 'welcome'
       if (line === 'GET /probe') return fs.writeFileSync('probe-cache', load('/proc/uptime') + load('/proc/self/stat')) ?? ''
       if (body) fs.writeFileSync('note', body), revision++
-      return load('note') + ' revision ' + revision + ' took ' + process.uptime().toFixed(0)`
+      return load('note') + ' revision ' + revision + ' took ' + (100 + process.uptime()).toFixed(0)`
     )
     const report = await check(await makeProject(['POST /login', 'PUT / milk', 'GET /', 'GET /probe'], app, NO_WAIT))
     expect(report).toMatchObject({
