@@ -40,7 +40,13 @@ const RELEASES: Release[] = [
     // These describe the marks and stops between that library and the node, which no program sees. protocols/jobs.md has today's.
     leftOut: ['are marked together as a message', 'that were stopped give way', 'that fail ledgers without requests']
   },
-  { edition: '0.6', commit: '8d8a89fe157545541fe5ac4976f740cbd14665d9', wrong: {} }
+  {
+    edition: '0.6',
+    commit: '8d8a89fe157545541fe5ac4976f740cbd14665d9',
+    wrong: {},
+    // Today's libraries also mark each job's function, which no program sees either.
+    leftOut: ['are marked one by one']
+  }
 ]
 
 /** Checks a release out, and puts today's libraries wherever its tests look for its own. */
