@@ -3,8 +3,10 @@ import { inHelpOrder } from '../../src/cli/start/help-layout.js'
 import { createProgram } from '../../src/cli/start/program.js'
 
 const WIDTH = 100
-const CONVENTIONS = `In place of a file, \`-\` means standard input or output, as in \`hp-p2p backup node1 - | ssh other 'cat > node1.hpb'\`.
-The first six digits of a key or hash do if the node knows only one that fits. To approve a new validator or program, give at least 16.
+const CONVENTIONS = `This page shows what \`--help\` prints for each command. The [glossary](../how-it-works.md#glossary) explains terms such as ledger, validator and execution.
+
+In place of a file, \`-\` means standard input or output, as in \`hp-p2p backup node1 - | ssh other 'cat > node1.hpb'\`.
+You may shorten a key or hash to its first six digits, if the node knows only one that begins so. To approve a new validator or program, give at least 16.
 A network's id and a recovery's hash must be whole.
 `
 

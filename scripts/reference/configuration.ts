@@ -28,7 +28,8 @@ export function describeConfiguration(): string {
 A node's settings are in \`cfg/hp.cfg\` in its directory, a JSON file that \`new\` and \`join\` write. To change one, edit the file and [restart the node](../operation.md#restart-or-move-a-node).
 
 \`hp-p2p config ls mynode\` lists the values of a running node, and \`hp-p2p doctor mynode\` checks the file of a stopped one.
-[cfg/](../../cfg) has a JSON schema for your editor, and sample files, whose keys \`hp-p2p rekey\` fills in.
+[cfg/](../../cfg) has a JSON schema for your editor, and sample files, to which \`hp-p2p rekey\` adds a key pair.
+The [glossary](../how-it-works.md#glossary) explains terms such as ledger, validator and execution.
 
 ## Everyday settings
 
@@ -36,7 +37,7 @@ ${listKeys(EVERYDAY_KEYS)}
 
 ## Agreed by the network
 
-For these, the file holds only the first values. In a running network, operators change the numbers with
+All nodes share these settings, and the file holds only the values with which the network began. In a running network, operators change the numbers with
 [\`config set\`](../operation.md#change-an-agreed-setting), and the validators with [\`unl\`](../operation.md#add-and-remove-validators).
 
 ${listSection('Agreed')}

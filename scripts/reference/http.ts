@@ -100,6 +100,7 @@ export function describeHttpRoutes(): string {
 
 Every node serves these routes on its users' port (\`pubport\`). [HTTP](../http.md) shows how to use them.
 Paths outside \`/v1/\` belong to the program's [web page](../http.md#a-web-page).
+A *batch* is one or more requests that a user signs together. The [glossary](../how-it-works.md#glossary) explains terms such as ledger, read and receipt.
 
 ${table(['Route', 'Use'], overview)}
 

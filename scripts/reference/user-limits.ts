@@ -39,6 +39,8 @@ export function describeUserLimits(): string {
 Each node applies these limits to its own users. Its operator sets them in [hp.cfg](../reference/configuration.md). A new hp.cfg sets \`pubmaxsize\` to ${showDefault(NEW_MESSAGE_BYTES)}.
 The [user protocol](../../protocols/users.md#limits) has the fixed limits, such as those on inputs that wait for a ledger.
 
+A user logs in by signing a *challenge* from the node, and sends that signature in a message named \`helo\`. An *input* is a message for the contract.
+
 ${table(['Limit', 'Default', 'Key', 'Close code'], limits)}
 
 ## Close codes

@@ -21,7 +21,7 @@ export type AdapterName = (typeof ADAPTER_NAMES)[number]
 
 /** Where the adapter lies in a program. */
 export const ADAPTER_FILE = 'bin/hp-adapter.mjs'
-/** The folder beside the state that holds the mirror of bin/ for ledgers, if /tmp has no room. */
+/** The folder beside the state that holds the program's private copy of bin/ (mirror.ts) for ledgers, if /tmp has no room. */
 export const MIRROR_FOLDER = 'adapter-program'
 /** The folder beside the state that holds a copy of a server's late writes, during one execution. */
 export const LATE_FOLDER = 'adapter-late-writes'
@@ -35,7 +35,8 @@ export const BUSY_START_FACTOR = 12
 export interface AdapterOptions {
   /**
    * The seconds that one request may take. A server gets three times as long to start, and twelve times if it is
-   * computing. One and a half times as much, plus 0.5 s, should be below the network's `exectimeout`, so by default the commands warn of more than 19.
+   * computing. Keep 1.5 × `timeout` + 0.5 s below the network's `exectimeout`. With the default `exectimeout`, the
+   * commands therefore warn of a `timeout` above 19.
    */
   timeout: number
   /**

@@ -10,7 +10,7 @@ export interface ClientOptions {
   keyPair?: KeyPair
   /**
    * The network's full id, as `hp-p2p status` shows it. The client then signs every request, and verifies the receipt of every answer. You still have to
-   * trust the node for reads, outputs and events. "No effect" needs the signatures of validators.
+   * trust the node for reads, outputs and events. The error `no_effect` then needs validators' signatures.
    */
   network?: string | undefined
   /**

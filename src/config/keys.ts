@@ -184,7 +184,7 @@ const networkKeys = {
     ...agreed(CONFIG_RANGES.strictAnswers),
     unit: 'a switch',
     scope: 'network',
-    doc: 'With 1, an answer holds with as many dishonest validators as the chain does. Five, six or eight validators then need a second ledger for it.'
+    doc: 'With 1, answers stay final with as many dishonest validators as the ledgers do. With five, six or eight validators, each answer then waits for the next ledger.'
   })
 }
 

@@ -38,7 +38,7 @@ export const SETTING_KEYS: ReadonlyMap<string, KeySpec<unknown>> = new Map<strin
     {
       ...switchKey({
         fallback: false,
-        doc: '`true` if the program uses a contract library, and `false` if it has none or uses it in raw mode. Without the key, a node tries it out.'
+        doc: '`true` if the program uses a contract library, and `false` if it has none or uses it in raw mode. Without the key, a node finds that out by itself.'
       }),
       fallback: undefined
     }

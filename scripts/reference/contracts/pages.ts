@@ -27,7 +27,7 @@ interface Library {
 }
 
 const SMALL =
-  'It has only requests, answers and reads: keep your data in files under `state/`. Its programs cannot be resident.'
+  'It has only requests, answers and reads: keep your data in files under `state/`. Its programs cannot be [resident](../contracts.md#resident-programs), so a node starts them anew for each ledger.'
 
 const LIBRARIES: Record<string, Library> = {
   'contract-library': {
@@ -119,6 +119,7 @@ function pageOf({ title, template, contract, fence, intro, describe }: Library):
     `# The contract library for ${title}`,
     intro,
     `[Write a contract](../contracts.md) is the manual. There are also libraries for ${new Intl.ListFormat('en-GB').format(others)}.`,
+    'A *ledger* is one block of requests, which every node runs. A *read* is a message that one node answers, without a ledger. The [glossary](../how-it-works.md#glossary) has the other terms.',
     `\`hp-p2p init counter --template ${template}\` makes a project with this contract:`,
     fenced(fence, read(`templates/${template}/${contract}`).trim()),
     describe()
