@@ -101,7 +101,7 @@ await bundleForNode({
   banner: { js: '// The adapters of hp-p2p, with its contract library (MIT licence). docs/adapters.md is the manual.' }
 })
 
-// `check` puts this beside the adapter for its survey.
+// `check` puts this beside the adapter for its profiling run (src/debug/check/survey.ts).
 await bundleForNode({
   entryPoints: ['src/debug/check/visitor/visitor.ts'],
   outfile: `${OUT}/hp-visitor.mjs`

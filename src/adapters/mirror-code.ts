@@ -46,7 +46,7 @@ export class MirrorCode {
   /**
    * @param source the program's bin/
    * @param written the data and the local paths
-   * @param isWritable keeps the files writable, for a survey
+   * @param isWritable keeps the files writable, for the profiling run of `hp-p2p check` (survey.ts)
    */
   constructor(
     private readonly source: string,

@@ -13,6 +13,7 @@
  * - A local path (local.ts) is an ordinary file or folder of the mirror, and is reset for each start.
  * - A foreign entry is one in a writable folder of the mirror that is neither code nor local.
  * - A stray is a foreign entry that is neither data nor a companion. It would be lost, so it fails the request.
+ * - A survey is the profiling run of `hp-p2p check` (survey.ts), in which the program may write beside its code.
  *
  * Invariant: a file that the program has open or mapped is never replaced by a link.
  */

@@ -20,7 +20,7 @@ const OWN_KIB = 192 * 1024
 export interface Start extends Pick<SpawnOptions, 'stdio' | 'detached'> {
   /** The state, or a copy of it that has a bin/ beside it. */
   stateDir: string
-  /** The mirror of bin/, if the program has data beside its code. */
+  /** The private copy of bin/ from which the program runs (mirror.ts), if the program has data beside its code. */
   bin?: string | undefined
   env: Record<string, string>
   /** The option `home`. */

@@ -25,7 +25,7 @@ export interface OldLibrary {
   marks: string[]
   /** A copy has none of these texts, such as one that a fix has added. */
   lacks?: string[]
-  /** The edition as which a node runs the program. The first row that fits decides. */
+  /** The edition (edition.ts), or release whose defaults apply, as which a node runs the program. The first row that fits decides. */
   runsAs?: '0.4' | '0.5'
   /** The edition that a project keeps when its library is renewed. The first row that fits decides. */
   renewsAs?: '0.3' | '0.4'

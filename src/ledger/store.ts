@@ -124,7 +124,7 @@ export class LedgerStore extends LedgerReader {
     }
   }
 
-  /** What the store keeps. That is 'full' while it is in doubt whether the option means minutes (minutes.ts). */
+  /** What the store keeps. That is 'full' while it is in doubt whether the option means minutes (ambiguous-history.ts). */
   get history(): History {
     return this.#history
   }

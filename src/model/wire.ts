@@ -66,7 +66,7 @@ const RULES_OF_HISTORY = {
   logicalClock: 8,
   /** A program without a `budget` has none. */
   noDefaultBudget: 8,
-  /** A program without a `budget` has the default of its library's edition. */
+  /** A program without a `budget` has the default of its edition, the release that it was written for. */
   editionBudget: 9,
   /** Adapted programs get the third revision of the agreed world, if their adapter asks for it. */
   steadyClocks: 9

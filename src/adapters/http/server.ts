@@ -56,7 +56,7 @@ export class StartFailure extends Error {}
 export class PortClash extends StartFailure {}
 
 interface ServerOptions {
-  /** The mirror of bin/, if there is one. */
+  /** The private copy of bin/ from which the server runs (../mirror.ts), if there is one. */
   bin?: string | undefined
   /** The option `port`. */
   port?: number | undefined
@@ -64,7 +64,7 @@ interface ServerOptions {
   freePort?: number | undefined
   portrule?: PortRule | undefined
   home?: boolean | undefined
-  /** A survey only reports the ports, and so takes any. */
+  /** True in the profiling run of `hp-p2p check` (../survey.ts), which only reports the ports, and so takes any. */
   survey?: boolean | undefined
   announce?: boolean | undefined
 }

@@ -86,7 +86,7 @@ export class LedgerServer {
   #aftercareEndsS: number | null = null
   /** When the last start of the server began. */
   #beganNs = 0n
-  /** What a survey reports about the server itself. */
+  /** What a survey, the profiling run of `hp-p2p check` (../survey.ts), reports about the server itself. */
   readonly #seen: Required<Pick<Survey, 'ports' | 'likelyPorts' | 'usedPort' | 'startMs' | 'requestMs'>> = {
     ports: [],
     likelyPorts: [],

@@ -28,7 +28,7 @@ const COPIES = {
 }
 
 const PACKAGED_CONTRACT = 'dist/sdk/contract.js'
-/** The files that have an edition. */
+/** The files that record an edition: the release that the project was written for (compat/library-source.ts). */
 const CONTRACT_LIBRARIES = ['bin/hp-contract.mjs', 'bin/hp_contract.py', 'hp/hp.go', `${VENDORED}/${PACKAGED_CONTRACT}`]
 
 export type LibraryName = keyof typeof COPIES | 'package'

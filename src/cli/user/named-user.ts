@@ -8,7 +8,7 @@ import { usageError } from '../errors.js'
 import { printable, printNote } from '../terminal/output.js'
 import { readHex32 } from '../terminal/pasted.js'
 
-/** A name has the key that the test harness gives it in a project of this edition. */
+/** A name has the key that the test harness gives it in a project that was written for the release `edition`. */
 export async function resolveUser(text: string, edition: Edition | null): Promise<PublicKey> {
   const key = readHex32(text)
   if (key !== null) return key

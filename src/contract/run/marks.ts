@@ -65,7 +65,10 @@ export function budgetOf(config: ConsensusConfig | undefined, settings: readonly
 
 const defaultMsOf = ({ execTimeoutMs }: ConsensusConfig): number => Math.min(DEFAULT_MS, Math.ceil(execTimeoutMs / 4))
 
-/** Like `budgetOf`, but gives a program the default that its edition has. An adapter proposes a budget of its own. */
+/**
+ * Like `budgetOf`, but gives a program the default of its edition, the release that it was written for. An adapter
+ * proposes a budget of its own.
+ */
 export async function findBudget(
   config: ConsensusConfig | undefined,
   settings: readonly string[] | undefined,

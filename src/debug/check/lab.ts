@@ -187,7 +187,7 @@ export class Lab {
     const shiftsDescriptors = world.shiftsDescriptors && !('site' in subject)
     const intercept = startInWorld({ ...world, shiftsDescriptors, seed: world.seed + this.round * (SEEDS + 1) }, now)
     const browser = isWebServer(subject) && !('site' in subject) ? new Browser() : null
-    // A node loses the mirror only together with the adapter that has made it.
+    // A node loses the program's private copy of bin/ (adapters/mirror.ts) only together with the adapter that has made it.
     const installed = [...listOwnFiles(dir), ...(isAdapter ? [MIRROR_FOLDER] : [])]
     return { world, browser, installed, node: await ScratchNode.open(config, { dir, intercept }) }
   }

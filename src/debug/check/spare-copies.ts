@@ -19,7 +19,10 @@ export interface Installable {
   installState(dir: string): Promise<void>
 }
 
-/** An adapter's mirror goes with its bin/. The next adapter compares the two, and repairs the mirror, as on a node. */
+/**
+ * The adapter's private copy of bin/ (adapters/mirror.ts) moves with bin/. The next adapter compares the two, and repairs
+ * the copy, as on a node.
+ */
 async function move(from: string, to: string): Promise<void> {
   await rename(join(from, 'bin'), join(to, 'bin'))
   await ifThere(rename(join(from, MIRROR_FOLDER), join(to, MIRROR_FOLDER)))
@@ -52,7 +55,7 @@ export class SpareCopies {
         const spare = join(this.folder, `spare-${this.#count++}`)
         await mkdir(spare)
         await move(dir, spare)
-        // A survey adds a file.
+        // The profiling run (survey.ts) adds a file.
         const added = (await readdir(join(spare, 'bin'))).filter((name) => !names.has(name))
         for (const name of added) await removeTree(join(spare, 'bin', name), this.folder)
         this.#spare.push(spare)
