@@ -4,6 +4,8 @@ import type { Job, Ledger } from '../../src/sdk/node/api.js'
 import { type Harm, JobNetwork, START } from '../unit/jobs/job-network.js'
 
 const BUDGET_MS = 2000
+/** The simulated node looks at a hanging job only four times a second. */
+const SLACK_MS = 600
 const DUE = START + 10
 
 beforeEach(() => {
@@ -24,7 +26,7 @@ interface Burst {
 }
 
 /** Schedules the runs of each function, and returns when the first are due. */
-async function start(bursts: Record<string, Burst>): Promise<JobNetwork> {
+async function start(bursts: Record<string, Burst>, onLedger?: (ledger: Ledger) => unknown): Promise<JobNetwork> {
   const network: JobNetwork = new JobNetwork((harm) => {
     const functionOf = (kind: string, burst: Burst) => (job: Job, ledger: Ledger) => {
       const fault = burst.faultOf?.(Number(job.id))
@@ -39,7 +41,8 @@ async function start(bursts: Record<string, Burst>): Promise<JobNetwork> {
         for (const [kind, { count, step = 0 }] of Object.entries(bursts))
           for (const [index, name] of namesOf(kind, count).entries()) ledger.schedule(name, { at: DUE + index * step })
       },
-      jobs: Object.fromEntries(Object.entries(bursts).map(([kind, burst]) => [kind, functionOf(kind, burst)]))
+      jobs: Object.fromEntries(Object.entries(bursts).map(([kind, burst]) => [kind, functionOf(kind, burst)])),
+      ...(onLedger && { onLedger })
     }
   })
   onTestFinished(() => network.stop())
@@ -83,10 +86,47 @@ describe('a backlog of healthy jobs', { timeout: 120_000 }, () => {
   })
 })
 
-describe('a faulty function', { timeout: 120_000 }, () => {
-  // The simulated node looks at a hanging job only four times a second.
-  const SLACK_MS = 600
+describe('a program with onLedger', { timeout: 120_000 }, () => {
+  const EXECUTION_MS = 30_000
 
+  it.each([
+    [5, 0],
+    [1000, 0],
+    [14, 1900]
+  ])('runs %i jobs of %i ms in one ledger, as release 0.6 did', async (count, ms) => {
+    const network = await start({ remind: { count, ms } }, (ledger) => ledger.emit('log', 'onLedger'))
+    await timeRequest(network)
+    expect(network.events.join()).toContain(namesOf('remind', count).join())
+    expect(network.discarded).toBe(0)
+  })
+
+  it.each([
+    [1200, 40, 0],
+    [1000, 40, 1],
+    [100, 1900, 1]
+  ])('spreads %i jobs of %i ms, and loses %i executions', async (count, ms, lost) => {
+    const network = await start({ remind: { count, ms } }, () => {})
+    network.ledgerMs = 300
+    expect(await timeRequest(network)).toBeLessThanOrEqual(1.25 * count * ms + lost * EXECUTION_MS)
+    expect([network.events, network.discarded]).toEqual([[...namesOf('remind', count), 'hello'], lost])
+  })
+
+  it.each([
+    ['hangs', 0, 0],
+    ['crashes', 1500, 0],
+    ['throws', 1900, 0],
+    // Nothing shows this fault before all runs have ended.
+    ['differs', 40, 40 * 40]
+  ] as const)('pauses a function that %s', async (fault, ms, firstMs) => {
+    const network = await start({ remind: { count: 40, ms, faultOf: () => fault } }, () => {})
+    for (let minute = 0; minute < 12; minute++) {
+      expect(await timeRequest(network)).toBeLessThanOrEqual(2 * BUDGET_MS + SLACK_MS + (minute === 0 ? firstMs : 0))
+      vi.advanceTimersByTime(61_000)
+    }
+  })
+})
+
+describe('a faulty function', { timeout: 120_000 }, () => {
   it.each([
     ['hangs', 0, 5000],
     ['hangs', 0, 40],

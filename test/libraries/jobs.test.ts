@@ -180,7 +180,7 @@ for (const library of LIBRARIES) {
     })
 
     it('fill a ledger by the lowest estimate of its ticks', async () => {
-      const { runAt, tick } = start(library, await makeProject())
+      const { runAt, tick } = start(library, await makeProject(), 'hookless')
       await runAt(1000, ...[...'abcdefghijklmnopqrstuv'].map((id) => schedule(`ring/${id}`, 1100)))
       expect(await tick(1100, '\npace\n')).toBe('abcd')
       expect(await tick(1100, `\npace 7:1:0 ${RING}:99999:0\n`)).toBe('e')
@@ -188,6 +188,42 @@ for (const library of LIBRARIES) {
       expect(await tick(1100, `pace ${RING}:-1:x ${RING}:٣:0 ${RING}:1234567:0`)).toBe('klmn')
       // This is the tick of release 0.6.
       expect(await tick(1100, '\n')).toBe('opqrstuv')
+    })
+
+    it.each([
+      ['up to 12, whose budgets fit', 12, ['hookless']],
+      ['all, if onLedger would run between them', 26, []],
+      ['all, if the program has lifted their limit', 26, ['unlimited']]
+    ])('share a ledger whatever the estimates say: %s', async (_, count, words) => {
+      const { runAt, tick } = start(library, await makeProject(), ...words)
+      const ids = 'abcdefghijklmnopqrstuvwxyz'.slice(0, count)
+      const plans = [...ids].map((id) => schedule(`ring/${id}`, 1100))
+      for (const text of ['\npace\n', `\npace ${RING}:9999:0\n`]) {
+        await runAt(1100, ...plans)
+        expect(await tick(1100, text)).toBe(ids)
+      }
+    })
+
+    it('go by the estimates from a ledger that leaves some, until none is left', async () => {
+      const { contract, runAt, tick } = start(library, await makeProject())
+      const plans = [...'abcdefghij'].map((id) => schedule(`ring/${id}`, 1100))
+      await runAt(1100, ...plans)
+      contract.facts = { stopped: [stopOf(CLOCK_KEY, JOB_INDEXES.limit + 1)] }
+      const parts = [await tick(1100, '\npace\n')]
+      contract.facts = {}
+      while (parts.length < 4) parts.push(await tick(1100, '\npace\n'))
+      await runAt(1100, ...plans)
+      expect([...parts, await tick(1100, '\npace\n')]).toEqual(['a', 'bcde', 'fghi', 'j', 'abcdefghij'])
+    })
+
+    it('share a ledger again after a paused backlog was unscheduled', async () => {
+      const { runAt, tick } = start(library, await makeProject())
+      const plans = [...'abcdef'].map((id) => schedule(`ring/${id}`, 1100))
+      await runAt(1000, ['set', 'broken', 'a'], ...plans)
+      expect(await tick(1100, `pace ${RING}:1:2000`)).toBe('')
+      await runAt(1101, ['set', 'broken', 'none'], ...plans.map(([, name]) => ['unschedule', name]))
+      await runAt(1200, ...plans)
+      expect(await tick(1200, '\npace\n')).toBe('abcdef')
     })
 
     it('go on after an error if any tick has measured one', async () => {

@@ -331,7 +331,7 @@ func (l *Ledger) execute(inputOf func(user string) string, handle Handler, optio
 			}
 		}
 	}
-	mayServe := l.State.readOnly || l.jobs.runDue(l, append(senders, 0)[0], ticks, hasRequests)
+	mayServe := l.State.readOnly || l.jobs.runDue(l, append(senders, 0)[0], ticks, hasRequests, options.OnLedger != nil)
 	for index, place := range senders {
 		if users[place] != clock {
 			l.serveUser(users[place], place, inputs[index], handle, mayServe)

@@ -16,6 +16,9 @@ const wholeLedger = 10_000
 // Four runs with the short budget fit into the default limit of an execution.
 const usualBudgetMs, shortBudgetMs = 2000, 7500
 
+// Runs whose budgets add up to this fit into that limit too, with time left for the program's start.
+const safeMs = 25_000
+
 // jobEstimate has a run's share, and the time of one that ends with an error, which is 0 if none was measured.
 type jobEstimate struct{ share, errorMs int64 }
 
@@ -23,6 +26,7 @@ type jobPace struct {
 	ticks          []string
 	estimates      map[string]jobEstimate
 	budgetMs, used int64
+	granted        int // So many more runs happen whatever their shares are.
 	isOn           bool
 }
 
@@ -40,6 +44,15 @@ func newJobPace(m *marks, input string) *jobPace {
 	// Nodes of release 0.6 measure nothing, so their ticks would never allow more than the first few runs.
 	p.isOn = len(p.ticks) > 0 || (input == "" && m.Marks != 0 && m.AllJobs == 0)
 	return p
+}
+
+func (p *jobPace) isFull() bool {
+	return p.isOn && p.used >= wholeLedger && p.granted <= 0
+}
+
+// fill leaves all further jobs to the next ledger.
+func (p *jobPace) fill() {
+	p.used, p.granted = wholeLedger, 0
 }
 
 func (p *jobPace) estimateOf(kind string) jobEstimate {

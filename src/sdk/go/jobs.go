@@ -189,15 +189,41 @@ func (j *jobs) first() (scheduled, bool) {
 
 // runDue runs the jobs that are due, and returns whether the ledger's requests may run after them. The sender is the
 // place of the user under whom the jobs are marked, and ticks is the input of the clock.
-func (j *jobs) runDue(l *Ledger, sender int, ticks string, hasRequests bool) bool {
-	if _, isFound := j.first(); !isFound {
+func (j *jobs) runDue(l *Ledger, sender int, ticks string, hasRequests, hasOnLedger bool) bool {
+	_, isFound := j.first()
+	hadBacklog := false
+	if j.opened != nil {
+		j.opened.Get("backlog", &hadBacklog)
+	}
+	if !isFound && !hadBacklog {
 		return true
 	}
 	var stored [2]int64
 	if j.store().Get("skipped", &stored) && stored[0] > j.now {
 		j.resume, j.skippedDue, j.from = stored[0], stored[1], dueKeyOf(stored[1], "")
 	}
-	isThrough := j.runInOrder(l, sender, newJobPace(l.Party.marks, ticks), hasRequests)
+	pace, most := newJobPace(l.Party.marks, ticks), int(MaxJobs)
+	if limit := l.Party.marks.jobLimit(); limit > 0 {
+		most = int(limit)
+	}
+	// Jobs that fall due together share a ledger if they are sure to fit. OnLedger would run between the parts, so a
+	// program that has it risks one execution that takes too long. What a ledger has left over goes by the estimates.
+	together := most
+	if !hasOnLedger {
+		together = int(lesser(int64(most), safeMs/pace.budgetMs))
+	}
+	if !hadBacklog && together > 0 && !j.hasMoreDueThan(together) {
+		pace.granted = together
+	}
+	isThrough := j.runInOrder(l, sender, pace, most, hasRequests)
+	if hasBacklog := !isThrough || j.resume != 0; hasBacklog != hadBacklog {
+		if hasBacklog {
+			j.store().Set("backlog", true)
+		} else {
+			j.store().Delete("backlog")
+		}
+		j.endRequest(true)
+	}
 	if skipped := [2]int64{j.resume, j.skippedDue}; skipped != stored {
 		if j.resume == 0 {
 			j.store().Delete("skipped")
@@ -212,11 +238,8 @@ func (j *jobs) runDue(l *Ledger, sender int, ticks string, hasRequests bool) boo
 }
 
 // runInOrder returns false if due jobs are left for a later ledger.
-func (j *jobs) runInOrder(l *Ledger, sender int, pace *jobPace, hasRequests bool) bool {
-	most, count, stops, skips := int(MaxJobs), 0, 0, 0
-	if limit := l.Party.marks.jobLimit(); limit > 0 {
-		most = int(limit)
-	}
+func (j *jobs) runInOrder(l *Ledger, sender int, pace *jobPace, most int, hasRequests bool) bool {
+	count, stops, skips := 0, 0, 0
 	for job, isFound := j.first(); isFound && job.due <= j.now; job, isFound = j.first() {
 		l.Party.marks.tell(markJobFunction, jobFunctions+numberOf(job.kind()))
 		var until int64
@@ -232,7 +255,7 @@ func (j *jobs) runInOrder(l *Ledger, sender int, pace *jobPace, hasRequests bool
 		if count >= most || stops >= maxStops || isHalfFull {
 			return false
 		}
-		if pace.isOn && pace.used >= wholeLedger {
+		if pace.isFull() {
 			// A mere estimate is no reason to refuse requests.
 			if !hasRequests || j.hasMoreDueThan(most-count) {
 				return false
@@ -245,7 +268,7 @@ func (j *jobs) runInOrder(l *Ledger, sender int, pace *jobPace, hasRequests bool
 		if status := l.Party.marks.stopOfJob(job); status != 0 {
 			stops++
 			// The next job may be bad too, and would get the work before this one discarded once more.
-			pace.used = wholeLedger
+			pace.fill()
 			j.countFault(job, true, pace)
 			j.store().Set("stopped", j.now)
 			j.fail(job, status, stoppedPause)
@@ -282,6 +305,7 @@ func (j *jobs) hasMoreDueThan(limit int) bool {
 func (j *jobs) run(l *Ledger, job scheduled, pace *jobPace) {
 	estimate := pace.estimateOf(job.kind())
 	pace.used += estimate.share
+	pace.granted--
 	j.running = &job
 	failure := l.transact("job "+job.name, func() {
 		// The schedule moves on first, so that the job can replace or remove itself.
@@ -297,7 +321,7 @@ func (j *jobs) run(l *Ledger, job scheduled, pace *jobPace) {
 	if failure != nil {
 		l.Party.marks.tell(markJobError, jobFunctions)
 		if estimate.errorMs == 0 {
-			pace.used = wholeLedger // The next tick will say what this error has cost.
+			pace.fill() // The next tick will say what this error has cost.
 		}
 		j.countFault(job, false, pace)
 		j.fail(job, statusError, minute)

@@ -257,6 +257,7 @@ export class Execution {
       sender: senders[0]?.place ?? 0,
       ticks: clock?.input ?? '',
       hasRequests: senders.some((sender) => sender !== clock),
+      hasOnLedger: Boolean(this.#contract.onLedger),
       transact: (name, work) => this.#transact(`job ${name}`, () => work(this.#ledger)),
       hasRoom: () => !this.#outputs.isHalfFull,
       onFailure: (name, refusal) => {

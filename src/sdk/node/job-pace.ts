@@ -11,6 +11,8 @@ import { marks, numberOf } from './marks.js'
 const WHOLE = 10_000
 /** Four runs with this budget fit into the default limit of an execution. */
 const SHORT_BUDGET_MS = 7500
+/** Runs whose budgets add up to this fit into the default limit of an execution, with time left for the program's start. */
+const SAFE_MS = 25_000
 
 interface Estimate {
   share: number
@@ -26,6 +28,8 @@ export class JobPace {
   readonly #estimates = new Map<string, Estimate>()
   #isOn: boolean
   #used = 0
+  /** So many more runs happen whatever their shares are. */
+  #granted = 0
 
   /** @param input what the clock has sent in this ledger */
   constructor(input: string) {
@@ -35,7 +39,16 @@ export class JobPace {
   }
 
   get isFull(): boolean {
-    return this.#isOn && this.#used >= WHOLE
+    return this.#isOn && this.#used >= WHOLE && this.#granted <= 0
+  }
+
+  /** So many runs fit into a ledger even if each takes its whole budget. */
+  get safeRuns(): number {
+    return Math.floor(SAFE_MS / marks.budgetMs)
+  }
+
+  grant(runs: number): void {
+    this.#granted = runs
   }
 
   estimateOf(kind: string): Estimate {
@@ -57,11 +70,13 @@ export class JobPace {
 
   count(kind: string): void {
     this.#used += this.estimateOf(kind).share
+    this.#granted--
   }
 
   /** Leaves all further jobs to the next ledger. */
   fill(): void {
     this.#used = WHOLE
+    this.#granted = 0
   }
 
   turnOff(): void {

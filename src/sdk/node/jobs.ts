@@ -71,6 +71,7 @@ export interface JobHost {
   /** The input of the clock. */
   ticks: string
   hasRequests: boolean
+  hasOnLedger: boolean
   /** Runs `work` as a request of its own, and undoes its changes if it fails. */
   transact(name: string, work: (ledger: Ledger) => unknown): Promise<Refusal | null>
   /** False once the outputs are so full that a healthy job might fail for lack of room. */
@@ -179,13 +180,21 @@ export class Jobs {
 
   /** Runs the jobs that are due. Returns whether the ledger's requests may run after them. */
   async runDue(host: JobHost): Promise<boolean> {
-    if (this.first === undefined) return true
+    const isEmpty = this.first === undefined
+    const hadBacklog = this.#opened?.get('backlog', false) ?? false
+    if (isEmpty && !hadBacklog) return true
     const stored = this.#store.get<[number, number] | undefined>('skipped')
     if (stored !== undefined && stored[0] > this.#now) {
       this.#skipped = stored
       this.#from = dueKeyOf(stored[1], '')
     }
-    this.isBehind = !(await this.#runInOrder(host))
+    this.isBehind = !(await this.#runInOrder(host, hadBacklog))
+    const hasBacklog = this.isBehind || this.#skipped !== undefined
+    if (hasBacklog !== hadBacklog) {
+      if (hasBacklog) this.#store.set('backlog', true)
+      else this.#store.delete('backlog')
+      this.endRequest(true)
+    }
     if (`${this.#skipped}` !== `${stored}`) {
       if (this.#skipped === undefined) this.#store.delete('skipped')
       else this.#store.set('skipped', this.#skipped)
@@ -196,9 +205,13 @@ export class Jobs {
   }
 
   /** Returns false if due jobs are left for a later ledger. */
-  async #runInOrder(host: JobHost): Promise<boolean> {
+  async #runInOrder(host: JobHost, hadBacklog: boolean): Promise<boolean> {
     const most = marks.jobLimit ?? limits.jobs
     const pace = new JobPace(host.ticks)
+    // Jobs that fall due together share a ledger if they are sure to fit. `onLedger` would run between the parts, so a
+    // program that has it risks one execution that takes too long. What a ledger has left over goes by the estimates.
+    const together = host.hasOnLedger ? most : Math.min(most, pace.safeRuns)
+    if (!hadBacklog && together > 0 && !this.#hasMoreDueThan(together)) pace.grant(together)
     let [count, stops, skips] = [0, 0, 0]
     for (let job = this.first; job !== undefined && job.due <= this.#now; job = this.first) {
       const kind = kindOf(job.name)
@@ -242,7 +255,9 @@ export class Jobs {
     this.#skipped = [Math.min(until, this.#skipped?.[0] ?? until), due]
   }
 
-  #hasMoreDueThan(limit: number): boolean {
+  #hasMoreDueThan(count: number): boolean {
+    // A program may have set `limits.jobs` to Infinity, which `range` refuses.
+    const limit = Math.ceil(Math.min(count, Number.MAX_SAFE_INTEGER))
     return this.#store.range({ prefix: 'due/', from: this.#from, to: dueKeyOf(this.#now + 1, ''), limit }).next !== null
   }
 

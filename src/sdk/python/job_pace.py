@@ -10,6 +10,7 @@ from .marks import _Marks
 class _JobPace:
     WHOLE = 10_000  # A run's share of a ledger counts in these parts.
     SHORT_BUDGET_MS = 7500  # Four runs with this budget fit into the default limit of an execution.
+    SAFE_MS = 25_000  # So do runs whose budgets add up to this, with time left for the program's start.
 
     def __init__(self, marks: _Marks, ticks: bytes) -> None:
         self._ticks = [line for line in bytes(ticks).split(b"\n") if line.startswith(b"pace")]
@@ -18,9 +19,11 @@ class _JobPace:
         # Nodes of release 0.6 measure nothing, so their ticks would never allow more than the first few runs.
         self.is_on = bool(self._ticks) if ticks else marks.expects_ticks
         self.used = 0
+        self.granted = 0  # So many more runs happen whatever their shares are.
+        self.safe_runs = self.SAFE_MS // marks.job_budget_ms  # So many fit even if each takes its whole budget.
 
     def is_full(self) -> bool:
-        return self.is_on and self.used >= self.WHOLE
+        return self.is_on and self.used >= self.WHOLE and self.granted <= 0
 
     def estimate_of(self, kind: str) -> tuple[int, int]:
         """Returns a run's share, and the time in ms of one that ends with an error, which is 0 if none was measured."""
@@ -34,4 +37,4 @@ class _JobPace:
 
     def fill(self) -> None:
         """Leaves all further jobs to the next ledger."""
-        self.used = self.WHOLE
+        self.used, self.granted = self.WHOLE, 0

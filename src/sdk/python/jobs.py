@@ -118,18 +118,32 @@ class _Jobs:
             return _Scheduled(name, time, every, due, status if isinstance(status, int) else self.WAITING)
         return None
 
-    def run_due(self, marks: _Marks, sender: int, ticks: bytes, has_requests: bool, run: Callable, has_room: Callable[[], bool]) -> bool:
+    def run_due(self, marks: _Marks, sender: int, ticks: bytes, has_requests: bool, has_on_ledger: bool, run: Callable, has_room: Callable[[], bool]) -> bool:
         """Runs the jobs that are due, and returns whether the ledger's requests may run after them.
 
         `sender` is the place of the user under whom the jobs are marked, and `ticks` the input of the clock.
         `run(prepare, job)` runs one as a request of its own.
         """
-        if not self.first():
+        is_empty = not self.first()
+        had_backlog = self._opened is not None and self._opened.get("backlog") is True
+        if is_empty and not had_backlog:
             return True
         stored = self._list_at("skipped")
         if stored and stored[0] > self._now:
             self._skipped, self._start = stored, self._due_key(stored[1], "")
-        self.is_behind = not self._run_in_order(marks, sender, _JobPace(marks, ticks), has_requests, run, has_room)
+        pace, most = _JobPace(marks, ticks), marks.job_limit() or Limits.jobs
+        # Jobs that fall due together share a ledger if they are sure to fit. `on_ledger` would run between the parts, so a
+        # program that has it risks one execution that takes too long. What a ledger has left over goes by the estimates.
+        together = most if has_on_ledger else min(most, pace.safe_runs)
+        if not had_backlog and together > 0 and not self._has_more_due_than(together):
+            pace.granted = together
+        self.is_behind = not self._run_in_order(marks, sender, pace, most, has_requests, run, has_room)
+        if (self.is_behind or bool(self._skipped)) != had_backlog:
+            if had_backlog:
+                self._store().delete("backlog")
+            else:
+                self._store().set("backlog", True)
+            self.end_request(True)
         if self._skipped != stored:
             if self._skipped:
                 self._store().set("skipped", self._skipped)
@@ -139,9 +153,9 @@ class _Jobs:
         # The nodes set a limit to learn whether jobs have spoilt an execution, which a request beside them would obscure.
         return not self.is_behind and (marks.job_limit() is None or not self.ran)
 
-    def _run_in_order(self, marks: _Marks, sender: int, pace: _JobPace, has_requests: bool, run: Callable, has_room: Callable) -> bool:
+    def _run_in_order(self, marks: _Marks, sender: int, pace: _JobPace, most: int, has_requests: bool, run: Callable, has_room: Callable) -> bool:
         """Returns False if due jobs are left for a later ledger."""
-        most, count, stops, skips = marks.job_limit() or Limits.jobs, 0, 0, 0
+        count, stops, skips = 0, 0, 0
         while (job := self.first()) and job.due <= self._now:
             marks.job_function(job.kind)
             if (until := self._number_at(f"paused/{job.kind}")) > self._now:
@@ -180,12 +194,14 @@ class _Jobs:
         self._start = self._due_key(job.due, job.kind + ("0" if "/" in job.name else "-"))
         self._skipped = [min([until, *self._skipped[:1]]), job.due]
 
-    def _has_more_due_than(self, limit: int) -> bool:
+    def _has_more_due_than(self, count: float) -> bool:
+        limit = max(1, int(min(count, sys.maxsize)))  # A program may have set `Limits.jobs` to a float, which `range` refuses.
         return self._store().range("due/", start=self._start, end=self._due_key(self._now + 1, ""), limit=limit)[1] is not None
 
     def _run(self, job: _Scheduled, marks: _Marks, pace: _JobPace, run: Callable) -> None:
         share, error_ms = pace.estimate_of(job.kind)
         pace.used += share
+        pace.granted -= 1
         self.ran.append(job.name)
         self._running = job
         refusal = run(self._begin, job)

@@ -144,7 +144,7 @@ class Ledger:
         self._check_in_time("ledger.unschedule")
         self._jobs.unschedule(name)
 
-    def _run_jobs(self, sender: int, ticks: bytes, has_requests: bool) -> bool:
+    def _run_jobs(self, sender: int, ticks: bytes, has_requests: bool, has_on_ledger: bool) -> bool:
         def call(begin: Callable, job: _Scheduled) -> None:
             # A returned error fails, as it does from a handler.
             if isinstance(result := _refuse_coroutine(begin(job)(Job(job.name.partition("/")[2], job.time), self)), Exception):
@@ -158,7 +158,7 @@ class Ledger:
             shares = self._event_count / Limits.events, len(self._events) / Limits.all_event_bytes, self._output_bytes / Limits.output_bytes
             return 2 * max(shares) <= 1
 
-        return self._jobs.run_due(self._marks, sender, ticks, has_requests, run, has_room)
+        return self._jobs.run_due(self._marks, sender, ticks, has_requests, has_on_ledger, run, has_room)
 
     def _add_event(self, line: bytes) -> None:
         room = min(Limits.all_event_bytes - len(self._events), _SEND_SHARE * Limits.output_bytes - self._output_bytes)

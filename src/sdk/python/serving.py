@@ -50,7 +50,7 @@ def _execute(
     users = ledger._all_users
     inputs = {place: data for place in ledger._order if (data := input_of(users[place])) or ledger._read_only}
     ticks = next((data for place, data in inputs.items() if users[place] == _CLOCK), b"")
-    may_serve = ledger._read_only or ledger._run_jobs(next(iter(inputs), 0), ticks, len(inputs) > bool(ticks))
+    may_serve = ledger._read_only or ledger._run_jobs(next(iter(inputs), 0), ticks, len(inputs) > bool(ticks), bool(on_ledger))
     for place, data in inputs.items():
         if users[place] != _CLOCK:
             ledger._serve_user(users[place], place, data, handle, may_upload, None if may_serve else _BEHIND_JOBS)
