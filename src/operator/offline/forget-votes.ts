@@ -16,6 +16,7 @@ import { LedgerStoreError } from '../../ledger/index.js'
 import type { PublicKey } from '../../model/index.js'
 import { forgetJournal, hasLostJournal } from '../../replication/driver/journal-note.js'
 import { restoreResultFromFile } from '../../replication/driver/journaled-result.js'
+import { readAwaitedObservers } from '../../replication/recovery/restore-gate.js'
 import { hasLedgers } from '../../system/directory-owner.js'
 
 /**
@@ -49,12 +50,14 @@ export async function adviseAfterRecovery(dir: string, key: PublicKey, isWritten
     if (ledgers.getGenesis() === null || !(await hasLostJournal(ledgers, contractPaths(dir).journal))) return null
     const lost = 'This node was restored, or has lost its journal.'
     const command = `hp-p2p forget-votes ${shellWord(dir)}`
-    const ifHalted = `${lost} If it abstains and no ledger closes once all new validators have the recovery, stop it and run: ${command}`
+    const ifHalted = `${lost} If no ledger closes once all new validators have the recovery, stop it and run: ${command}`
     const config = isWritten ? await ledgers.configAt(ledgers.tip().seq + 1) : null
     if (config === null) return ifHalted
     const { unl, threshold } = config
-    if (!unl.includes(key) || !forcesAbstention('journal-lost', unl.length, quorumOf(unl.length, threshold)))
-      return null
+    if (!unl.includes(key)) return null
+    // A validator that need not abstain may still wait for an observer that is lost, or has not accepted the recovery.
+    if (!forcesAbstention('journal-lost', unl.length, quorumOf(unl.length, threshold)))
+      return (await readAwaitedObservers(ledgers)) === null ? null : ifHalted
     return unl.length > 1 ? ifHalted : `${lost} It closes no ledger unless you first run: ${command}`
   })
 }

@@ -34,6 +34,10 @@ export interface RestoreGateOptions {
   log: Logger
 }
 
+/** The observers that a restored node's backup lists. Null if the node was not restored, or its wait is over. */
+export const readAwaitedObservers = (ledgers: MetaStore): Promise<PublicKey[] | null> =>
+  readStored(ledgers, RESTORED_META, v.array(v.string()))
+
 export class RestoreGate {
   readonly #options: RestoreGateOptions
   /** The observers that were connected at the time of the backup. Null once the wait is over. */
@@ -49,7 +53,7 @@ export class RestoreGate {
   /** Must be called before the first execution. */
   static async open(options: RestoreGateOptions): Promise<RestoreGate> {
     const { ledgers, driver, lifecycle } = options
-    const gate = new RestoreGate(options, await readStored(ledgers, RESTORED_META, v.array(v.string())))
+    const gate = new RestoreGate(options, await readAwaitedObservers(ledgers))
     if (gate.#listed === null) return gate
     driver.holdProposals(true)
     gate.#timer = setInterval(() => gate.#poll(), POLL_MS)

@@ -2,6 +2,7 @@ import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { RESTORED_META } from '../../../src/backup/metas.js'
 import { openLedgerStore, withLedgerStore } from '../../../src/backup/stores.js'
 import { withOpen } from '../../../src/base/files.js'
 import { SetAside } from '../../../src/base/set-aside.js'
@@ -28,6 +29,7 @@ import { Journal, openJournalFile } from '../../../src/replication/driver/journa
 import { beginJournal } from '../../../src/replication/driver/journal-note.js'
 import { describeGap, describeJoinGap, findGap } from '../../../src/replication/recovery/gap.js'
 import { listRecoveries, Recoveries } from '../../../src/replication/recovery/recoveries.js'
+import { writeStored } from '../../../src/replication/stored-json.js'
 import { encodeChallenge } from '../../../src/users/websocket/protocol.js'
 import { certify, GENESIS, log, makeChain, makeDir, makeLedger, SIGNERS, ZERO } from '../../unit/ledger/chain.js'
 
@@ -117,7 +119,7 @@ describe('recover', () => {
     }
   )
 
-  it('names forget-votes only to a survivor that would abstain', async () => {
+  it('names forget-votes to a survivor that would abstain', async () => {
     const keys = SIGNERS.map(({ publicKey }) => publicKey)
     const self = keys[0] as string
     const adviceFor = async (validators: number, hasJournal = false) => {
@@ -127,8 +129,21 @@ describe('recover', () => {
       return await adviseAfterRecovery(dir, self, true)
     }
     expect(await adviceFor(1)).toMatch(/unless you first run: hp-p2p forget-votes/)
-    expect(await adviceFor(4)).toMatch(/If it abstains and no ledger closes .* forget-votes/)
+    expect(await adviceFor(4)).toMatch(/If no ledger closes .* forget-votes/)
     expect([await adviceFor(2), await adviceFor(1, true)]).toEqual([null, null])
+  })
+
+  it('names forget-votes to a restored survivor that may wait for a lost observer', async () => {
+    const adviceFor = async (awaited: string[] | null) => {
+      const dir = await makeSurvivor(5)
+      await withLedgerStore(dir, (store) => writeStored(store, RESTORED_META, awaited))
+      await make(dir, UNL)
+      return await adviseAfterRecovery(dir, UNL[0] as string, true)
+    }
+    expect(await adviceFor([ONE])).toMatch(/If no ledger closes .* forget-votes/)
+    // The node waits for its guests too, which this list does not name.
+    expect(await adviceFor([])).toMatch(/forget-votes/)
+    expect(await adviceFor(null)).toBeNull()
   })
 
   it('names the keys that were no validators, which may be typos', async () => {
