@@ -101,7 +101,7 @@ async function adviceOf(report: RestoreReport): Promise<string[]> {
   lines.push(
     report.validators === 1
       ? `It was the only validator at ledger ${report.tip}, and waits for nodes that have later ledgers. If no node and no other backup has any, let it go on from there: hp-p2p forget-votes ${shellWord(report.dir)}`
-      : 'A backup holds no votes, so this validator abstains from the ledgers that it may have voted on.'
+      : 'A backup holds no votes, so this validator abstains from the ledgers that it may have voted on, unless the quorum needs all validators.'
   )
   return lines
 }
