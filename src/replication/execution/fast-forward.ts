@@ -32,11 +32,11 @@ const CONCURRENT_FETCHES = 8
 const IN_ORDER_MS = 2000
 /** The timeout of one background round keeps silent peers from blocking the other ledgers. */
 const LATE_MS = 30_000
-/** The backoff after a round in which no peer had any outputs. */
+/** The pause after a round with missing outputs. It doubles after each pass over all waiting ledgers that brings none. */
 const RETRY_MS = 1000
 const RETRY_MAX_MS = 60_000
-/** The outputs are given up after this many failed rounds, which take more than ten minutes. */
-const FAILED_ROUNDS_MAX = 16
+/** The outputs are given up after this many failed passes, which take more than ten minutes. */
+const FAILED_PASSES_MAX = 16
 /** A fetch that has brought nothing for this long only waits. */
 const IDLE_AFTER_MS = 3000
 
@@ -117,15 +117,23 @@ export class FastForward {
   }
 
   async #answerLate(): Promise<void> {
-    let failedRounds = 0
+    let [missedInPass, failedPasses] = [0, 0]
     while (!this.#signal.aborted && this.#late.length > 0) {
       const seqs = this.#late.slice(0, CONCURRENT_FETCHES)
       const missing = await this.#answerAll(seqs, true, performance.now() + LATE_MS)
       this.#late = this.#late.filter((seq) => !seqs.includes(seq))
       this.#late.push(...missing)
-      failedRounds = missing.length === seqs.length ? failedRounds + 1 : 0
-      if (failedRounds > FAILED_ROUNDS_MAX) return this.#giveUp()
-      if (missing.length > 0) await pause(Math.min(RETRY_MAX_MS, RETRY_MS * 2 ** failedRounds), this.#signal)
+      if (missing.length < seqs.length) [missedInPass, failedPasses] = [0, 0]
+      else missedInPass += missing.length
+      if (missing.length === 0) continue
+      let pauseMs = RETRY_MS
+      // Peers that have pruned the oldest outputs may still have the newer ones, so each ledger gets its turn first.
+      if (missedInPass >= this.#late.length) {
+        if (++failedPasses > FAILED_PASSES_MAX) return this.#giveUp()
+        missedInPass = 0
+        pauseMs = Math.min(RETRY_MAX_MS, RETRY_MS * 2 ** failedPasses)
+      }
+      await pause(pauseMs, this.#signal)
     }
   }
 

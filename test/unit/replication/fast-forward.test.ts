@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { LedgerStoreError } from '../../../src/ledger/index.js'
 import { FastForward, type FastForwardOptions } from '../../../src/replication/execution/fast-forward.js'
@@ -6,10 +7,13 @@ import { openStore, outputsOf, resultOf } from './execution-rig.js'
 
 const DAMAGE = new LedgerStoreError('damaged', 'a bit of it flipped')
 
-/** Six ledgers, each of which agrees on outputs that are not stored. */
-async function setUp(fetchOutputs: FastForwardOptions['peers']['fetchOutputs'] = async () => outputsOf('answer')) {
+/** Ledgers, each of which agrees on outputs that are not stored. */
+async function setUp(
+  fetchOutputs: FastForwardOptions['peers']['fetchOutputs'] = async () => outputsOf('answer'),
+  length = 6
+) {
   const { ledgers, close } = await openStore()
-  for (let count = 0; count < 6; count++) await close(resultOf('answer'))
+  for (let count = 0; count < length; count++) await close(resultOf('answer'))
   const told: number[] = []
   const stopping = new AbortController()
   const fastForward = new FastForward({
@@ -55,6 +59,19 @@ it('gives late answers immediately, while a peer keeps another ledger waiting', 
   const later = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 3000)
   onTestFinished(() => later.mockRestore())
   expect(fastForward.isFetching).toBe(false)
+})
+
+it('asks for every ledger before it gives up those that no peer has', async () => {
+  const { fastForward, untilTold } = await setUp(async (seq) => (seq < 148 ? null : outputsOf('answer')), 150)
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
+  fastForward.resume(150)
+  while (fastForward.waiting === 0) await setImmediate()
+  while (fastForward.waiting > 0) {
+    await setImmediate()
+    vi.advanceTimersByTime(1000)
+  }
+  await untilTold([148, 149])
 })
 
 it('answers from the record, without a peer, a ledger that was executed just before a kill', async () => {
