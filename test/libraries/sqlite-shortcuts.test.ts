@@ -132,5 +132,14 @@ for (const { name, language, wanted, install } of SQLITE_BUILDS.filter(({ name }
       )
       expect(answers).toEqual([null, FAILED, FAILED, FAILED, null, [[3]]])
     })
+
+    it("need a commit if a pool runs them on the contract's own connection", async () => {
+      const pool = 'import sys\nsys.modules["sqlalchemy"] = sys.modules["sqlalchemy.pool"] = sys\n'
+      const asPool = (code: string) => `exec('${code}', {"__name__": "sqlalchemy.pool", "db": db})\n`
+      const lend = pool + asPool('db.create_function("one", 0, lambda: 1)')
+      const add = `db.execute("${ADD}")`
+      const answers = await start(TABLE).run(lend + add, lend + asPool(add), attempt(COUNT))
+      expect(answers).toEqual([null, FAILED, [[1]]])
+    })
   })
 }

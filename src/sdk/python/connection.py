@@ -45,8 +45,8 @@ class _Connection:
     def __init__(self, current_session: Callable[[], _Session], session: _Session, is_pooled: bool) -> None:
         self._current_session, self._session = current_session, session
         self._is_pooled = is_pooled
-        # True if a pool has got the connection that the contract uses too.
-        self._is_lent = False
+        # True if a pool has got this connection: its own, or the one that the contract uses too.
+        self._knows_pool = is_pooled
         # What the contract has set, by a name under which it can be replaced.
         self._settings: dict[object, Callable[[_Session], object]] = {}
         self._blocks: list[object] = []
@@ -64,7 +64,7 @@ class _Connection:
     @property
     def _owner(self) -> object:
         """A pool's connection has transactions of its own. All others of a request share theirs."""
-        return self if self._is_pooled or (self._is_lent and _is_called_by("sqlalchemy")) else None
+        return self if self._is_pooled or (self._knows_pool and _is_called_by("sqlalchemy")) else None
 
     def _enter(self) -> _Session:
         if not self._session.has_ended:
@@ -87,7 +87,7 @@ class _Connection:
             return getattr(session.link.db, method)(*values, **named)
 
         # SQLAlchemy adds its functions to a connection before anything else.
-        self._is_lent |= _is_called_by("sqlalchemy.pool")
+        self._knows_pool |= _is_called_by("sqlalchemy.pool")
         # A function is known by its name and its number of arguments.
         key = [value for value in (*values, *named.values()) if isinstance(value, (str, int))]
         return self._set((method, *([] if method == "enable_load_extension" else key[:2])), apply)

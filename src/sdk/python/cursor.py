@@ -66,7 +66,7 @@ def _cursor_class(factory: Any = None) -> Any:
                 return self._hp_run(execute, sql, values)
             db = session.link.db
             if db.in_transaction and (
-                plan.kind == "query" or (handle._owner is None and session.before_plain_change(handle._level is not None))
+                plan.kind == "query" or (not handle._knows_pool and session.before_plain_change(handle._level is not None))
             ):
                 handle._is_used, db.text_factory = True, handle.text_factory
             else:

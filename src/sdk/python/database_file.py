@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 
 _DATABASE_NAME = "db.sqlite"
 _DATABASE_FILE = f"state/{_DATABASE_NAME}"
+# Each part of a frame `write` begins with its offset in the file and its length.
+_PART_HEAD = struct.Struct(">QI")
 
 
 def _connect_to_read() -> sqlite3.Connection:
@@ -66,8 +68,11 @@ class _WriteAheadLog:
         has_journal = os.path.exists(f"{database}-wal") or os.path.exists(f"{database}-journal")
         return None if is_in_wal_mode or has_journal else cls(database)
 
-    def read(self, size: int, old_header: bytes) -> tuple[int, list[tuple[int, bytes | memoryview]]] | None:
-        """The last committed version of each page, or None if there are too many. `size` is what SQLite reports for the database."""
+    def read(self, size: int, old_header: bytes) -> list[memoryview] | None:
+        """The last committed version of each page as a part of a frame `write`, or None if there are too many.
+
+        `size` is what SQLite reports for the database.
+        """
         log_bytes = os.path.getsize(f"{self._database}-wal")
         if log_bytes > self.BYTES_MAX:
             return None
@@ -90,7 +95,12 @@ class _WriteAheadLog:
         if len(offsets) > self.PAGES_MAX:
             return None
         _UnusedBytes.clear_in_log(log, offsets, old_header)
-        return size, [((number - 1) * page_bytes, view[at : at + page_bytes]) for number, at in offsets.items()]
+        parts, put_head, head_bytes = [], _PART_HEAD.pack_into, _PART_HEAD.size
+        for number, at in offsets.items():
+            # In this copy of the log, the part's head overwrites that of the page's frame.
+            put_head(log, at - head_bytes, (number - 1) * page_bytes, page_bytes)
+            parts.append(view[at - head_bytes : at + page_bytes])
+        return parts
 
     def list_pages(self) -> set[int]:
         """The numbers of the committed pages. It reads no frame, because the log may be huge."""
@@ -191,9 +201,12 @@ class _DatabaseFile:
         Returns the pieces of a frame `write`, if the node accepts one and there is something to leave to it.
         """
         log, db.text_factory = self._log, str
-        pages = log.read(self._measure(db), self._header) if log and node_writes else None
-        has_changed = bool(pages[1] if pages else self._empty_log(db)) if log else _read_header() != self._header
-        if log and pages:
+        size, pages = 0, None
+        if log and node_writes:
+            size = self._measure(db)
+            pages = log.read(size, self._header)
+        has_changed = bool(self._empty_log(db) if pages is None else pages) if log else _read_header() != self._header
+        if log and pages is not None:
             log.discard()
         elif has_changed:
             # A checkpoint must give the same file as a frame `write`. Without a log, the file is small or new.
@@ -206,12 +219,9 @@ class _DatabaseFile:
             log.remove()
         if log and self.left is None:
             self._check_unused()
-        if has_changed and pages:
-            pieces: list[bytes | memoryview] = [f"{pages[0]} {_DATABASE_NAME}\n".encode()]
-            head_of = struct.Struct(">QI").pack
-            for offset, data in [*pages[1], *self._stamps()]:
-                pieces += head_of(offset, len(data)), data
-            return pieces
+        if pages:
+            stamps = [_PART_HEAD.pack(offset, len(data)) + data for offset, data in self._stamps()]
+            return [f"{size} {_DATABASE_NAME}\n".encode(), *pages, *stamps]
         if has_changed:
             self._stamp()
         return []

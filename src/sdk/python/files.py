@@ -44,6 +44,8 @@ class _FileDisk:
         self._of_request[self.DIR + name.encode()] = content
 
     def end_request(self, is_kept: bool) -> None:
+        if not self._of_request:
+            return
         if is_kept:
             self._changes.update(self._of_request)
         self._of_request.clear()

@@ -270,11 +270,14 @@ class Ledger:
             if not self._write(user, quote + encoded, _ANSWER_SHARE):
                 raise Refusal("the answer is too large")
 
+        def describe() -> str:
+            return _describe_request(user, request_id, payload, self._read_only)
+
         gives_files = self._read_only and not self._raw
         question, data = _open_part_question(data) if gives_files else (None, data)
         messages = _split_messages(data)
         if self._raw or self._read_only:
             messages = iter([(question[0] if question else b"-", data[:-1] if data.endswith(b"\n") and not self._raw else data, b"")])
         for count, (request_id, payload, quote) in zip(range(1, Limits.user_messages + 2), messages):
-            if refusal := self._transact(lambda: _describe_request(user, request_id, payload, self._read_only), answer):
+            if refusal := self._transact(describe, answer):
                 self._write(user, quote + _encode(request_id, refusal, self._raw), _ERROR_SHARE)

@@ -98,8 +98,8 @@ class _Channel:
         """Begins a large frame without joining all of it first. The next `answer` flushes its end."""
         self._target.write(f"{kind} - {sum(map(len, pieces))}\n".encode())
         # The stream's buffer holds hardly more than one page of a database, and each write wakes the node.
-        for start in range(0, len(pieces), 64):
-            self._target.write(b"".join(pieces[start : start + 64]))
+        for start in range(0, len(pieces), 32):
+            self._target.write(b"".join(pieces[start : start + 32]))
 
     def _read(self, end: float | None) -> tuple[str, str, bytes] | None:
         while True:

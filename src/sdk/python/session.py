@@ -68,14 +68,16 @@ class _Session:
     def before_plain_change(self, begins: bool) -> bool:
         """Does the work of `claim(None)`, of the implicit transaction if it `begins`, and of `before`, in the usual case.
 
-        Returns False, and does nothing, if one of those might have to refuse the change or to note more.
+        Returns False, and does nothing, if one of those might have to refuse the change or to note more. The caller has
+        checked that SQLite's transaction is alive.
         """
         if self._has_unreviewed_schema or self._may_roll_back or self.owner is not None:
             return False
         if not self.savepoints:
             self.is_joined = False
             if begins:
-                self.push(_Session.IMPLICIT)
+                self.link.run("SAVEPOINT hp_1")
+                self.savepoints.append(_Session.IMPLICIT)
         self.has_written = self.link.has_counted = True
         return True
 

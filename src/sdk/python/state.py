@@ -143,6 +143,8 @@ class State:
         return sorted(key for key in keys if end is None or key < end), end
 
     def _end_request(self, is_kept: bool) -> None:
+        if not self._undo:
+            return
         for key, data in () if is_kept else self._undo.items():
             if data is None:
                 del self._changes[key]

@@ -15,6 +15,9 @@ import os
 import struct
 from collections.abc import Callable
 
+# Gives a b-tree page's type, its number of cells, and where their content starts.
+_read_b_tree_head = struct.Struct(">B2xHH").unpack_from
+
 
 class _UnusedBytes:
     # The size of a b-tree page's header, by the page's first byte.
@@ -30,6 +33,7 @@ class _UnusedBytes:
         self._page_bytes = self._page_bytes_of(header)
         self._page_count, number = struct.unpack_from(">II", header, 28)
         self._usable_bytes = self._page_bytes - header[20]
+        self._head_bytes = self.B_TREE_HEAD_BYTES if self._page_count < self.AMBIGUOUS_PAGE else {}
         self._has_pointer_maps = any(header[52:56])
         # How many bytes of each free page are in use: none of a leaf, and the list of leaves in a trunk.
         self._free_pages: dict[int, int] = {}
@@ -50,12 +54,12 @@ class _UnusedBytes:
         if number in self._free_pages:
             start, end = self._free_pages[number], self._usable_bytes
         else:
-            head = at + 100 if number == 1 else at
-            head_bytes = self.B_TREE_HEAD_BYTES.get(data[head])
-            if head_bytes is None or self._page_count >= self.AMBIGUOUS_PAGE or (self._has_pointer_maps and self._is_pointer_map(number)):
+            head = 100 if number == 1 else 0
+            kind, cells, content = _read_b_tree_head(data, at + head)
+            head_bytes = self._head_bytes.get(kind)
+            if head_bytes is None or (self._has_pointer_maps and self._is_pointer_map(number)):
                 return None
-            start = head - at + head_bytes + 2 * (data[head + 3] << 8 | data[head + 4])
-            end = (data[head + 5] << 8 | data[head + 6]) or 65536
+            start, end = head + head_bytes + 2 * cells, content or 65536
         if not start < end <= self._page_bytes or data.startswith(self.ZEROS[: end - start], at + start):
             return None
         return start, end
