@@ -174,7 +174,7 @@ export class ReadServer {
     const compare = (path: string): Change[] => {
       const changes = this.#isDisposable(path) || this.#changedByStart.has(path) ? [{ path }] : copy.compare(path)
       // A file that was only touched, as a lock is, needs no repair.
-      if (changes.length === 0 && copy.databaseOf(path) === null) copy.writes.delete(path)
+      if (changes.length === 0 && (copy.databaseOf(path) === null || copy.isIntact(path))) copy.writes.delete(path)
       return changes
     }
     const changes = [...new Set(writes.map(({ path }) => copy.databaseOf(path) ?? path))].flatMap(compare)

@@ -13,9 +13,9 @@
 import * as fs from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { isMadeByReading } from '../changes.js'
-import { blocksBetween, copyBlocks, findDifferingBlocks, withFile } from '../file-blocks.js'
+import { blocksBetween, copyBlocks, findDifferingBlocks, readBlock, withFile } from '../file-blocks.js'
 import { type Entries, findWritten, listEntries } from '../files.js'
-import type { OpenFile } from '../machine.js'
+import { type OpenFile, orElse } from '../machine.js'
 import { hasHotJournal } from '../rollback-journal.js'
 import { findChangedTables, readLog } from '../sqlite-rows.js'
 import { CHANGE_COUNTER_AT, canCheckpoint, checkpointInPlace, isLocked, journalModeOf, resetLog } from '../wal.js'
@@ -38,6 +38,12 @@ function readIncremented(fd: number, offset: number): Buffer {
   fs.readSync(fd, field, 0, field.length, offset)
   field.writeUInt32BE((field.readUInt32BE() + 1) >>> 0)
   return field
+}
+
+function readFirstBlockWithoutCounters(database: string): Buffer {
+  const block = withFile(database, 'r', (fd) => Buffer.from(readBlock(fd, 0)))
+  for (const offset of [...CHANGE_COUNTER_AT, SCHEMA_COOKIE_AT]) block.subarray(offset, offset + 4).fill(0)
+  return block
 }
 
 export class StateCopy {
@@ -106,11 +112,25 @@ export class StateCopy {
       return [{ path: (now ?? old)?.isDirectory() ? `${path}/` : path }]
     try {
       if (this.databaseOf(path) === null) return old.size === now.size && !this.#blocksOf(path).size ? [] : [{ path }]
+      if (this.isIntact(path)) return []
       const tables = findChangedTables(`${this.stateDir}/${path}`, `${this.dir}/${path}`, this.#blocksOf(path))
       return tables?.map((table) => ({ path, table })) ?? [{ path }]
     } catch {
       return [{ path }]
     }
+  }
+
+  /**
+   * True if a database has no log, and differs from the state's only in its counters, as after a commit that has stored
+   * the same values again. It then needs no refresh, which would make each connection parse the schema again.
+   */
+  isIntact(path: string): boolean {
+    const [agreed, copy] = [`${this.stateDir}/${path}`, `${this.dir}/${path}`]
+    if (fs.existsSync(`${agreed}-wal`) || fs.existsSync(`${copy}-wal`)) return false
+    const isEqual = () =>
+      [...this.#blocksOf(path)].every((block) => block === 0) &&
+      readFirstBlockWithoutCounters(agreed).equals(readFirstBlockWithoutCounters(copy))
+    return orElse(isEqual, false)
   }
 
   /** True if `refresh` can bring this database up to date, as far as its files tell. */

@@ -122,6 +122,20 @@ describe.each(['WAL', 'DELETE', 'PERSIST'])('a pool of connections in the journa
 })
 
 describe('a database with a rollback journal', () => {
+  it('is not refreshed after a commit that has changed nothing, and still follows the ledgers', NEEDS, async () => {
+    const { ledger, read, copy } = await open('DELETE')
+    const counters = () => [24, 40].map((offset) => readFileSync(join(copy, 'db')).readUInt32BE(offset))
+    await ledger([0, insert(1)])
+    await read(0, ALL)
+    const [commits = 0, schema] = counters()
+    await read(0, 'PRAGMA user_version = 0')
+    expect([await read(1, ALL), counters()]).toEqual(['3 1', [commits + 1, schema]])
+    await ledger([0, 'UPDATE t SET a = 2'])
+    expect([await read(0, ALL), await read(1, ALL)]).toEqual(['4 2', '5 2'])
+    for (const write of ['UPDATE t SET a = 3', 'PRAGMA user_version = 1'])
+      expect(await read(0, write)).toMatch(/changes the state/)
+  })
+
   it.each(['journal_mode=PERSIST', 'locking_mode=EXCLUSIVE'])(
     'has the same files whether or not the adapter restarts, with %s',
     NEEDS,
