@@ -124,6 +124,15 @@ describe('a program with onLedger', { timeout: 120_000 }, () => {
       vi.advanceTimersByTime(61_000)
     }
   })
+
+  it('costs two budgets a minute once all runs that are not deterministic have been stopped', async () => {
+    const network = await start({ remind: { count: 24, ms: 400, faultOf: () => 'differs' } }, () => {})
+    await timeRequest(network)
+    for (let minute = 0; minute < 28; minute++) {
+      vi.advanceTimersByTime(61_000)
+      expect(await timeRequest(network)).toBeLessThanOrEqual(2 * BUDGET_MS)
+    }
+  })
 })
 
 describe('a faulty function', { timeout: 120_000 }, () => {

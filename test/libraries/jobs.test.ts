@@ -216,6 +216,23 @@ for (const library of LIBRARIES) {
       expect([...parts, await tick(1100, '\npace\n')]).toEqual(['a', 'bcde', 'fghi', 'j', 'abcdefghij'])
     })
 
+    it('go by the estimates while the nodes look for a bad one among missed runs', async () => {
+      const { contract, runAt, tick } = start(library, await makeProject())
+      await runAt(1000, schedule('ring/a', 1100, 60))
+      contract.facts = { stopped: [stopOf(CLOCK_KEY, JOB_INDEXES.limit + 16)] }
+      expect(await tick(9000, '\npace\n')).toBe('aaaa')
+    })
+
+    it('go by the estimates from one that was stopped before', async () => {
+      const { contract, runAt, tick } = start(library, await makeProject())
+      await runAt(1000, schedule('ring/a', 1100))
+      contract.facts = { stopped: [stopOf(CLOCK_KEY, JOB_INDEXES.run + RUN)] }
+      expect(await tick(1100, '\npace\n')).toBe('')
+      contract.facts = {}
+      await runAt(1100, ...[...'bcdef'].map((id) => schedule(`ring/${id}`, 1700)))
+      expect(await tick(1700, '\npace\n')).toBe('abcd')
+    })
+
     it('share a ledger again after a paused backlog was unscheduled', async () => {
       const { runAt, tick } = start(library, await makeProject())
       const plans = [...'abcdef'].map((id) => schedule(`ring/${id}`, 1100))

@@ -212,7 +212,9 @@ func (j *jobs) runDue(l *Ledger, sender int, ticks string, hasRequests, hasOnLed
 	if !hasOnLedger {
 		together = int(lesser(int64(most), safeMs/pace.budgetMs))
 	}
-	if !hadBacklog && together > 0 && !j.hasMoreDueThan(together) {
+	// A limit from the nodes says that the jobs have been tried together, and have spoilt that execution.
+	isFirstTry := !hadBacklog && l.Party.marks.jobLimit() == 0
+	if isFirstTry && together > 0 && !j.hasMoreDueThan(together) {
 		pace.granted = together
 	}
 	isThrough := j.runInOrder(l, sender, pace, most, hasRequests)
@@ -306,6 +308,10 @@ func (j *jobs) run(l *Ledger, job scheduled, pace *jobPace) {
 	estimate := pace.estimateOf(job.kind())
 	pace.used += estimate.share
 	pace.granted--
+	if job.status > statusError {
+		// Stopped jobs come back together each minute, and a fault that shows only at the end would cost all their work.
+		pace.granted = 0
+	}
 	j.running = &job
 	failure := l.transact("job "+job.name, func() {
 		// The schedule moves on first, so that the job can replace or remove itself.

@@ -211,7 +211,9 @@ export class Jobs {
     // Jobs that fall due together share a ledger if they are sure to fit. `onLedger` would run between the parts, so a
     // program that has it risks one execution that takes too long. What a ledger has left over goes by the estimates.
     const together = host.hasOnLedger ? most : Math.min(most, pace.safeRuns)
-    if (!hadBacklog && together > 0 && !this.#hasMoreDueThan(together)) pace.grant(together)
+    // A limit from the nodes says that the jobs have been tried together, and have spoilt that execution.
+    const isFirstTry = !hadBacklog && marks.jobLimit === undefined
+    if (isFirstTry && together > 0 && !this.#hasMoreDueThan(together)) pace.grant(together)
     let [count, stops, skips] = [0, 0, 0]
     for (let job = this.first; job !== undefined && job.due <= this.#now; job = this.first) {
       const kind = kindOf(job.name)
@@ -265,6 +267,8 @@ export class Jobs {
     const { name, time, every, due } = job
     const kind = kindOf(name)
     pace.count(kind)
+    // Stopped jobs come back together each minute, and a fault that shows only at the end would cost all their work.
+    if (job.status > STATUS.error) pace.grant(0)
     marks.job(host.sender, job)
     this.ran.push(name)
     this.#running = job

@@ -135,7 +135,9 @@ class _Jobs:
         # Jobs that fall due together share a ledger if they are sure to fit. `on_ledger` would run between the parts, so a
         # program that has it risks one execution that takes too long. What a ledger has left over goes by the estimates.
         together = most if has_on_ledger else min(most, pace.safe_runs)
-        if not had_backlog and together > 0 and not self._has_more_due_than(together):
+        # A limit from the nodes says that the jobs have been tried together, and have spoilt that execution.
+        is_first_try = not had_backlog and marks.job_limit() is None
+        if is_first_try and together > 0 and not self._has_more_due_than(together):
             pace.granted = together
         self.is_behind = not self._run_in_order(marks, sender, pace, most, has_requests, run, has_room)
         if (self.is_behind or bool(self._skipped)) != had_backlog:
@@ -202,6 +204,9 @@ class _Jobs:
         share, error_ms = pace.estimate_of(job.kind)
         pace.used += share
         pace.granted -= 1
+        if job.status > self.ERROR:
+            # Stopped jobs come back together each minute, and a fault that shows only at the end would cost all their work.
+            pace.granted = 0
         self.ran.append(job.name)
         self._running = job
         refusal = run(self._begin, job)
