@@ -4,6 +4,9 @@
  * Invariant: the answer of a read that has changed the state never leaves the adapter, unless the project has declared
  * that change disposable. The read is refused as one for a path of `writes` is, so nodes of all releases then send an
  * ordinary request.
+ *
+ * The exception is a program that was deployed with release 0.6 or earlier, until it sets `disposable`. Its signed reads
+ * and large downloads can have no ledger, and would fail for a counter or a prolonged session. They keep their answers.
  */
 import { type Change, findEntry, nameOf } from './disposable.js'
 import { headerOf } from './headers.js'
@@ -13,6 +16,7 @@ export const WROTE = 'hp-wrote'
 export const DROPPED = 'hp-dropped'
 /** What a read's log line names in place of an entry of `disposable`, if a `!` has kept it from a ledger. */
 const EXCEPTION = 'an exception in "writes"'
+const OLD_RULES = 'the rules of release 0.6'
 const NAMES_MAX = 32
 const NAME_LENGTH_MAX = 256
 
@@ -25,16 +29,25 @@ export interface ReadFacts {
   hasReadOnlyFiles: boolean
   /** Its path follows a `!` in the option `writes`. */
   isExcepted: boolean
+  /** Its response is too large for a ledger. */
+  isLarge?: boolean
+  /** The program was first deployed with release 0.6 or earlier, and has the list that `deploy` has made. */
+  isInherited?: boolean
 }
 
 export type Verdict = { needsLedger: true; written: string[] } | { needsLedger: false; droppedBy: string[] }
 
 export function judgeRead(facts: ReadFacts, disposable: readonly string[]): Verdict {
   const entries = facts.changes.map((change) => findEntry(disposable, change))
-  const written = [facts.stray ?? [], facts.changes.filter((_, at) => entries[at] === undefined).map(nameOf)].flat()
+  const strays = facts.stray === null ? [] : [facts.stray]
+  const [failing, dropped] = facts.isInherited ? [[], strays] : [strays, []]
+  const written = [...failing, ...facts.changes.filter((_, at) => entries[at] === undefined).map(nameOf)]
   const mayHaveWritten = written.length > 0 || (facts.hasReadOnlyFiles && facts.status >= 500)
-  if (mayHaveWritten && !facts.isExcepted) return { needsLedger: true, written }
-  return { needsLedger: false, droppedBy: [...new Set(entries.map((entry) => entry ?? EXCEPTION))] }
+  const staysRead = facts.isExcepted || (facts.isInherited && facts.isLarge)
+  if (mayHaveWritten && !staysRead) return { needsLedger: true, written }
+  const rule = facts.isExcepted ? EXCEPTION : OLD_RULES
+  const droppedBy = [...entries.map((entry) => entry ?? rule), ...dropped.map(() => rule)]
+  return { needsLedger: false, droppedBy: [...new Set(droppedBy)] }
 }
 
 export function encodeNames(header: string, names: string[]): Header {
@@ -45,10 +58,21 @@ export function encodeNames(header: string, names: string[]): Header {
 /** @param replaced the caller's cookies in which the read has put another id, which only its own server knows */
 export const encodeNewCookie = (replaced: string[]): Header => ['hp-adapter', ['wrote cookie', ...replaced].join(' ')]
 
+/** Asks for a ledger along with the read's own answer. `WRITES` keeps nodes of release 0.6 from falling back on that. */
+export const encodeAnsweredWrite = (written: string[], replaced: string[]): Header[] => [
+  ['hp-adapter', ['wrote state', ...replaced].join(' ')],
+  WRITES,
+  encodeNames(WROTE, written)
+]
+
 /** What the adapter says about a read. */
 export interface ReadMarks {
   /** Why it asks for a ledger. `session` is a new cookie in the place of one that the caller has sent. */
   cause: 'state' | 'session' | 'cookie' | null
+  /** The response is the server's own, and no refusal by the adapter. */
+  hasAnswer: boolean
+  /** The adapter has asked for a ledger without running the read, as for a path of the option `writes`. */
+  isUntried: boolean
   written: string[]
   droppedBy: string[]
 }
@@ -60,10 +84,12 @@ export function readMarks({ headers }: Pick<HttpResponse, 'headers'>): ReadMarks
   // The adapter of release 0.6 sends `wrote state` along with the read's own answer.
   if (mark === WRITES[1] || mark.startsWith('wrote state')) cause = 'state'
   else if (mark.startsWith('wrote cookie')) cause = mark === 'wrote cookie' ? 'cookie' : 'session'
-  return { cause, written: namesIn(WROTE), droppedBy: namesIn(DROPPED) }
+  const hasAnswer = mark !== WRITES[1]
+  const isUntried = !hasAnswer && headerOf(headers, WROTE) === undefined
+  return { cause, hasAnswer, isUntried, written: namesIn(WROTE), droppedBy: namesIn(DROPPED) }
 }
 
-/** Leaves out the cookies that would end the caller's session, for a read that has only set cookies and stays a read. */
+/** Leaves out the cookies that would end the caller's session, for a read that gets no ledger. */
 export function withoutNewIds(read: HttpResponse): HttpResponse {
   const replaced = headerOf(read.headers, WRITES[0])?.split(' ').slice(2) ?? []
   const isKept = ([name, value]: Header) =>

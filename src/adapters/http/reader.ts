@@ -26,7 +26,15 @@ import { type Header, type HttpRequest, STARTING, WRITES } from './message.js'
 import { NewCookies } from './new-cookies.js'
 import { fetchPart, type Part, type Send } from './parts.js'
 import { keepsAccessTimes, PassingWrites } from './passing-writes.js'
-import { DROPPED, encodeNames, encodeNewCookie, judgeRead, type ReadFacts, WROTE } from './read-verdict.js'
+import {
+  DROPPED,
+  encodeAnsweredWrite,
+  encodeNames,
+  encodeNewCookie,
+  judgeRead,
+  type ReadFacts,
+  WROTE
+} from './read-verdict.js'
 import { describeMiss, ownResponse, toMessage } from './responses.js'
 import { PortClash, StartFailure, WebServer } from './server.js'
 import { findFreePort } from './shared-loopback.js'
@@ -188,7 +196,8 @@ export class ReadServer {
     const { response, header } = part
     const isExcepted = isExceptedPath(this.options.writes, request.target)
     const facts = { ...(await this.#observe(server)), status: response.status, isExcepted }
-    const verdict = judgeRead({ ...facts, hasReadOnlyFiles: this.#copy.links.size > 0 }, this.#disposable)
+    const old = { isInherited: this.options.inherited !== undefined, isLarge: header !== null }
+    const verdict = judgeRead({ ...facts, ...old, hasReadOnlyFiles: this.#copy.links.size > 0 }, this.#disposable)
     this.#writesData ||= verdict.needsLedger
     // A ledger would undo the request for its size, which restarts the servers of all nodes.
     if (verdict.needsLedger && header !== null) {
@@ -197,6 +206,12 @@ export class ReadServer {
       )
       return ownResponse(502, TOO_LARGE)
     }
+    if (verdict.needsLedger && old.isInherited)
+      return toMessage(
+        response,
+        request,
+        encodeAnsweredWrite(verdict.written, this.#cookies.findReplaced(request, response))
+      )
     if (verdict.needsLedger) return ownResponse(405, NEEDS_LEDGER, WRITES, encodeNames(WROTE, verdict.written))
     const news = verdict.droppedBy.filter((entry) => this.#isNews(entry))
     const marks: Header[] = news.length > 0 ? [encodeNames(DROPPED, news)] : []

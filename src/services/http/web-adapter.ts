@@ -31,7 +31,7 @@ import {
   STARTING,
   WRITES
 } from '../../adapters/http/message.js'
-import { readMarks, withoutNewIds } from '../../adapters/http/read-verdict.js'
+import { readMarks, WROTE, withoutNewIds } from '../../adapters/http/read-verdict.js'
 import { CodecError } from '../../codec/error.js'
 import { decodeRequestBatch } from '../../codec/request-batch.js'
 import type { RequestAnswer } from '../../model/index.js'
@@ -64,7 +64,7 @@ const WITHOUT_BODY = ['GET', 'HEAD', 'OPTIONS', 'TRACE']
 const CLOSE_MS = 5000
 /** Ends the keys that the node gives to reads. A repetition skips the read, which would see its first attempt's write. */
 const KEY_END = '-read'
-const REPEATED: HttpResponse = { status: 405, headers: [WRITES], body: NOTHING }
+const REPEATED: HttpResponse = { status: 405, headers: [WRITES, [WROTE, '']], body: NOTHING }
 const SIGNED_WRITE = 'this request changes the state, which a signed read cannot: send a signed request'
 const TOO_MANY = 'pages that write have been asked for too often from this address: wait as long as Retry-After says'
 /** A program keeps the adapter with which it was deployed. That of release 0.3 refuses other methods and larger heads. */

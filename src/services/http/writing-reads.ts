@@ -3,6 +3,7 @@
  *
  * Invariant: a read that has changed the state gets a ledger or an error. The budget and its guesses about who calls only
  * choose between those two. A read that has merely set a first cookie has written nothing, and may keep its own answer.
+ * So do the signed reads and HEADs of a program of release 0.6, for which that release never stored a write.
  */
 import type { Logger } from 'pino'
 import type { HttpRequest } from '../../adapters/http/message.js'
@@ -30,7 +31,9 @@ const ADDRESSES_MAX = 65_536
 const REPORTED_MAX = 256
 const WARN_EVERY_MS = 10_000
 
-export interface ReadCase extends Pick<ReadMarks, 'cause'>, Pick<HttpRequest, 'method' | 'headers'> {
+export interface ReadCase
+  extends Pick<ReadMarks, 'cause' | 'hasAnswer' | 'isUntried'>,
+    Pick<HttpRequest, 'method' | 'headers'> {
   isSigned: boolean
   /** What is left of its address's budget. */
   leftBytes: number
@@ -39,13 +42,14 @@ export interface ReadCase extends Pick<ReadMarks, 'cause'>, Pick<HttpRequest, 'm
 /** After `try ledger`, the read's answer serves if no ledger does. */
 export type Course = { action: 'answer' | 'refuse signed' | 'refuse many' | 'ledger' | 'try ledger'; weight: number }
 
-export function chooseCourse({ cause, method, headers, isSigned, leftBytes }: ReadCase): Course {
+export function chooseCourse({ cause, hasAnswer, isUntried, method, headers, isSigned, leftBytes }: ReadCase): Course {
   const isBrowsing = headers.some(([name]) => OF_BROWSERS.includes(name))
   const weight = isBrowsing ? 1 : CRAWLER_WEIGHTS[cause === 'cookie' ? 'cookie' : 'write']
-  if (cause === null || (cause !== 'state' && (isSigned || WITHOUT_PAGE.includes(method))))
-    return { action: 'answer', weight }
+  if (cause === null || (hasAnswer && (isSigned || WITHOUT_PAGE.includes(method)))) return { action: 'answer', weight }
   // Nobody has signed a request for a signed read, and a one-time user must not take the signer's place.
   if (isSigned) return { action: 'refuse signed', weight }
+  // The project has asked for these ledgers, so they are limited only as those of POSTs are.
+  if (isUntried) return { action: 'ledger', weight: 0 }
   if (cause === 'cookie') return { action: leftBytes > BUDGET.burst / 2 ? 'try ledger' : 'answer', weight }
   return { action: leftBytes > 0 ? 'ledger' : 'refuse many', weight }
 }

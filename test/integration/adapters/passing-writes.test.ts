@@ -20,13 +20,13 @@ const CAN_TAKE_BACK = needs(
 rmSync(probed, { recursive: true })
 
 /** The server runs `start`, and then each path as a script. It answers with its count of requests and the value. */
-async function open(start: string, files: Tree, writes: string[] = []) {
+async function open(start: string, files: Tree, writes: string[] = [], more = {}) {
   const script = `const fs = require('fs'); const text = (path) => fs.readFileSync(path, 'utf8'); let count = 0; ${start}
 require('http').createServer(({ url, headers }, response) => response.end(++count + ' ' + eval(decodeURIComponent(url.slice(1))))).listen(1)`
   const dir = await makeTempDir()
   const state = writeTree(join(dir, 'state'), files)
   mkdirSync(join(dir, 'own'))
-  const options = { ...DEFAULT_OPTIONS, timeout: 600, writes }
+  const options = { ...DEFAULT_OPTIONS, timeout: 600, writes, ...more }
   const reader = new ReadServer(['node', '-e', script], options, state, join(dir, 'own'), join(dir, 'copy'))
   onTestFinished(() => reader.stop())
   let version = 0
@@ -41,7 +41,7 @@ require('http').createServer(({ url, headers }, response) => response.end(++coun
     writeTree(state, tree)
     version++
   }
-  return { read, judge, commit, state }
+  return { ask, read, judge, commit, state }
 }
 
 beforeEach(() => void vi.spyOn(console, 'error').mockImplementation(() => {}))
@@ -125,6 +125,18 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
     expect(await judge(`response.statusCode = 500; fs.writeFileSync('token', 'a')`)).toEqual(STATE)
     expect(await judge(`fs.writeFileSync('excepted', 'a')`)).toBeNull()
     expect(await judge('1')).toBeNull()
+  })
+
+  it('along with its own answer only in a program of release 0.6', async () => {
+    const write = `fs.writeFileSync('seen', 'now') ?? 'page'`
+    const [own, old] = [await open('', { seen: '' }), await open('', { seen: '' }, [], { inherited: [] })]
+    expect(readMarks(await own.ask(write))).toMatchObject({ cause: STATE, hasAnswer: false, isUntried: false })
+    const answer = await old.ask(write)
+    expect(readMarks(answer)).toMatchObject({ cause: STATE, hasAnswer: true, written: ['state/seen'] })
+    expect([String(answer.body), answer.headers]).toEqual([
+      '1 page',
+      expect.arrayContaining([['hp-adapter', 'writes']])
+    ])
   })
 
   it('for removing what the start has made, although the copy then equals the state', async () => {

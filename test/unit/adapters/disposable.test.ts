@@ -94,6 +94,23 @@ describe('a deploy over an adapter of release 0.6', NEEDS_PYTHON, () => {
     expect(await withDisposableRule(programOf(), own, dir)).toEqual({ manifest: programOf(), notes: [] })
   })
 
+  it('is marked as such even if the state has no logs', async () => {
+    const dir = writeTree(await makeTempDir(), { [ADAPTER_FILE]: 'old', 'state/a': '' })
+    const { manifest } = await withDisposableRule(programOf(), programOf(), dir)
+    expect(manifest).toEqual(programOf({ inherited: DEFAULT_DISPOSABLE }))
+  })
+
+  it('goes on serving a read whose ledger could only fail, and reports its write', () => {
+    const facts = { changes: [], stray: null, status: 200, hasReadOnlyFiles: false, isExcepted: false }
+    const changes = [{ path: 'seen' }]
+    const served = { needsLedger: false, droppedBy: ['the rules of release 0.6'] }
+    for (const more of [{ changes, isLarge: true }, { stray: 'bin/cache' }]) {
+      expect(judgeRead({ ...facts, ...more, isInherited: true }, [])).toEqual(served)
+      expect(judgeRead({ ...facts, ...more }, []).needsLedger).toBe(true)
+    }
+    expect(judgeRead({ ...facts, changes, stray: 'bin/cache', isInherited: true }, []).needsLedger).toBe(true)
+  })
+
   it('is not refused for a damaged database that a user has uploaded', async () => {
     const upload = `SQLite format 3\0${'x'.repeat(200)}`
     const dir = writeTree(await makeTempDir(), { [ADAPTER_FILE]: 'old', 'state/a.db': upload, 'state/logs/a': '' })

@@ -1,7 +1,9 @@
 import { describe, expect, it, vi } from 'vitest'
+import { createKeyPair, Signer, toHex } from '../../../src/crypto/index.js'
 import { createAdapterFallback } from '../../../src/services/http/web-adapter.js'
 import { BUDGET, WritingReads } from '../../../src/services/http/writing-reads.js'
 import { HttpCalls } from '../../../src/users/http/api/calls.js'
+import { encodeSignedRead } from '../../../src/users/http/api/credentials.js'
 import type { HttpFallback } from '../../../src/users/http/types.js'
 import type { Outcome } from '../../../src/users/requests/types.js'
 import { startHttp } from '../users/http/helpers.js'
@@ -49,9 +51,23 @@ describe('a read that has changed the state', () => {
       node.decide = async () => outcome
       expect(await ask('/book')).toMatchObject({ status, text: expect.stringContaining(text) })
     }
-    await ask('/book', { method: 'HEAD' })
-    expect(node.submitted).toHaveLength(13)
+    expect(node.submitted).toHaveLength(12)
   })
+
+  it.each([
+    [WROTE, 1, 405],
+    [WROTE_IN_0_6, 0, 200]
+  ])(
+    'keeps its answer as a HEAD or a signed read only in a program of release 0.6 (%#)',
+    async (read, sent, status) => {
+      const { node, ask } = await start(read)
+      await ask('/book', { method: 'HEAD' })
+      const [user, expiry] = [new Signer(createKeyPair()), node.now() + 10_000]
+      const signature = user.sign(encodeSignedRead(node.networkId, expiry, Buffer.from('GET /book')))
+      const headers = { 'hp-user': user.publicKey, 'hp-signature': toHex(signature), 'hp-expiry': `${expiry}` }
+      expect([(await ask('/book', { headers })).status, node.submitted.length]).toEqual([status, sent])
+    }
+  )
 
   it('is sent once more if it is void, as after the restart of one server, unless its caller has named it', async () => {
     const { node, ask, log } = await start(WROTE)
@@ -90,6 +106,18 @@ describe('a read that has changed the state', () => {
     expect([status, node.submitted.length, (await ask('/', { body: 'x' })).status]).toEqual([429, 1, 200])
     clock.nowMs += 1000 * Number(headers['retry-after'])
     expect((await ask('/')).status).toBe(200)
+  })
+
+  it('needs no budget if the option writes names its path', async () => {
+    const { node, ask, budget } = await start('HTTP 405\nhp-adapter: writes\n\n', 'x'.repeat(200_000))
+    expect([(await ask('/')).status, budget.left]).toEqual([200, BUDGET.burst])
+    budget.borrow(2 * BUDGET.burst)
+    const { status, headers } = await ask('/')
+    expect(status).toBe(200)
+    // A caller can make up such a key for any path.
+    expect((await ask('/', { headers: { 'idempotency-key': headers['idempotency-key'] } })).status).toBe(429)
+    node.readOutput = async () => [Buffer.from('HTTP 405\nhp-adapter: writes\nhp-wrote: \n\n')]
+    expect((await ask('/')).status).toBe(429)
   })
 
   it('leaves the budget full for an office that opens two pages of 60 KB a second', async () => {

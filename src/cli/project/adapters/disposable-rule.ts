@@ -4,6 +4,9 @@
  *
  * It never kept a log, which every page writes, so logs become entries. It did keep sessions and thumbnails among caches
  * and temporary files, which no entry can say. So those are not listed: that costs ledgers, and loses nothing.
+ *
+ * Even the default list is passed on, because it also tells the adapter to go on serving the reads that can have no ledger
+ * (src/adapters/http/read-verdict.ts).
  */
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -79,7 +82,7 @@ export async function withDisposableRule(next: ContractManifest, current: Progra
   if (!(await findTexts(join(dir, ADAPTER_FILE), [WROTE])).has(WROTE)) {
     try {
       const { list, kept, unread } = inheritList(join(dir, 'state'))
-      if (`${list}` !== `${DEFAULT_DISPOSABLE}`) inherited = list
+      inherited = list
       if (unread.length > 0)
         notes.push(
           `${unread.slice(0, 8).join(', ')} could not be searched for logs: if GETs write one there, add it to ${SETTING}`
@@ -94,7 +97,7 @@ export async function withDisposableRule(next: ContractManifest, current: Progra
   }
   if (inherited === undefined) return { manifest: next, notes }
   notes.push(
-    `what a GET writes to ${JSON.stringify(inherited)} is thrown away, as before: if any of that is data, set ${SETTING} without it`
+    `what a GET writes to ${JSON.stringify(inherited)} is thrown away, as before. So is what it writes beside the code, or in a signed read, a HEAD or a download above 6 MiB: if any of that is data, set ${SETTING} without it`
   )
   const args = [ADAPTER_FILE, ...toArguments({ ...now, options: { ...now.options, inherited } })]
   return { manifest: { ...next, args }, notes }
