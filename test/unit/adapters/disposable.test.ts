@@ -90,7 +90,9 @@ describe('a deploy over an adapter of release 0.6', NEEDS_PYTHON, () => {
     writeTree(dir, { [ADAPTER_FILE]: WROTE })
     expect((await withDisposableRule(programOf(), manifest, dir)).manifest).toEqual(manifest)
     const own = programOf({ disposable: [] })
-    expect(await withDisposableRule(own, manifest, dir)).toEqual({ manifest: own, notes: [] })
+    const warning = expect.stringContaining('now fails')
+    expect(await withDisposableRule(own, manifest, dir)).toEqual({ manifest: own, notes: [warning] })
+    expect(await withDisposableRule(own, own, dir)).toEqual({ manifest: own, notes: [] })
     expect(await withDisposableRule(programOf(), own, dir)).toEqual({ manifest: programOf(), notes: [] })
   })
 

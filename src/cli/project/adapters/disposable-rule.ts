@@ -31,6 +31,7 @@ const LOG = /(^|[._-])logs?($|[._-])/i
 const CACHE = /(^|[._-])(caches?|te?mp)($|[._-])|cache$/i
 const NEEDED_LATER = /sess|\.(jpe?g|png|gif|webp|avif|svg|css|js)$/i
 const SETTING = '"disposable" in "adapteroptions"'
+const ENDS_OLD_RULES = `with ${SETTING}, a signed read or a download above 6 MiB now fails if it writes anywhere else, and so does a GET that writes beside the code (docs/updating.md, "A program under an adapter")`
 
 /** Returns the list for a state, what was thrown away by its name and is not on that list, and what could not be read. */
 export function inheritList(stateDir: string): { list: string[]; kept: string[]; unread: string[] } {
@@ -77,9 +78,11 @@ export function inheritList(stateDir: string): { list: string[]; kept: string[];
 export async function withDisposableRule(next: ContractManifest, current: ProgramCommand, dir: string) {
   const [old, now] = [adaptedOf(current), adaptedOf(next)]
   const notes: string[] = []
-  if (old?.name !== 'http' || now?.name !== 'http' || now.options.disposable) return { manifest: next, notes }
+  if (old?.name !== 'http' || now?.name !== 'http') return { manifest: next, notes }
   let { inherited } = old.options
-  if (!(await findTexts(join(dir, ADAPTER_FILE), [WROTE])).has(WROTE)) {
+  const isOlder = !(await findTexts(join(dir, ADAPTER_FILE), [WROTE])).has(WROTE)
+  if (now.options.disposable) return { manifest: next, notes: isOlder || inherited ? [ENDS_OLD_RULES] : [] }
+  if (isOlder) {
     try {
       const { list, kept, unread } = inheritList(join(dir, 'state'))
       inherited = list
