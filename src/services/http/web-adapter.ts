@@ -193,6 +193,7 @@ async function finishRead(
     method,
     headers: given.headers,
     isSigned,
+    isSignedOnly: node.facts().signedOnly && !node.invitesOneTimeUsers(),
     leftBytes: budget.left
   })
   if (action === 'answer') return await sendResponse(exchange, withoutNewIds(first))

@@ -3,7 +3,7 @@
  *
  * Invariant: a read that has changed the state gets a ledger or an error. The budget and its guesses about who calls only
  * choose between those two. A read that has merely set a first cookie has written nothing, and may keep its own answer.
- * So do the signed reads and HEADs of a program of release 0.6, for which that release never stored a write.
+ * So do those reads of a program of release 0.6 whose writes that release never stored, such as signed ones.
  */
 import type { Logger } from 'pino'
 import type { HttpRequest } from '../../adapters/http/message.js'
@@ -35,6 +35,8 @@ export interface ReadCase
   extends Pick<ReadMarks, 'cause' | 'hasAnswer' | 'isUntried'>,
     Pick<HttpRequest, 'method' | 'headers'> {
   isSigned: boolean
+  /** The network refuses unsigned requests. */
+  isSignedOnly: boolean
   /** What is left of its address's budget. */
   leftBytes: number
 }
@@ -42,10 +44,12 @@ export interface ReadCase
 /** After `try ledger`, the read's answer serves if no ledger does. */
 export type Course = { action: 'answer' | 'refuse signed' | 'refuse many' | 'ledger' | 'try ledger'; weight: number }
 
-export function chooseCourse({ cause, hasAnswer, isUntried, method, headers, isSigned, leftBytes }: ReadCase): Course {
+export function chooseCourse(read: ReadCase): Course {
+  const { cause, hasAnswer, isUntried, method, headers, isSigned, isSignedOnly, leftBytes } = read
   const isBrowsing = headers.some(([name]) => OF_BROWSERS.includes(name))
   const weight = isBrowsing ? 1 : CRAWLER_WEIGHTS[cause === 'cookie' ? 'cookie' : 'write']
-  if (cause === null || (hasAnswer && (isSigned || WITHOUT_PAGE.includes(method)))) return { action: 'answer', weight }
+  if (cause === null || (hasAnswer && (isSigned || isSignedOnly || WITHOUT_PAGE.includes(method))))
+    return { action: 'answer', weight }
   // Nobody has signed a request for a signed read, and a one-time user must not take the signer's place.
   if (isSigned) return { action: 'refuse signed', weight }
   // The project has asked for these ledgers, so they are limited only as those of POSTs are.

@@ -69,6 +69,17 @@ describe('a read that has changed the state', () => {
     }
   )
 
+  it.each([
+    [WROTE, 403],
+    [WROTE_IN_0_6, 200]
+  ])('does the same in a network that takes no unsigned requests (%#)', async (read, status) => {
+    const { node, ask } = await start(read)
+    node.changedFacts = { signedOnly: true }
+    expect([(await ask('/book')).status, node.submitted.length]).toEqual([status, 0])
+    node.invitesOneTimeUsers = () => true
+    expect((await ask('/book')).text).toBe('ledger')
+  })
+
   it('is sent once more if it is void, as after the restart of one server, unless its caller has named it', async () => {
     const { node, ask, log } = await start(WROTE)
     node.decide = async () => (node.submitted.length % 2 === 1 ? VOID : answered('HTTP 200\n\nbooked'))
