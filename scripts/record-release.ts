@@ -72,7 +72,7 @@ cat "$HP_BIN/throws"
 const BAD_JOBS = `import { serve } from './hp-contract.mjs'
 
 function handle({ text }, ledger) {
-  if (text === 'plan') for (const name of ['throws', 'crashes']) ledger.schedule(name, { at: ledger.time })
+  if (text === 'plan') for (const name of ['throws', 'crashes/1', 'crashes/2']) ledger.schedule(name, { at: ledger.time })
   return text
 }
 
@@ -229,7 +229,10 @@ async function recordAdapted(): Promise<string> {
   return throws
 }
 
-/** Leaves a node with failed jobs, and with a gap in its ledgers because its peers have pruned what it missed. */
+/**
+ * Leaves a node with failed jobs, a function that two crashes have paused, and a gap in its ledgers because its peers
+ * have pruned what it missed.
+ */
 async function recordAbsent(): Promise<NonNullable<Sample['absent']>> {
   await makeProject('jobs', 'node', 'contract.mjs', BAD_JOBS)
   await (await start('--dir', 'absent', '--contract', './jobs')).stop()
@@ -239,7 +242,7 @@ async function recordAbsent(): Promise<NonNullable<Sample['absent']>> {
   const client = await HotPocketClient.connect(before.userUrls[0] as string)
   await client.request('plan')
   const listJobs = () => runJson<Record<string, unknown>[]>(['query', 'absent/node4', '--jobs'])
-  await waitUntil('both jobs have failed', async () => (await listJobs()).filter((job) => job.failure).length === 2)
+  await waitUntil('all jobs have failed', async () => (await listJobs()).filter((job) => job.failure).length === 3)
   assert.equal((await runCli(['stop', 'absent/node4'])).code, 0)
   for (let count = 0; count < MISSED; count++) await client.request('hello')
   await client.close()

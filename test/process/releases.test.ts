@@ -193,7 +193,7 @@ describe.each(['2'].filter(isInDepth))('what else release 0.%s has stored', (nam
   })
 })
 
-describe.each(['3', '4', '5', '6'].filter(isInDepth))('what else release 0.%s has stored', (name) => {
+describe.each(['3', '4', '5', '6', '7'].filter(isInDepth))('what else release 0.%s has stored', (name) => {
   it('is a network with a database, which goes on', needsLanguage('python'), async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
@@ -207,7 +207,7 @@ describe.each(['3', '4', '5', '6'].filter(isInDepth))('what else release 0.%s ha
   })
 })
 
-describe.each(['5', '6'].filter(isInDepth))('the counter that release 0.%s has stored', (name) => {
+describe.each(['5', '6', '7'].filter(isInDepth))('the counter that release 0.%s has stored', (name) => {
   it('still runs its job, and has its private event for its user', async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
@@ -223,7 +223,7 @@ describe.each(['5', '6'].filter(isInDepth))('the counter that release 0.%s has s
   })
 })
 
-describe.each(['4', '5', '6'].filter(isInDepth))('the adapted program that release 0.%s has stored', (name) => {
+describe.each(['4', '5', '6', '7'].filter(isInDepth))('the adapted program that release 0.%s has stored', (name) => {
   it('keeps its random bytes', async () => {
     const base = await makeTempDir()
     await unpackRelease(name, base)
@@ -237,11 +237,11 @@ describe.each(['4', '5', '6'].filter(isInDepth))('the adapted program that relea
   })
 })
 
-describe('the node that release 0.6 has stored after a long absence', () => {
+describe.each(['6', '7'].filter(isInDepth))('the node that release 0.%s has stored after a long absence', (name) => {
   it('has its ledgers from before the gap and its failed jobs, and so has its backup', async () => {
     const base = await makeTempDir()
-    await unpackRelease('6', base)
-    const { earlier, jobs } = readReleaseSample('6').absent ?? expect.unreachable()
+    await unpackRelease(name, base)
+    const { earlier, jobs } = readReleaseSample(name).absent ?? expect.unreachable()
     const restored = join(base, 'restored')
     expect(await callCli(['restore', join(base, 'absent', 'node4.hpb'), restored])).toMatchObject({ code: 0 })
     for (const node of [join(base, 'absent', 'node4'), restored]) {
@@ -310,7 +310,8 @@ describe('a project as init made it', () => {
     ['3', 'project', 'node'],
     ['4', 'project', 'node'],
     ['5', 'project', 'node'],
-    ['6', 'project', 'node']
+    ['6', 'project', 'node'],
+    ['7', 'project', 'node']
   ] as const) {
     if (!isInDepth(release)) continue
     it(`runs with the ${language} library of release 0.${release}`, needsLanguage(language), async () => {
