@@ -37,7 +37,7 @@ describe('a TCP server on the shared loopback', needs('perl', existsSync('/usr/b
   it.each(['a read', 'a ledger'])('leaves a fixed port to the ledgers, if %s comes first', async (first) => {
     const { send, read } = await open(await findFreePort())
     if (first === 'a ledger') await send(['GET /'])
-    expect(await read('GET /')).toMatch(/^HTTP 405\n.*hp-adapter: writes\n/s)
+    expect(await read('GET /')).toMatch(/^HTTP 405\n.*hp-adapter: writes\nhp-wrote: \n/s)
     expect((await send(['POST /', 'GET /'])).answers.map(brief)).toEqual(['200 1', '200 1'])
   })
 

@@ -61,6 +61,9 @@ const NEEDS_LEDGER = 'this request changes the state, which a read cannot: send 
 const TOO_LARGE =
   'this request changes the state, and its response is too large for a ledger. Its operator can list what it writes in "disposable": the node\'s log/reads names that'
 
+/** The empty `WROTE` keeps these ledgers within the node's budget, from which only the paths of `writes` are exempt. */
+const refuseForPort = (): Buffer => ownResponse(405, NO_PORT, WRITES, encodeNames(WROTE, []))
+
 export class ReadServer {
   readonly #copy: StateCopy
   readonly #mirror: Mirror
@@ -118,7 +121,7 @@ export class ReadServer {
   ): Promise<Buffer> {
     const { timeout } = this.options
     this.noteState(version)
-    if (performance.now() < this.#clashEndsMs) return ownResponse(405, NO_PORT, WRITES)
+    if (performance.now() < this.#clashEndsMs) return refuseForPort()
     await this.#follow()
     const wasListening = this.#passing !== null
     const server = this.#server ?? (await asStart(() => this.#start()))
@@ -133,7 +136,7 @@ export class ReadServer {
       markFailedStart(error.message)
       if (!(error instanceof PortClash)) return ownResponse(503, error.message)
       this.#clashEndsMs = performance.now() + CLASH_MS
-      return ownResponse(405, NO_PORT, WRITES)
+      return refuseForPort()
     }
     if (this.#copy.changed.size > 0) return await this.serve(request, version, cursor, endMs)
     const send: Send = async (asked, filter) =>
@@ -217,7 +220,8 @@ export class ReadServer {
     const marks: Header[] = news.length > 0 ? [encodeNames(DROPPED, news)] : []
     for (const entry of news) console.error(`[adapter] A read's write is thrown away, because of ${entry}`)
     if (header !== null) marks.push(header)
-    else if (!isExcepted && !response.isCut && response.status < 500) {
+    // A ledger for a new cookie would fail at what the page writes beside the code.
+    else if (!isExcepted && facts.stray === null && !response.isCut && response.status < 500) {
       const hasNewCookie = () => this.#cookies.find(request, response).length > 0
       if (mayRepeat && hasNewCookie())
         await this.#cookies.learn(request, response, (each) => this.#repeat(server, each))

@@ -139,6 +139,17 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
     ])
   })
 
+  it('not for a new cookie of a program of release 0.6 whose page writes beside the code', async () => {
+    const { judge, state } = await open('const known = new Set()', { other: '' }, [], {
+      inherited: [],
+      data: ['bin/db']
+    })
+    writeTree(join(state, '../bin'), { code: '' })
+    const session = `if (!known.has(headers.cookie)) { id = 'id=' + crypto.randomUUID(); known.add(id); response.setHeader('set-cookie', id) }`
+    expect(await judge(session)).toEqual('cookie')
+    expect(await judge(`fs.writeFileSync(process.env.HP_BIN + '/compiled', 'a'); ${session}`)).toBeNull()
+  })
+
   it('for removing what the start has made, although the copy then equals the state', async () => {
     const { judge } = await open(`fs.writeFileSync('invitations', 'one')`, { invitations: '' })
     expect(await judge(`fs.writeFileSync('invitations', '')`)).toEqual(STATE)
