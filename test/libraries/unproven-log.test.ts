@@ -30,11 +30,11 @@ serve(handle, migrations=["create table t(a); insert into t values (zeroblob(200
 import fs from 'node:fs'
 import { serve } from './hp-contract.mjs'
 let damage = []
-const read = fs.readSync
-fs.readSync = (fd, data, offset, ...more) => {
-  const count = read(fd, data, offset, ...more)
-  if (count > 0 && fs.readlinkSync('/proc/self/fd/' + fd).endsWith(damage[0])) data[(count + damage[1]) % count] ^= 1
-  return count
+const read = fs.readFileSync
+fs.readFileSync = (path, ...more) => {
+  const data = read(path, ...more)
+  if (String(path).endsWith(damage[0])) data[(data.length + damage[1]) % data.length] ^= 1
+  return data
 }
 serve((request, ledger) => {
   damage = request.json()

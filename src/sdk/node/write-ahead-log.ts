@@ -13,8 +13,6 @@ const FILE_BYTES_MIN = 1024 * 1024
 /** A larger log would exceed the limits of the frame `write`. */
 const LOG_BYTES_MAX = 60 * 1024 * 1024
 const PAGES_MAX = 65_000
-/** The memory of a larger log is not kept for the next ledger. */
-const KEPT_BYTES_MAX = 16 * 1024 * 1024
 const UNPROVEN = 'the write-ahead log of ledger.db does not hold what SQLite has committed: leave its files alone'
 
 /** Bytes for a place in the file. */
@@ -49,36 +47,15 @@ export function beginLog(file: string): Buffer | null {
   return header
 }
 
-/** Megabytes of fresh memory for each ledger would cost page faults and full garbage collections. */
-let kept = Buffer.alloc(0)
-
-/** The next call overwrites the result. */
-function readIntoKept(path: string, size: number): Buffer {
-  if (size > KEPT_BYTES_MAX) return fs.readFileSync(path)
-  if (size > kept.length) kept = Buffer.allocUnsafe(Math.min(2 * size, KEPT_BYTES_MAX))
-  const fd = fs.openSync(path, 'r')
-  try {
-    for (let at = 0; at < size; ) {
-      const count = fs.readSync(fd, kept, at, size - at, at)
-      if (count === 0) throw new Error(UNPROVEN)
-      at += count
-    }
-    return kept.subarray(0, size)
-  } finally {
-    fs.closeSync(fd)
-  }
-}
-
 /**
- * Returns the last committed version of each page, or null if there are too many. The next call overwrites the pages.
+ * Returns the last committed version of each page, or null if there are too many.
  *
  * @param bytes the size of the database, as SQLite reports it after the commit
  * @param header the file's header before the execution
  */
 export function readLog(file: string, bytes: number, header: Buffer): Pages | null {
-  const { size } = fs.statSync(`${file}-wal`)
-  if (size > LOG_BYTES_MAX) return null
-  const log = readIntoKept(`${file}-wal`, size)
+  if (fs.statSync(`${file}-wal`).size > LOG_BYTES_MAX) return null
+  const log = fs.readFileSync(`${file}-wal`)
   const frames = countIndexedFrames(log, fs.readFileSync(`${file}-shm`))
   if (frames === null) throw new Error(UNPROVEN)
   const committed = collectPages(log, frames)
