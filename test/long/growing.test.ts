@@ -195,7 +195,7 @@ describe('a network that grows and shrinks', () => {
     for (const { sent, answered: got } of talkers) expect([...got]).toEqual(sent)
     await Promise.all(users.map((user) => user.close()))
     await cluster.waitUntilSettled()
-    // The network comes to rest, so that all can end with the same ledger.
+    // The network slows down, so that all can be seen at the same ledger.
     await expectDone(['config', 'set', first.dir, 'roundtime', '3600000', ...WAIT])
     await cluster.waitUntil('equal tips', async () => {
       const lcls = (await cluster.statuses()).map(({ lcl, pace }) => `${lcl} ${pace.roundtimeMs}`)
@@ -206,8 +206,11 @@ describe('a network that grows and shrinks', () => {
     expect(await cluster.stopAll()).toEqual(Array(7).fill('exit code 0'))
 
     const chain = await checkOneChain(cluster.nodes)
-    for (const { dir } of cluster.nodes) {
-      expect(await runJson(['ledger', 'verify', dir])).toMatchObject({ ok: true, lastSeq: last[0]?.seq })
+    for (const { dir, ledgers } of chain.all) {
+      // Ledgers go on for some seconds after a change of the config, so the tips may have moved since they were equal.
+      const lastSeq = ledgers.length - 1
+      expect(lastSeq).toBeGreaterThanOrEqual(last[0]?.seq as number)
+      expect(await runJson(['ledger', 'verify', dir])).toMatchObject({ ok: true, lastSeq })
     }
     const sent = talkers.flatMap((talker) => talker.sent)
     expect(sent.length).toBeGreaterThan(50)
