@@ -53,20 +53,22 @@ export class LedgerBudget {
     this.#timedOut.add(user)
   }
 
-  /** Charges an answer to the budget. Returns false if the ledger has no room for it. */
-  book(user: string, answer: Buffer): boolean {
+  /** Charges an answer to the budget. Says why the ledger has no room for it, or returns null. */
+  book(user: string, answer: Buffer): string | null {
     let bytes = FRAME_HEAD_BYTES + answer.length
     for (const byte of answer) if (ESCAPED.includes(byte)) bytes++
+    if (bytes > OUTPUT_SHARE * Math.min(limits.userOutputBytes, limits.outputBytes)) return TOO_LARGE
     const own = (this.#outputBytes.get(user) ?? 0) + bytes
     const total = this.#totalBytes + bytes
-    if (own > OUTPUT_SHARE * limits.userOutputBytes || total > OUTPUT_SHARE * limits.outputBytes) return false
+    if (own > OUTPUT_SHARE * limits.userOutputBytes || total > OUTPUT_SHARE * limits.outputBytes) return NO_ROOM
     this.#outputBytes.set(user, own)
     this.#totalBytes = total
-    return true
+    return null
   }
 }
 
 export const NO_ROOM = 'the answers of this ledger are too large together: send it as a new request'
+const TOO_LARGE = 'the answer is too large for any ledger: ask for less at a time'
 
 /** Returns valid UTF-8 as a string, so that the user receives it as text. */
 export const toAnswer = (bytes: Buffer): string | Buffer => (isUtf8(bytes) ? bytes.toString() : bytes)

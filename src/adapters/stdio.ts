@@ -7,7 +7,7 @@
 import { isUtf8 } from 'node:buffer'
 import { type Ledger, Refusal, type Request } from '../sdk/contract.js'
 import { runningNow, setRunningTimeout } from '../sdk/node/running-clock.js'
-import { ANSWER_BYTES_MAX, LedgerBudget, NO_ROOM, toAnswer } from './budget.js'
+import { ANSWER_BYTES_MAX, LedgerBudget, toAnswer } from './budget.js'
 import { FileChanges, fileClock, nextFileTime } from './changes.js'
 import { findMissing } from './installed.js'
 import { IS_SANDBOXED, isAlive, listGroup, listSandboxed } from './machine.js'
@@ -110,7 +110,7 @@ export class StdioAdapter {
     const stray = readOnly || run.failure !== null ? null : mirror.collect()
     if (stray !== null) console.error(`[adapter] ${describeStray(stray)}`)
     const fault = run.failure ?? (stray && describeStray(stray))
-    const reason = fault ?? (this.#budget?.book(user, answer) === false ? NO_ROOM : null)
+    const reason = fault ?? this.#budget?.book(user, answer) ?? null
     if (reason === null) {
       world.endRequest()
       return toAnswer(answer)

@@ -19,7 +19,7 @@
 
 import { marks } from '../../sdk/node/marks.js'
 import { runningNow } from '../../sdk/node/running-clock.js'
-import { type LedgerBudget, NO_ROOM } from '../budget.js'
+import type { LedgerBudget } from '../budget.js'
 import { FileChanges, fileClock, nextFileTime } from '../changes.js'
 import { LocalFiles } from '../local.js'
 import { describeStray, Mirror } from '../mirror.js'
@@ -229,7 +229,8 @@ export class LedgerServer {
     await server.settle(endMs - runningNow())
     const stray = this.#collect()
     if (stray !== null) return await this.#fail({ kind: 'other', status: 502, text: describeStray(stray) }, beganNs)
-    if (!budget.book(user, result)) return await this.#fail({ kind: 'other', status: 503, text: NO_ROOM }, beganNs)
+    const refusal = budget.book(user, result)
+    if (refusal !== null) return await this.#fail({ kind: 'other', status: 503, text: refusal }, beganNs)
     const watcher = this.#lateSurvey ?? this.#late
     watcher.noteResponse(request, parseResponse(result).status, beganNs)
     return result

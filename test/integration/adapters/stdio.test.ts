@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { ANSWER_BYTES_MAX, LedgerBudget } from '../../../src/adapters/budget.js'
+import { ANSWER_BYTES_MAX, LedgerBudget, NO_ROOM } from '../../../src/adapters/budget.js'
 import { nextFileTime } from '../../../src/adapters/changes.js'
 import { type AdapterOptions, DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
 import { StdioAdapter } from '../../../src/adapters/stdio.js'
@@ -121,6 +121,12 @@ describe('the budget of a ledger', () => {
   it('counts the escapes of an answer, and leaves room for other users', () => {
     const budget = new LedgerBudget(100)
     const lines = Buffer.alloc(ANSWER_BYTES_MAX / 2, '\n')
-    expect(['a', 'a', 'b'].map((user) => budget.book(user, lines))).toEqual([true, false, true])
+    expect(['a', 'a', 'b'].map((user) => budget.book(user, lines))).toEqual([null, NO_ROOM, null])
+  })
+
+  it('does not advise to repeat a request whose answer fits no ledger', () => {
+    const budget = new LedgerBudget(100)
+    expect(budget.book('a', Buffer.alloc(ANSWER_BYTES_MAX, '\n'))).toMatch(/too large for any ledger: ask for less/)
+    expect(budget.book('a', Buffer.alloc(ANSWER_BYTES_MAX))).toBeNull()
   })
 })
