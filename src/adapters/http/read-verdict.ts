@@ -5,8 +5,9 @@
  * that change disposable. The read is refused as one for a path of `writes` is, so nodes of all releases then send an
  * ordinary request.
  *
- * The exception is a program that was deployed with release 0.6 or earlier, until it sets `disposable`. Its signed reads
- * and large downloads can have no ledger, and would fail for a counter or a prolonged session. They keep their answers.
+ * The exception is a program that was deployed with release 0.6 or earlier, until it sets `disposable`. Its signed reads,
+ * its large downloads and its pages that write beside the code can have no ledger, and would fail for a counter or a
+ * prolonged session. They keep their answers.
  */
 import { type Change, findEntry, nameOf } from './disposable.js'
 import { headerOf } from './headers.js'
@@ -40,12 +41,12 @@ export type Verdict = { needsLedger: true; written: string[] } | { needsLedger: 
 export function judgeRead(facts: ReadFacts, disposable: readonly string[]): Verdict {
   const entries = facts.changes.map((change) => findEntry(disposable, change))
   const strays = facts.stray === null ? [] : [facts.stray]
-  const [failing, dropped] = facts.isInherited ? [[], strays] : [strays, []]
-  const written = [...failing, ...facts.changes.filter((_, at) => entries[at] === undefined).map(nameOf)]
+  const written = [...strays, ...facts.changes.filter((_, at) => entries[at] === undefined).map(nameOf)]
   const mayHaveWritten = written.length > 0 || (facts.hasReadOnlyFiles && facts.status >= 500)
-  const staysRead = facts.isExcepted || (facts.isInherited && facts.isLarge)
+  const staysRead = facts.isExcepted || (facts.isInherited && (facts.isLarge || strays.length > 0))
   if (mayHaveWritten && !staysRead) return { needsLedger: true, written }
   const rule = facts.isExcepted ? EXCEPTION : OLD_RULES
+  const dropped = facts.isInherited ? strays : []
   const droppedBy = [...entries.map((entry) => entry ?? rule), ...dropped.map(() => rule)]
   return { needsLedger: false, droppedBy: [...new Set(droppedBy)] }
 }

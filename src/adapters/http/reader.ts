@@ -209,19 +209,25 @@ export class ReadServer {
       )
       return ownResponse(502, TOO_LARGE)
     }
-    if (verdict.needsLedger && old.isInherited)
-      return toMessage(
-        response,
-        request,
-        encodeAnsweredWrite(verdict.written, this.#cookies.findReplaced(request, response))
-      )
+    // The cookies of a failure say nothing about those of the program's pages.
+    const isServed = !response.isCut && response.status < 500
+    if (verdict.needsLedger && old.isInherited) {
+      // A read that gets no ledger loses its replaced ids, so a cookie that is merely renewed must not count as one.
+      const findReplaced = () => this.#cookies.findReplaced(request, response)
+      if (mayRepeat && isServed && findReplaced().length > 0) {
+        await this.#cookies.learn(request, response, (each) => this.#repeat(server, each))
+        // The repetition has written again, which must not pass for the write of a timer.
+        if (this.#server !== null) await this.#observe(server)
+      }
+      return toMessage(response, request, encodeAnsweredWrite(verdict.written, findReplaced()))
+    }
     if (verdict.needsLedger) return ownResponse(405, NEEDS_LEDGER, WRITES, encodeNames(WROTE, verdict.written))
     const news = verdict.droppedBy.filter((entry) => this.#isNews(entry))
     const marks: Header[] = news.length > 0 ? [encodeNames(DROPPED, news)] : []
     for (const entry of news) console.error(`[adapter] A read's write is thrown away, because of ${entry}`)
     if (header !== null) marks.push(header)
     // A ledger for a new cookie would fail at what the page writes beside the code.
-    else if (!isExcepted && facts.stray === null && !response.isCut && response.status < 500) {
+    else if (!isExcepted && facts.stray === null && isServed) {
       const hasNewCookie = () => this.#cookies.find(request, response).length > 0
       if (mayRepeat && hasNewCookie())
         await this.#cookies.learn(request, response, (each) => this.#repeat(server, each))

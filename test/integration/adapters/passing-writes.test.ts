@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type HttpResponse, parseRequest, parseResponse } from '../../../src/adapters/http/message.js'
 import { keepsAccessTimes } from '../../../src/adapters/http/passing-writes.js'
-import { readMarks } from '../../../src/adapters/http/read-verdict.js'
+import { readMarks, withoutNewIds } from '../../../src/adapters/http/read-verdict.js'
 import { ReadServer } from '../../../src/adapters/http/reader.js'
 import { listHolds } from '../../../src/adapters/machine.js'
 import { DEFAULT_OPTIONS } from '../../../src/adapters/options.js'
@@ -137,6 +137,20 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
       '1 page',
       expect.arrayContaining([['hp-adapter', 'writes']])
     ])
+  })
+
+  it('and may go without, as a signed read of release 0.6 does, with its renewed cookie but no new id', async () => {
+    const { ask } = await open('const known = new Set()', { seen: '' }, [], { inherited: [] })
+    const write = `fs.writeFileSync('seen', crypto.randomUUID())`
+    const cookiesAfter = async (code: string, cookie: string) =>
+      withoutNewIds(await ask(`${write}; ${code}`, cookie)).headers.filter(([name]) => name === 'set-cookie')
+    const old = crypto.randomUUID()
+    const renew = `response.setHeader('set-cookie', 'whole=' + crypto.randomUUID())`
+    expect(await cookiesAfter(renew, `whole=${old}`)).toHaveLength(1)
+    const session = `if (!known.has(headers.cookie)) { id = 'id=' + crypto.randomUUID(); known.add(id); response.setHeader('set-cookie', id) }`
+    expect(await cookiesAfter(session, `id=${old}`)).toEqual([])
+    await ask('1')
+    expect(console.error).not.toHaveBeenCalledWith(expect.stringContaining('between reads'))
   })
 
   it('not for a new cookie of a program of release 0.6 whose page writes beside the code', async () => {

@@ -106,11 +106,11 @@ describe('a deploy over an adapter of release 0.6', NEEDS_PYTHON, () => {
     const facts = { changes: [], stray: null, status: 200, hasReadOnlyFiles: false, isExcepted: false }
     const changes = [{ path: 'seen' }]
     const served = { needsLedger: false, droppedBy: ['the rules of release 0.6'] }
-    for (const more of [{ changes, isLarge: true }, { stray: 'bin/cache' }]) {
+    for (const more of [{ changes, isLarge: true }, { stray: 'bin/cache' }, { changes, stray: 'bin/cache' }]) {
       expect(judgeRead({ ...facts, ...more, isInherited: true }, [])).toEqual(served)
       expect(judgeRead({ ...facts, ...more }, []).needsLedger).toBe(true)
     }
-    expect(judgeRead({ ...facts, changes, stray: 'bin/cache', isInherited: true }, []).needsLedger).toBe(true)
+    expect(judgeRead({ ...facts, changes, isInherited: true }, []).needsLedger).toBe(true)
   })
 
   it('is not refused for a damaged database that a user has uploaded', async () => {
