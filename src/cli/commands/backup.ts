@@ -38,7 +38,7 @@ type BackupFlags = JsonOption & { keys: boolean; keep?: number }
 function writeTo(dir: string, path: string, options: BackupFlags): Promise<BackupResult> {
   const { keys, keep } = options
   return orOffline(
-    adminPost(dir, '/v1/backup', { path, keys, keep }, { timeoutMs: LONG_TASK_TIMEOUT_MS }),
+    () => adminPost(dir, '/v1/backup', { path, keys, keep }, { timeoutMs: LONG_TASK_TIMEOUT_MS }),
     async () => {
       const { backupDirectory } = await loadBackup()
       const { isProgramWhole } = await loadPrograms()

@@ -31,7 +31,8 @@ function formatReport({ checks }: DoctorReport): string {
 
 export async function runDoctor(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
-  const report = await orOffline(adminRequest(dir, '/v1/doctor', { timeoutMs: TIMEOUT_MS }), async () => {
+  const ask = () => adminRequest(dir, '/v1/doctor', { timeoutMs: TIMEOUT_MS })
+  const report = await orOffline(ask, async () => {
     const { examineDirectory } = await import('../../operator/doctor/stopped.js')
     return await examineDirectory(dir)
   })

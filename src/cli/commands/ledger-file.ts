@@ -26,10 +26,13 @@ async function runExport(dir: string, file: string, options: ExportCommandOption
   await requireContractDir(dir)
   const range = { from: options.from, to: options.to }
   const result = await withOutputFile(file, { nodeDir: dir, json: options.json }, (path) =>
-    orOffline(adminPost(dir, '/v1/export', { path, ...range }, { timeoutMs: LONG_TASK_TIMEOUT_MS }), async () => {
-      const { exportDirectory } = await loadBackup()
-      return await runLongTask(options, (task) => exportDirectory(dir, path, { ...range, ...task }))
-    })
+    orOffline(
+      () => adminPost(dir, '/v1/export', { path, ...range }, { timeoutMs: LONG_TASK_TIMEOUT_MS }),
+      async () => {
+        const { exportDirectory } = await loadBackup()
+        return await runLongTask(options, (task) => exportDirectory(dir, path, { ...range, ...task }))
+      }
+    )
   )
   for (const { first, last } of result.apart ?? [])
     printNote(`note: a gap keeps ledgers ${first} to ${last} out of this file: export them with --from ${first}`)

@@ -103,7 +103,10 @@ async function openSource(source: string): Promise<Ask> {
   if (await isBackup(source)) return async (...query) => (await loadStored()).queryBackup(source, ...query)
   await requireContractDir(source)
   return (...query) =>
-    orOffline(adminQuery(source, ...query), async () => (await loadStored()).queryStopped(source, ...query))
+    orOffline(
+      () => adminQuery(source, ...query),
+      async () => (await loadStored()).queryStopped(source, ...query)
+    )
 }
 
 async function findSql(source: string, given: string | undefined, file: string | undefined) {

@@ -54,7 +54,7 @@ async function openLedgers(dir: string, signal: AbortSignal): Promise<LedgerSour
     rootAt: async (seq) => (await show(seq)).result.stateRoot,
     export: (path, range) =>
       orOffline(
-        adminPost(dir, '/v1/export', { path, ...range }, { timeoutMs: LONG_TASK_TIMEOUT_MS, signal }),
+        () => adminPost(dir, '/v1/export', { path, ...range }, { timeoutMs: LONG_TASK_TIMEOUT_MS, signal }),
         async () => (await loadBackup()).exportDirectory(dir, path, { ...range, signal })
       )
   }

@@ -25,7 +25,8 @@ import {
 
 async function runId(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
-  const id = await orOffline(adminRequest(dir, '/v1/id'), async () => {
+  const ask = () => adminRequest(dir, '/v1/id')
+  const id = await orOffline(ask, async () => {
     const config = await loadConfig(dir, { checkFiles: false })
     const fullNetworkId = await findNetworkId(config)
     return { ...identify(config), networkId: bareIdOf(fullNetworkId), fullNetworkId }

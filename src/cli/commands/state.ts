@@ -62,7 +62,10 @@ async function readHash(dir: string, options: { files?: boolean }): Promise<Stat
       throw new CliError(`${dir} is part of a contract directory: name that one`)
     return await hashFiles(dir, async () => null)
   }
-  const running = await orOffline(askNode(dir), async () => null)
+  const running = await orOffline(
+    () => askNode(dir),
+    async () => null
+  )
   const { state } = contractPaths(dir)
   if (running === null) return await hashFiles(state, (root) => findLedger(dir, root))
   if (!options.files) return running

@@ -54,7 +54,7 @@ async function runStop(dir: string, { timeout, force }: { timeout: number; force
   if (pid === null) {
     // `hasLedgers` throws for another user's directory, whose node may well be running.
     const ask = () => adminRequest(dir, '/v1/id').then(() => true)
-    const answers = (await hasLedgers(dir)) && (await orOffline(ask(), async () => false))
+    const answers = (await hasLedgers(dir)) && (await orOffline(ask, async () => false))
     if (answers) throw new CliError(`the node on ${where} runs in another container, or as another user: stop it there`)
     return printLine(`No node runs on ${where}.`)
   }

@@ -2,14 +2,18 @@
  * Lets a command work whether or not its node runs. It asks the node's admin API first, and opens the ledger store
  * itself only if no node answers.
  */
+import { setTimeout as delay } from 'node:timers/promises'
 import { AdminError, adminRequest, type LedgerRef } from '../../admin/index.js'
 import { withOpen } from '../../base/files.js'
 import type { LedgerView } from '../../ledger/index.js'
 import type { Hash } from '../../model/index.js'
 import type { openOfflineLedgers } from '../../node/index.js'
+import { DirectoryError } from '../../system/directory-error.js'
 import { hasLedgers } from '../../system/directory-owner.js'
 import { CliError } from '../errors.js'
 import { requireContractDir } from '../options.js'
+import { printNote } from '../terminal/output.js'
+import { untilSignal } from './long-task.js'
 
 export type OfflineLedgers = Awaited<ReturnType<typeof openOfflineLedgers>>
 
@@ -17,13 +21,35 @@ export type OfflineLedgers = Awaited<ReturnType<typeof openOfflineLedgers>>
 export const loadNode = () => import('../../node/index.js')
 export const loadBackup = () => import('../../backup/index.js')
 
-/** Returns the answer of the running node, or the result of `offline` if no node is reachable. */
-export async function orOffline<T>(answer: Promise<T>, offline: () => Promise<T>): Promise<T> {
-  try {
-    return await answer
-  } catch (error) {
-    if (!(error instanceof AdminError) || error.code !== 'not-reachable') throw error
-    return await offline()
+/** A start can take minutes if the node must first hash a large state. */
+const START_WAIT_MS = 300_000
+const POLL_MS = 250
+
+const isHeldByNode = (error: unknown): boolean =>
+  (error instanceof AdminError || error instanceof DirectoryError) && error.code === 'already-running'
+
+/**
+ * Returns the answer of the running node, or the result of `offline` if no node is reachable.
+ *
+ * A node that starts or stops holds its directory and does not answer, so both ways fail until it is done. That is
+ * usual after a boot, when the timer makes up for a missed backup while the node starts.
+ */
+export async function orOffline<T>(online: () => Promise<T>, offline: () => Promise<T>): Promise<T> {
+  const endMs = performance.now() + START_WAIT_MS
+  for (let isFirst = true; ; isFirst = false) {
+    try {
+      return await online()
+    } catch (error) {
+      if (!(error instanceof AdminError) || error.code !== 'not-reachable') throw error
+    }
+    try {
+      return await offline()
+    } catch (error) {
+      if (!isHeldByNode(error) || performance.now() > endMs) throw error
+    }
+    if (isFirst) printNote('waiting for the node, which is starting or stopping')
+    // A caller may have taken over the stop signals, which must still end this wait.
+    await untilSignal((signal) => delay(POLL_MS, undefined, { signal }).catch(() => signal.throwIfAborted()))
   }
 }
 
@@ -52,7 +78,7 @@ export async function readLedgers<T>(
   recoveries?: Hash[]
 ): Promise<T> {
   await requireContractDir(dir)
-  return await orOffline(online(), async () => {
+  return await orOffline(online, async () => {
     if (!(await hasLedgers(dir))) throw new CliError(`${dir} has no ledgers yet: they come with \`hp-p2p run\``)
     return await withLedgers(dir, offline, recoveries)
   })
