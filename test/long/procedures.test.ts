@@ -202,7 +202,9 @@ describe("the manual's procedures under load, with four validators", { timeout: 
   })
 
   it('ledgers stand, validators and an observer name the culprits, and their remedy works', async () => {
-    new Section('Recovery').says('stop the validators that abstain, run `forget-votes` on each, and start them')
+    new Section('Recovery').says(
+      'stop the validators that abstain or wait for a lost observer, run `forget-votes` on each, and start them'
+    )
     await net.underLoad(async () => {
       for (const node of [c, d]) await node.stop()
       for (const { dir } of [c, d]) await rm(join(dir, 'hist', 'journal'))
