@@ -7,6 +7,7 @@
 import type { Absentee } from '../admin/index.js'
 import { explainAbstention, isAbstentionCause } from '../consensus/abstention.js'
 import type { NonVotingReason } from '../network/index.js'
+import { quorumNeeded } from './node-view.js'
 import { type Obstacle, Voters, type VotersView } from './voters.js'
 
 /**
@@ -25,7 +26,7 @@ type Outlook = 'closes' | 'halted' | 'too-few-remember' | 'halted-until-votes-ar
  */
 export function findAbsentees(node: VotersView, isStalled: boolean, mayLackLedgers = false): Absentee[] {
   const { unl } = node.chain.agreed
-  const size = { validators: unl.length, quorum: node.driver.quorum }
+  const size = { validators: unl.length, quorum: quorumNeeded(node) }
   const voters = new Voters(node, isStalled)
   const absent = unl.flatMap((publicKey) => {
     const obstacle = voters.findObstacle(publicKey, size)

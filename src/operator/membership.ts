@@ -24,7 +24,7 @@ import type { ConfigApproval, PublicKey } from '../model/index.js'
 import { isQuiet } from '../model/pace.js'
 import { checkExecTimeout, prepareApproval } from './deploys.js'
 import { describeLostGuests } from './guests.js'
-import { type NodeView, quorumStatus } from './node-view.js'
+import { type NodeView, quorumNeeded, quorumStatus } from './node-view.js'
 import { checkApprovalSafety } from './quorum-guard.js'
 
 function roleOf(node: NodeView): 'validator' | 'observer' {
@@ -33,7 +33,7 @@ function roleOf(node: NodeView): 'validator' | 'observer' {
 
 function viewChange(node: NodeView, change: PendingChange): PendingChangeView {
   const missing = node.chain.agreed.unl.filter((key) => !change.supporters.includes(key))
-  return { ...change, missing, needed: node.driver.quorum }
+  return { ...change, missing, needed: quorumNeeded(node) }
 }
 
 /** Lists the pending changes with their supporters. */

@@ -7,6 +7,7 @@ import type { Logger } from 'pino'
 import type { QuorumStatus } from '../admin/index.js'
 import type { StrayErrors } from '../base/stray-errors.js'
 import type { NodeConfig } from '../config/index.js'
+import { quorumOf } from '../consensus/quorum.js'
 import type { ContractRunner } from '../contract/index.js'
 import type { Approvals } from '../governance/approvals.js'
 import type { Programs } from '../governance/deploy/programs.js'
@@ -78,14 +79,26 @@ export interface NodeView {
   readonly peers: PeerChoice
 }
 
+/**
+ * The quorum of the config that the node shows. The driver has the next config a moment earlier, while its ledger is
+ * being stored, and that quorum does not fit these validators.
+ */
+export function quorumNeeded({ chain: { agreed } }: Pick<NodeView, 'chain'>): number {
+  return quorumOf(agreed.unl.length, agreed.threshold)
+}
+
 /** Counts the connected validators, including this node if it is a validator. */
-export function validatorsPresent(node: NodeView): number {
-  return node.peers.validators().length + (node.driver.isValidator ? 1 : 0)
+function validatorsPresent(node: NodeView): number {
+  return node.peers.validators().length + (node.chain.agreed.unl.includes(node.publicKey) ? 1 : 0)
+}
+
+export function reachesQuorum(node: NodeView): boolean {
+  return validatorsPresent(node) >= quorumNeeded(node)
 }
 
 /** What the operator must do about a recovery. */
 export function recoveryWarnings(node: NodeView): string[] {
-  return node.recoveries.warnings(validatorsPresent(node) >= node.driver.quorum)
+  return node.recoveries.warnings(reachesQuorum(node))
 }
 
 /** Lists the validators that are not connected to this node. */
@@ -95,8 +108,7 @@ export function missingValidators(node: Pick<NodeView, 'chain' | 'peers' | 'publ
 }
 
 export function quorumStatus(node: NodeView): QuorumStatus {
-  const { driver } = node
   const { agreed } = node.chain
   const missing = missingValidators(node)
-  return { needed: driver.quorum, present: validatorsPresent(node), validators: agreed.unl.length, missing }
+  return { needed: quorumNeeded(node), present: validatorsPresent(node), validators: agreed.unl.length, missing }
 }
