@@ -126,9 +126,12 @@ it("the manual's worker delivers what it missed while it was down, and repeats a
 
 it("an observer's users are told when `listeners` has no place for them", async () => {
   const users = await Promise.all(Array.from({ length: 5 }, () => cluster.connect(1)))
-  await waitUntil('a notice', () =>
-    users.some(({ notices }) => notices.some(({ notice }) => notice === 'not_listening'))
-  )
+  const isTold = async () => {
+    // The notice takes three ledgers, and a quiet network closes them only for inputs.
+    await sender.ask('echo ok')
+    return users.some(({ notices }) => notices.some(({ notice }) => notice === 'not_listening'))
+  }
+  await waitUntil('a notice', isTold, { everyMs: 500 })
   await Promise.all(users.map((user) => user.close()))
 })
 
