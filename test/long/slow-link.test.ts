@@ -75,7 +75,12 @@ it('gets in step on a slow link after its update from the last release', {
   const { cluster, link, miss, awaitInStep } = await start(old, 1)
   const node = cluster.node(1)
   await awaitInStep(node)
+  // A stop in the middle of an execution leaves writes behind, and the next start rightly warns when it undoes them.
+  await cluster.node(0).stop()
+  await node.waitFor('its rest', ({ quorum, seq, lastExecution }) => quorum.present === 0 && lastExecution?.seq === seq)
   await node.stop()
+  await cluster.node(0).start()
+  await cluster.node(0).waitFor('its return', ({ lastExecution }) => (lastExecution?.seq ?? 0) > 0)
   link.isSlow = true
   await miss()
   node.main = MAIN
