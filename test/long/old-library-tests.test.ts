@@ -46,7 +46,8 @@ const RELEASES: Release[] = [
     wrong: {},
     // Today's libraries also mark each job's function, which no program sees either.
     leftOut: ['are marked one by one']
-  }
+  },
+  { edition: '0.6', commit: 'd4724c876998ac615417fe76dcbf856f3b09f5ec', wrong: {} }
 ]
 
 /** Checks a release out, and puts today's libraries wherever its tests look for its own. */
