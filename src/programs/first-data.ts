@@ -6,14 +6,14 @@
  * A link in the code may lead into that content, and no program may have a link to nothing. An empty stand-in therefore
  * stays at such a place. The adapter never uses it, because the state has the path or lists it as provided.
  */
+
 import { lstat, readdir, realpath, rm, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { FIRST_DATA, FOLDER_MARK } from '../adapters/data.js'
 import { replaceFile } from '../base/durable-file.js'
 import { ifThere } from '../base/files.js'
+import { isWithin } from '../base/is-within.js'
 import type { ContractFile } from './manifest.js'
-
-const isWithin = (path: string, folder: string): boolean => `${path}/`.startsWith(`${folder}/`)
 
 /**
  * @param path of a manifest

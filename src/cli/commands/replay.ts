@@ -2,15 +2,16 @@
  * `hp-p2p replay` executes agreed ledgers again on a copy of the state, and compares the results with the agreed ones,
  * optionally under a debugger. This file supplies the ledgers and prints the report; src/debug/replay does the rest.
  */
+
 import { mkdir, realpath } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import { adminPost, adminRequest, MAX_SEQ } from '../../admin/index.js'
 import { makeDirs } from '../../base/files.js'
 import { formatCount } from '../../base/format.js'
+import { isWithin } from '../../base/is-within.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { loadConfig } from '../../config/index.js'
-import { isWithin } from '../../contract/sandbox/programs.js'
 import type { LedgerSource } from '../../debug/replay/ledgers.js'
 import type { ReplayOutcome, ReplayReport, VERDICTS } from '../../debug/replay/replay.js'
 import { CliError, usageError } from '../errors.js'

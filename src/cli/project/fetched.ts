@@ -3,11 +3,12 @@
  * run needs no sandbox either. But a node's directory also holds programs that peers have sent, and a dry run prints
  * their paths. A contract.json among their files would run another party's command with the operator's rights.
  */
+
 import { realpath } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { exists } from '../../base/files.js'
+import { isWithin } from '../../base/is-within.js'
 import { contractPaths, isContractDir } from '../../config/index.js'
-import { isWithin } from '../../contract/sandbox/programs.js'
 import { CliError } from '../errors.js'
 import { CONTRACT_JSON } from './contract-json.js'
 

@@ -1,7 +1,9 @@
 /** Where the parts of a service lie. The units in cfg/ name the same account and folders. */
+
 import { readdirSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { isAbsence } from '../../base/files.js'
+import { isWithin } from '../../base/is-within.js'
 import { usageError } from '../errors.js'
 
 export const ACCOUNT = 'hp-p2p'
@@ -10,8 +12,7 @@ export const UNITS = '/etc/systemd/system'
 /** ProtectHome= and PrivateTmp= hide these from the service. */
 const HIDDEN = ['/home', '/root', '/run/user', '/tmp', '/var/tmp']
 
-export const isWithin = (folder: string, path: string): boolean => `${path}/`.startsWith(`${folder}/`)
-export const isHidden = (path: string): boolean => HIDDEN.some((folder) => isWithin(folder, path))
+export const isHidden = (path: string): boolean => HIDDEN.some((folder) => isWithin(path, folder))
 
 export interface Service {
   name: string

@@ -1,13 +1,15 @@
 /** What must hold before a node can run under the unit. These checks come before the first change of the machine. */
+
 import { lstat, readFile, realpath, stat } from 'node:fs/promises'
 import { dirname, isAbsolute, join } from 'node:path'
 import { ifThere } from '../../base/files.js'
+import { isWithin } from '../../base/is-within.js'
 import { PACKAGE_DIR } from '../../base/package.js'
 import { shellWord } from '../../base/shell-word.js'
 import { contractPaths, findInPath, type NodeConfig } from '../../config/index.js'
 import { requireSpare } from '../../system/disk-reserve.js'
 import { CliError } from '../errors.js'
-import { isHidden, isWithin, NODES, type Service } from './places.js'
+import { isHidden, NODES, type Service } from './places.js'
 import { runTool, SYSTEM_PATH } from './tools.js'
 
 const INSTALLERS = ['apt-get install', 'dnf install', 'zypper install', 'pacman -S']
@@ -62,8 +64,8 @@ export async function requireVisiblePaths(dir: string, settings: Record<string, 
       const whole = isAbsolute(path) ? path : join(dir, path)
       const real = (await ifThere(realpath(whole))) ?? whole
       const isLost = isAbsolute(path)
-        ? [path, real].some((each) => isHidden(each) || isWithin(dir, each))
-        : !isWithin(dir, whole) || (!isWithin(dir, real) && isHidden(real))
+        ? [path, real].some((each) => isHidden(each) || isWithin(each, dir))
+        : !isWithin(whole, dir) || (!isWithin(real, dir) && isHidden(real))
       if (isLost)
         throw new CliError(
           `hp.cfg: ${key}: the service would not find ${path}: name a place outside all homes, temporary folders and ${dir}, or a relative path within that directory`
@@ -93,7 +95,7 @@ export async function requireMovable(dir: string, service: Service): Promise<voi
     const point = (line.split(' ')[1] ?? '').replace(/\\(\d{3})/g, (_, code) =>
       String.fromCharCode(Number.parseInt(code, 8))
     )
-    if (isWithin(dir, point)) throw new CliError(`${point} is a mount point: ${byHand}`)
+    if (isWithin(point, dir)) throw new CliError(`${point} is a mount point: ${byHand}`)
   }
   const bytes = Number.parseInt(await runTool('du', '--summarize', '--block-size=1', dir), 10)
   requireSpare((await ifThere(realpath(NODES))) ?? dirname(NODES), bytes, {

@@ -4,6 +4,7 @@
  */
 
 import { dirname, join, relative, resolve } from 'node:path'
+import { isWithin } from '../../base/is-within.js'
 import { assertRequiredCalls } from '../../system/libc.js'
 import { checkShim, resolveBinary } from '../binary.js'
 import { startError } from '../errors.js'
@@ -13,7 +14,6 @@ import { withAgreedPath } from '../run/agreed-world.js'
 import { linkOwnFiles } from '../run/own-files.js'
 import { hasRoom, makeRoom } from '../run/read-room.js'
 import type { RunContext, RunResult } from '../run/types.js'
-import { isWithin } from '../sandbox/programs.js'
 import { checkShebang } from '../shebang.js'
 import type { StartSpec } from '../start/types.js'
 import { FdListChannels } from './channels.js'

@@ -4,8 +4,8 @@
  */
 
 import { dirname, join, normalize } from 'node:path'
+import { isWithin } from '../../base/is-within.js'
 import { NODE_FOLDERS } from './layout.js'
-import { isWithin } from './programs.js'
 
 /** How the C library, shells and the common runtimes word these errors. */
 const NO_FILE = /no such file|not found|ENOENT|cannot find|cannot open|can't open/i

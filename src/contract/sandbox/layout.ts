@@ -8,8 +8,8 @@
  */
 
 import { basename, dirname, join, relative, sep } from 'node:path'
+import { isWithin } from '../../base/is-within.js'
 import { HostFiles, realPathOrNull } from './host-files.js'
-import { isWithin } from './programs.js'
 import { isInSystem } from './system-paths.js'
 
 /** These folders of a contract directory belong to the node. */

@@ -5,6 +5,7 @@
 
 import { closeSync, openSync, readSync, realpathSync } from 'node:fs'
 import { basename, delimiter, dirname, join, resolve } from 'node:path'
+import { isWithin } from '../../base/is-within.js'
 import { isExecutable } from './bwrap.js'
 import { kindOf } from './system-paths.js'
 
@@ -17,11 +18,6 @@ export const STEPS_BACK = /^(\.{0,2}\/)*(?!\.{0,2}\/).*?\/\.\.(\/|$)/s
 /** The programs that a contract runs with: its own, its interpreter (`#!` or `env`), and the node's Node.js. */
 export function findPrograms(binary: string, dir: string, searchPath: string, args: string[] = []): string[] {
   return [process.execPath, ...chainOf([binary, ...args], dir, searchPath)]
-}
-
-/** True when `path` is `dir` or lies below it. */
-export function isWithin(path: string, dir: string): boolean {
-  return path === dir || path.startsWith(dir.endsWith('/') ? dir : `${dir}/`)
 }
 
 function realPathOf(path: string): string {

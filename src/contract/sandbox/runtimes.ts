@@ -6,9 +6,10 @@
 import { readFileSync, readlinkSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path'
+import { isWithin } from '../../base/is-within.js'
 import { isExecutable } from './bwrap.js'
 import { realPathOrNull } from './host-files.js'
-import { isInState, isWithin, STEPS_BACK } from './programs.js'
+import { isInState, STEPS_BACK } from './programs.js'
 import { isShownToAll, kindOf } from './system-paths.js'
 
 /** Linux follows no more symlinks in one path. */

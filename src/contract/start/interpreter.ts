@@ -5,7 +5,8 @@
  */
 
 import { basename, join } from 'node:path'
-import { interpreterOf, isInState, isWithin } from '../sandbox/programs.js'
+import { isWithin } from '../../base/is-within.js'
+import { interpreterOf, isInState } from '../sandbox/programs.js'
 import { isInSystem } from '../sandbox/system-paths.js'
 import type { StartSpec } from './types.js'
 

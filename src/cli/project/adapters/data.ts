@@ -3,10 +3,12 @@
  * `data` lists those paths, and the adapter keeps them in the replicated state. This file validates the list, and moves
  * the files that the project has at those paths aside, to serve as the initial data.
  */
+
 import { lstat, writeFile } from 'node:fs/promises'
 import { join, posix } from 'node:path'
 import { DATA_PATHS_MAX, FIRST_DATA, FOLDER_MARK, isDataPath } from '../../../adapters/data.js'
 import { ifThere, makeDirs, statOrNull } from '../../../base/files.js'
+import { isWithin } from '../../../base/is-within.js'
 import { showValue, WrongValue } from '../../../config/specs.js'
 import { describeFile, listBelow } from '../../../programs/files.js'
 import { isLeftOut } from '../../../programs/left-out.js'
@@ -15,8 +17,6 @@ import { byPath, hasBelow, linkEntry } from '../../../programs/manifest.js'
 import { CliError } from '../../errors.js'
 
 const withoutSlash = (path: string): string => path.replace(/\/$/, '')
-const isWithin = (path: string, other: string): boolean =>
-  `${withoutSlash(path)}/`.startsWith(`${withoutSlash(other)}/`)
 
 /** @throws WrongValue */
 export function readDataPaths(value: unknown): string[] {
