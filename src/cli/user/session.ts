@@ -28,7 +28,14 @@ const RATE_SHARE = 0.99
 const LATE_SHARE = 0.1
 /** The interval at which a throttled session checks its rate limit. */
 const TURN_MS = 50
-const WITHOUT_EFFECT = new Set(['no_effect', 'input_refused', 'wrong_clock', 'unsupported', 'not_connected'])
+const WITHOUT_EFFECT = new Set([
+  'no_effect',
+  'input_refused',
+  'wrong_clock',
+  'unsupported',
+  'not_connected',
+  'too_much_unsent'
+])
 
 /** When a session signs its lines: only if the network requires it, whenever the network supports it, or always. */
 export type Signing = 'if-needed' | 'if-possible' | 'always'

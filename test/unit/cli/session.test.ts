@@ -3,7 +3,7 @@ import { Readable } from 'node:stream'
 import { describe, expect, it, vi } from 'vitest'
 import { sendLines, sendOneByOne } from '../../../src/cli/terminal/lines.js'
 import { type Answer, UserSession } from '../../../src/cli/user/session.js'
-import type { HotPocketClient } from '../../../src/client/node.js'
+import { type HotPocketClient, HotPocketClientError } from '../../../src/client/node.js'
 import { inputIdOf } from '../../../src/mempool/input-id.js'
 
 const KEY = 'ab'.repeat(32)
@@ -164,6 +164,16 @@ describe('a scripted user', () => {
     await expect(sendOneByOne(session, ['a'], MINUTE_MS)).rejects.toThrow('1 of 1 input had no effect')
     expect(shown.map((answer) => answer.text)).toEqual([text])
   })
+
+  it.each(['too_much_unsent', 'input_refused', 'no_effect', 'wrong_clock', 'unsupported', 'not_connected'] as const)(
+    'knows that a signed line had no effect after %s',
+    async (code) => {
+      const requestRaw = () => Promise.reject(new HotPocketClientError(code, 'why'))
+      const client = Object.assign(new FakeClient(), { requestRaw }) as unknown as HotPocketClient
+      const session = new UserSession(client, () => {}, '\n', 'always')
+      await expect(sendOneByOne(session, ['a'], 1000)).rejects.toThrow('1 of 1 input had no effect')
+    }
+  )
 
   it('fails after a void ledger, once everything is settled', async () => {
     const { client, session, shown } = open()
