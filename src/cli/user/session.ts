@@ -11,6 +11,7 @@ import { LINES } from '../../client/calls/line.js'
 import { encodeMessage } from '../../client/frames.js'
 import type { Message } from '../../client/index.js'
 import type { ClientEvents, HotPocketClient, HotPocketClientError, Notice, Output } from '../../client/node.js'
+import { NOT_TAKEN, RawOutputs } from '../../client/signed/raw-inputs.js'
 import { Terms } from '../../client/signed/terms.js'
 import { type Frame, isFrame, splitFrames, tryDecodeText } from '../../codec/frames.js'
 import { inputIdOf } from '../../mempool/input-id.js'
@@ -28,14 +29,6 @@ const RATE_SHARE = 0.99
 const LATE_SHARE = 0.1
 /** The interval at which a throttled session checks its rate limit. */
 const TURN_MS = 50
-const WITHOUT_EFFECT = new Set([
-  'no_effect',
-  'input_refused',
-  'wrong_clock',
-  'unsupported',
-  'not_connected',
-  'too_much_unsent'
-])
 
 /** When a session signs its lines: only if the network requires it, whenever the network supports it, or always. */
 export type Signing = 'if-needed' | 'if-possible' | 'always'
@@ -100,8 +93,7 @@ export class UserSession {
   #failure: Error | null = null
   /** The node's rate limit, or null until the node has announced it. */
   #rate: TokenBucket | null = null
-  /** The last ledger whose output came as the answer to a signed line. All lines of a ledger get the same. */
-  #answeredSeq = 0
+  readonly #signedOutputs = new RawOutputs((output) => this.#output(output))
   readonly #changes = new Changes()
   /** The client's outputs and notices, and the same events for signed lines. */
   readonly events = new Emitter<Pick<ClientEvents, 'output' | 'notice'>>((error) => this.#fail(error as Error))
@@ -183,16 +175,16 @@ export class UserSession {
     this.#open.set(id, id)
     try {
       // The session has its own timeout, which restarts whenever an input is settled.
-      const { seq, ...output } = await this.client.requestRaw(content, { timeoutMs: Number.POSITIVE_INFINITY })
-      if (seq !== this.#answeredSeq && output.bytes.length > 0) this.#output(output)
-      this.#answeredSeq = seq
-      this.#notice({ notice: 'inputs_settled', seq, status: 'ok', ids: [id] })
+      const answer = await this.client.requestRaw(content, { timeoutMs: Number.POSITIVE_INFINITY })
+      this.#signedOutputs.take(answer)
+      this.#notice({ notice: 'inputs_settled', seq: answer.seq, status: 'ok', ids: [id] })
     } catch (error) {
       const { code, seq } = error as HotPocketClientError
       // A failed or void ledger has been shown as a notice, and a closed connection is the session's failure.
       const isShown = (code === 'no_effect' && seq !== undefined) || code === 'closed' || code === 'aborted'
       if (!isShown) this.show({ kind: 'notice', text: messageOf(error), bytes: 0 })
-      if (code === 'answer_dropped' || WITHOUT_EFFECT.has(code)) this.#settle(id, code === 'answer_dropped')
+      if (code === 'answer_dropped') this.#settle(id, true)
+      else if (code === 'no_effect' || NOT_TAKEN.has(code)) this.#settle(id, false)
       this.#changes.notify()
     }
   }

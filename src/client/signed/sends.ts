@@ -23,13 +23,13 @@ import type { Ending } from '../waiting.js'
 import { OPEN } from '../web-socket.js'
 import type { Executed } from './batch.js'
 import type { Outbox } from './outbox.js'
+import { NOT_TAKEN, RawOutputs } from './raw-inputs.js'
 import { lifeOf, rawResultOf } from './request.js'
 import type { Outgoing } from './request-queue.js'
 import { Terms } from './terms.js'
 
 /** A node of the prototype never announces whether it needs signatures, so only the first inputs of a connection are kept. */
 const EARLY = { inputs: 1024, bytes: 1024 * 1024 }
-const NOT_RUN = new Set(['input_refused', 'too_much_unsent', 'not_connected', 'unsupported', 'wrong_clock'])
 
 export interface SendsOptions extends Pick<Settings, 'sign' | 'keepOrder' | 'network' | 'maxUnsentBytes'> {
   user: string
@@ -50,8 +50,7 @@ export class Sends {
   #earlyBytes = 0
   /** So many first inputs of this connection were sent again with a signature. */
   #repeated = 0
-  /** All raw requests of a ledger get the same output, which listeners must hear once. */
-  #answeredSeq = 0
+  readonly #signedOutputs = new RawOutputs((output) => this.options.emitter.emitOutput(output))
 
   /** It must follow the line before the outbox does, so that repeated inputs keep their place. */
   constructor(
@@ -177,13 +176,10 @@ export class Sends {
     try {
       // The requests before it have their own timeouts.
       const executed = await this.line.withDeadline(mayWait ? { timeoutMs: Number.POSITIVE_INFINITY } : {}, add)
-      if (executed.seq === undefined) return
-      const { seq, bytes, text } = rawResultOf(executed, {})
-      if (seq !== this.#answeredSeq && bytes.length > 0) emitter.emitOutput({ bytes, text })
-      this.#answeredSeq = seq
+      if (executed.seq !== undefined) this.#signedOutputs.take(rawResultOf(executed, {}))
     } catch (thrown) {
       const error = thrown as HotPocketClientError
-      if (NOT_RUN.has(error.code) || (mayWait && error.code === 'aborted'))
+      if (NOT_TAKEN.has(error.code) || (mayWait && error.code === 'aborted'))
         emitter.emitNotice({ notice: 'input_refused', input: ordinal, reason: messageOf(error) })
       else if (error.code !== 'aborted') emitter.emit('error', error)
     }
