@@ -11,33 +11,10 @@ import { checkSignaturesWith } from './receipts/ledgers.js'
 import { OUTPUT_BYTES_MAX } from './transfers.js'
 import type { OpenWebSocket } from './web-socket.js'
 
-export type { Receipt } from '../model/index.js'
-export type { ClientEvents, ClientOptions, Output } from './client.js'
-export { type ClientErrorCode, HotPocketClientError } from './errors.js'
-export type { ContractEvent, Gap } from './events/messages.js'
-export type { SubscribeOptions, Subscription } from './events/subscription.js'
-export type { LinkOptions } from './files/link.js'
-export type { UploadOptions } from './files/uploader.js'
-export type { Message } from './frames.js'
+// The two clients below take the place of those for browsers. The functions that need a browser stay, because
+// frameworks that render on the server load a page's imports under Node.js too.
+export * from './index.js'
 export { loadOrCreateKeyFile } from './key-file.js'
-export { type KeyPair, type KeyTools, webKeyTools } from './keys.js'
-export type { Notice } from './messages.js'
-export { fromPasskey, type PasskeyOptions } from './passkey.js'
-export type { QuorumOptions } from './quorum-client.js'
-export type { ReadOptions } from './reading.js'
-export {
-  type Proven,
-  ReceiptError,
-  type ReceiptErrorCode,
-  type VerifyOptions,
-  verifyReceipt
-} from './receipts/verify.js'
-export { fromRecoveryPhrase, toRecoveryPhrase } from './recovery-phrase.js'
-export type { OutcomeOptions, RawAnswer, RequestOptions, WithReceipt } from './signed/request.js'
-// Frameworks that render on the server load a page's imports under Node.js too.
-export { formerStoredKeys, loadOrCreateStoredKey, storeKey } from './stored-key.js'
-export type { CallOptions } from './waiting.js'
-export type { OpenWebSocket, WebSocketLike } from './web-socket.js'
 
 /** Making a signer costs more than a signature. */
 const signers = new WeakMap<KeyPair, Signer>()
