@@ -43,8 +43,8 @@ const parts = [
   { name: 'mempool', job: 'The inputs that wait for a ledger, and how they share its room and time', imports: FORMATS },
   {
     name: 'users',
-    job: 'The WebSocket server, both user protocols and proofs; `http/` is the router, the API and the page, and `events/` serves subscribers',
-    imports: [...FORMATS, 'mempool/types']
+    job: 'The WebSocket server and both user protocols; `http/` is the router, the API and the page, and `events/` serves subscribers',
+    imports: [...FORMATS, 'mempool/types', 'config/user-limits']
   },
   { name: 'contract', job: '[Runs the contract](#the-contract)', imports: [...FORMATS, 'system', 'compat'] },
   {
@@ -52,11 +52,15 @@ const parts = [
     job: "hp.cfg, which is read before anything runs, and so knows little but the parts' limits",
     imports: [
       ...FORMATS,
-      ...['contract/limits', 'network/limits', 'mempool/limits', 'users/limits'],
+      ...['contract/limits', 'network/limits', 'mempool/limits'],
       ...['contract/sandbox/types', 'contract/hotpocket/patch']
     ]
   },
-  { name: 'admin', job: "The operator's HTTP API on a unix socket", imports: [...FORMATS, 'system', 'ledger/views'] },
+  {
+    name: 'admin',
+    job: "The operator's HTTP API on a unix socket",
+    imports: [...FORMATS, 'system', 'ledger/views', 'replication/differences/types', 'governance/types']
+  },
   { name: 'logs', job: 'Reads, follows and expires log files', imports: [] },
   {
     name: 'console',
@@ -109,12 +113,9 @@ const parts = [
       'compare',
       'network',
       'mempool',
-      'users',
       'contract',
       'config',
-      'admin',
-      'logs',
-      'backup'
+      'logs'
     ]
   },
   {
@@ -135,7 +136,6 @@ const parts = [
       'network',
       'contract',
       'config',
-      'admin',
       'logs',
       'adapters',
       'replication',
@@ -288,7 +288,7 @@ const groups = {
 const layers = {
   replication: {
     order: [
-      'disk-full directory-watch lifecycle runner read-request stored-json genesis close-times',
+      'disk-full directory-watch lifecycle runner read-request stored-json genesis close-times connected-users',
       'driver',
       'recovery',
       'disk migrate-last-run',

@@ -1,6 +1,6 @@
 import type { ConfigKey } from '../../src/config/keys.js'
+import { DEFAULT_USER_LIMITS, NEW_MESSAGE_BYTES, type UserLimits } from '../../src/config/user-limits.js'
 import { CloseCode } from '../../src/users/close-codes.js'
-import { DEFAULT_USER_LIMITS, NEW_MESSAGE_BYTES, type UserLimits } from '../../src/users/limits.js'
 import { readPropertyDocs, requireDoc } from './exports.js'
 import { showDefault, table } from './markdown.js'
 
@@ -22,7 +22,7 @@ const LIMITS: Record<keyof UserLimits, { key?: ConfigKey; code?: CloseCode }> = 
 }
 
 export function describeUserLimits(): string {
-  const limitDocs = readPropertyDocs('users/limits.ts', 'UserLimits')
+  const limitDocs = readPropertyDocs('config/user-limits.ts', 'UserLimits')
   const defaults = new Map(Object.entries(DEFAULT_USER_LIMITS))
   const limits = Object.entries(LIMITS).map(([name, { key, code }]) => [
     requireDoc(limitDocs, name),

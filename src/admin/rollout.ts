@@ -3,31 +3,10 @@
  * a closed network.
  */
 
+import type { Deployment, InvitationRequest, UndoneDeploy } from '../governance/types.js'
 import type { Hash, PublicKey } from '../model/index.js'
 
-export interface Deployment {
-  /** All zeros for the original program. */
-  hash: Hash
-  /** The first ledger that ran with it. */
-  seq: number
-  /**
-   * The outcome of the program's first execution, its trial. After `failed` or `void` (no agreed result), the network
-   * has returned to the previous program. The field is absent for that return, and for deploys before wire version 7.
-   */
-  trial?: 'running' | 'passed' | 'failed' | 'void'
-}
-
-/** A deploy that the network has undone, because the program's first execution failed or was void. */
-export interface UndoneDeploy {
-  hash: Hash
-  /** The ledger of that execution. */
-  seq: number
-  result: 'failed' | 'void'
-  /** Why it failed on this node. It is null if it did not fail here, or did not run here. */
-  reason: string | null
-  /** The last lines of its standard error on this node, if it failed here. */
-  printed: string[]
-}
+export type { Deployment, InvitationRequest, UndoneDeploy }
 
 /** A program's command, and the files of its bin/. */
 export interface ProgramView {
@@ -48,14 +27,6 @@ export interface DeploymentsView {
   wireVersion?: number
   /** What the running node gives its contract, by the keys of hp.cfg. Older nodes do not send this field. */
   grants?: Record<string, string | number | string[]>
-}
-
-export interface InvitationRequest {
-  /** The public half of the invitation's key. The node never learns the secret half. */
-  key: PublicKey
-  expiresMs: number
-  /** Set on the node that makes the invitation, which then is the host of its holder. Release 0.3 refuses this field. */
-  admits?: 'validator' | 'observer' | undefined
 }
 
 /** A node that may enter a closed network because a validator vouches for it. */

@@ -7,11 +7,14 @@
 import type { ContentView, LedgerSummary, LedgerView } from '../ledger/views.js'
 import type { Hash, PublicKey } from '../model/index.js'
 import type { ProgramFault } from '../model/program-fault.js'
+import type { Agreement, DifferenceStatus } from '../replication/differences/types.js'
 import type { ConfigView, PendingChangeView, UnlView } from './membership.js'
 import type { AdminOperations, BackupStatus, StateRootView } from './operations.js'
 import type { QueryRequest } from './query.js'
 import type { RequestSearch, RequestsFound } from './request-list.js'
 import type { UndoneDeploy } from './rollout.js'
+
+export type { Agreement, DifferenceStatus }
 
 export interface NodeId {
   publicKey: PublicKey
@@ -67,9 +70,6 @@ export interface PaceStatus {
   ledgersPerMinute: number
 }
 
-/** Whether the network had this node's result of a ledger. With `state-only`, it agreed on the state and on no outputs. */
-export type Agreement = 'agreed' | 'state-only' | 'outvoted' | 'void'
-
 export interface ExecutionStatus {
   seq: number
   status: 'ok' | 'failed'
@@ -82,15 +82,6 @@ export interface ExecutionStatus {
   faults?: ProgramFault[]
   /** When the next scheduled job is due after it, in ms since the epoch. Absent if the program has named none. */
   nextJobMs?: number
-}
-
-/** The last report on a ledger for which this node's result was not agreed. */
-export interface DifferenceStatus {
-  seq: number
-  /** False if the network agreed on another result. */
-  isVoid: boolean
-  /** What differs, in words. */
-  lines: string[]
 }
 
 export interface NodeStatus {

@@ -5,8 +5,6 @@ import { prefixOf } from '../model/network-id.js'
 const OWN = ['wishes', 'guests', 'guests-pruned', 'inviter']
 const OF_VALIDATOR = /^guests\.[0-9a-f]{1,64}$/
 
-/** `restore` stores the observers of the backup's manifest under this name, for the restored node to wait for. */
-export const RESTORED_META = 'restored-observers'
 /** More than a node lets connect. */
 export const OBSERVERS_MAX = 512
 

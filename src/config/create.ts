@@ -10,12 +10,12 @@ import { isFile, listIfThere, makeDirs, removeAll } from '../base/files.js'
 import { shellWord } from '../base/shell-word.js'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
 import { createKeyPair, type KeyPair } from '../crypto/index.js'
-import { NEW_MESSAGE_BYTES } from '../users/limits.js'
 import { crossCheck } from './cross-checks.js'
 import { ConfigProblems, configError } from './errors.js'
 import { CONFIG_KEYS } from './keys.js'
 import { contractPaths } from './paths.js'
 import { checkConfigShape, parseConfigText, readConfigText } from './read.js'
+import { NEW_MESSAGE_BYTES } from './user-limits.js'
 
 /** The keys of a new hp.cfg, as JSON values. Absent keys get their defaults. */
 export interface CreateOptions {

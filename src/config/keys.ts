@@ -7,7 +7,6 @@
 import { CONFIG_RANGES, type ConfigRange, LIMITS } from '../codec/limits.js'
 import { WIRE } from '../model/wire.js'
 import { DEFAULT_LIMITS as DEFAULT_PEER_LIMITS, DEFAULT_REACH } from '../network/limits.js'
-import { DEFAULT_USER_LIMITS } from '../users/limits.js'
 import { contractKeys } from './contract-keys.js'
 import { hotpocketKeys } from './hotpocket-keys.js'
 import { namesKey } from './names.js'
@@ -34,6 +33,7 @@ import {
   wordKey
 } from './specs.js'
 import type { LogLevel } from './types.js'
+import { DEFAULT_USER_LIMITS } from './user-limits.js'
 
 const MIB = 1024 * 1024
 /** The largest value that the user server supports. It stands for no limit. */

@@ -1,5 +1,5 @@
-import { DEFAULT_READS } from '../users/limits.js'
 import { integerKey, wordKey } from './specs.js'
+import { DEFAULT_READS } from './user-limits.js'
 
 /** The keys of hp.cfg for read-only runs of the contract. */
 export const readKeys = {

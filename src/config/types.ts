@@ -7,7 +7,7 @@ import type { SandboxOptions } from '../contract/sandbox/types.js'
 import type { KeyPair } from '../crypto/index.js'
 import type { History } from '../model/history.js'
 import type { ConsensusConfig } from '../model/index.js'
-import type { ReadLimits, UserLimits } from '../users/limits.js'
+import type { ReadLimits, UserLimits } from './user-limits.js'
 
 export type LogLevel = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fatal' | 'silent'
 

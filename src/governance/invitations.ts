@@ -13,7 +13,6 @@
  */
 
 import * as v from 'valibot'
-import { AdminError, type InvitationRequest } from '../admin/index.js'
 import type { ConfigApproval, Hash, Ledger, PublicKey } from '../model/index.js'
 import { type Network, RequestError } from '../network/index.js'
 import type { Chain, LedgerListener } from '../replication/driver/chain.js'
@@ -22,6 +21,7 @@ import { type MetaStore, readStored, writeStored } from '../replication/stored-j
 import type { ApprovalSource } from './approvals.js'
 import { CLAIM_BYTES, openClaim } from './join/claims.js'
 import type { Guest, GuestLists } from './join/guest-lists.js'
+import type { InvitationRequest } from './types.js'
 
 const META = 'invitations'
 export const INVITATIONS_MAX = 256
@@ -53,6 +53,9 @@ export interface InvitationsOptions {
   chain: Pick<Chain, 'isValidator'> & { dates: Pick<Chain['dates'], 'removedAt'> }
   network: Pick<Network, 'handle'>
 }
+
+/** This validator does not consent to an invitation. The message is for its operator. */
+export class InvitationRefused extends Error {}
 
 /** The invitations that this operator has approved. Each is this validator's approval for one node, while that node is ready. */
 export class Invitations implements LedgerListener, ApprovalSource {
@@ -86,12 +89,12 @@ export class Invitations implements LedgerListener, ApprovalSource {
   async approve({ key, expiresMs, admits }: InvitationRequest): Promise<PublicKey | null> {
     const known = this.#current().find((entry) => entry.key === key)
     if (known?.isClosed && !this.#isSpent(known))
-      throw new AdminError('refused', 'this invitation is used up or revoked: `hp-p2p invite` makes a new one')
+      throw new InvitationRefused('this invitation is used up or revoked: `hp-p2p invite` makes a new one')
     if (known !== undefined) return known.holder
     if (this.#entries.length >= INVITATIONS_MAX) {
       const closed = this.#entries.findIndex(({ isClosed }) => isClosed)
       if (closed < 0)
-        throw new AdminError('refused', `${INVITATIONS_MAX} invitations are open: \`hp-p2p invite --revoke\` ends them`)
+        throw new InvitationRefused(`${INVITATIONS_MAX} invitations are open: \`hp-p2p invite --revoke\` ends them`)
       this.#entries.splice(closed, 1)
     }
     this.#entries.push({ key, expiresMs, holder: null, isClosed: false, ...(admits && { admits }) })

@@ -4,10 +4,10 @@
  * ledger has included.
  *
  * After its handshake, a signed request meets these limits, in this order:
- * - its connection's message size and rate (src/users/limits.ts);
+ * - its connection's message size and rate (src/config/user-limits.ts);
  * - the waiters of its address (src/services/signed-requests/request-service.ts);
  * - its address's share of the queue's batches and bytes (src/replication/inputs/batch-intake.ts);
- * - the time that the queued work will take (src/replication/inputs/load-shedder.ts, by cost-book.ts and own-time.ts);
+ * - the time that the queued work will take (src/mempool/load-shedder.ts, by cost-book.ts and own-time.ts);
  * - the inputs and bytes that may wait, for its user and in all (limits.ts);
  * - on its way into a proposal: the throttle on pipelining (pipelining-throttle.ts), its user's fair share
  *   (fair-share.ts), and the ledger's time (ledger-time.ts).

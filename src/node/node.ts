@@ -73,6 +73,7 @@ import { Lifecycle } from '../replication/lifecycle.js'
 import { Pacemaker } from '../replication/pacemaker.js'
 import { RestoreGate } from '../replication/recovery/restore-gate.js'
 import { Events } from '../services/events/events.js'
+import { Gateway } from '../services/gateway.js'
 import { prepareHpPort } from '../services/hotpocket/index.js'
 import { OutputProofs } from '../services/hotpocket/output-proofs.js'
 import { createHttpService } from '../services/http/index.js'
@@ -129,7 +130,8 @@ async function assemble(
   // Users and peers, neither of which can connect yet
   const { signal } = lifecycle
   const wire = new WireUpgrade(chain, signer.publicKey, log, disk.tip.seq)
-  const users = new UserInputs({ config, networkId, chain, wire, tip: { ...disk.tip, knownFrom }, log })
+  const users = new UserInputs({ config, networkId, chain, tip: { ...disk.tip, knownFrom }, log })
+  const gateway = new Gateway({ config, networkId, chain, wire, users, log })
   const nonVotingReasons = new OwnNonVotingReasons()
   const lists = await GuestLists.open({ self: signer.publicKey, ledgers, chain })
   const guests = new Guests({ lists, chain, isClosed: config.network.restrict, signal, log })
@@ -147,6 +149,7 @@ async function assemble(
     state,
     runner,
     users,
+    gateway,
     network,
     peers,
     lifecycle,
@@ -287,16 +290,16 @@ async function assemble(
 
   // Peers are admitted this late because their traffic would slow down every step above.
   const calls = [
-    new RequestCalls(requests, () => users.requestTerms),
+    new RequestCalls(requests, () => gateway.requestTerms),
     createSubscribeCalls(subscriptions),
     new TimeCalls(signed.proveTime)
   ]
   strayErrors.tolerate({ isFatal: isVitalError, onFlood: (ms) => network.shutOutUntrusted(ms) })
   await joinedId.whenProven(async () => {
     if (!signal.aborted && !lifecycle.isDraining && !forks.isAbandoned)
-      await users.listen(source, reads, hpPort, http, calls)
+      await gateway.listen(source, { reads, hotPocket: hpPort, http, calls })
   })
-  lifecycle.onStop('user server', () => users.stop())
+  lifecycle.onStop('user server', () => gateway.stop())
   lifecycle.onStop('subscriptions', () => events.hub.stop())
   lifecycle.onDrain(() => drainInputs({ ...baseFor('users'), proofs, driver }))
   await network.start()

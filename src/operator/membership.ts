@@ -19,6 +19,7 @@ import { CodecError, configHashOf, LIMITS } from '../codec/index.js'
 import { isFulfilled } from '../consensus/approvals.js'
 import { checkKey } from '../crypto/index.js'
 import type { PendingChange } from '../governance/approvals.js'
+import { InvitationRefused } from '../governance/invitations.js'
 import { targetOfApproval } from '../model/approval-target.js'
 import type { ConfigApproval, PublicKey } from '../model/index.js'
 import { isQuiet } from '../model/pace.js'
@@ -142,7 +143,11 @@ export async function approveInvitation(
   request: InvitationRequest
 ): Promise<{ holder: PublicKey | null }> {
   if (!node.driver.isValidator) throw new AdminError('refused', 'this node is an observer: only validators invite')
-  return { holder: await node.invitations.approve(request) }
+  try {
+    return { holder: await node.invitations.approve(request) }
+  } catch (error) {
+    throw error instanceof InvitationRefused ? new AdminError('refused', error.message) : error
+  }
 }
 
 function isSame(a: ConfigApproval, b: ConfigApproval): boolean {

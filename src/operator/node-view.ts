@@ -34,6 +34,7 @@ import type { Scrub } from '../replication/history/scrub.js'
 import type { UserInputs } from '../replication/inputs/user-inputs.js'
 import type { Recoveries } from '../replication/recovery/recoveries.js'
 import type { RestoreGate } from '../replication/recovery/restore-gate.js'
+import type { Gateway } from '../services/gateway.js'
 import type { ContractReads } from '../services/reads/contract-reads.js'
 import type { StateStore } from '../state/index.js'
 import type { OwnNonVotingReasons } from './own-non-voting-reasons.js'
@@ -73,6 +74,7 @@ export interface NodeView {
   readonly catchUp: CatchUp
   readonly scrub: Scrub
   readonly users: UserInputs
+  readonly gateway: Gateway
   readonly reads: ContractReads
   readonly runner: ContractRunner
   readonly closes: CloseTimes

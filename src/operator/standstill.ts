@@ -72,12 +72,12 @@ function noticeOf(standstill: Standstill): UserNotice {
 
 /** Reports the beginning and the end of a standstill, with the missing validators, to the log and to users. */
 export class StandstillWatch {
-  readonly #node: View & Pick<NodeView, 'users'>
+  readonly #node: View & Pick<NodeView, 'gateway'>
   readonly #log: Logger
   /** The last report of the current standstill. Its times are by performance.now(). */
   #lastWarning: { cause: string; sinceMs: number; atMs: number } | null = null
 
-  constructor(node: View & Pick<NodeView, 'users'>, log: Logger) {
+  constructor(node: View & Pick<NodeView, 'gateway'>, log: Logger) {
     this.#node = node
     this.#log = log
   }
@@ -99,7 +99,7 @@ export class StandstillWatch {
     const sinceMs = this.#lastWarning?.sinceMs ?? nowMs - standstill.silenceMs
     this.#lastWarning = { cause, sinceMs, atMs: nowMs }
     this.#log.warn(describeStandstill(standstill))
-    this.#node.users.server?.announce(noticeOf(standstill), true)
+    this.#node.gateway.server?.announce(noticeOf(standstill), true)
   }
 
   /** @param closedMs when the last ledger closed, by performance.now() */
@@ -110,6 +110,6 @@ export class StandstillWatch {
     const { seq } = this.#node.driver.tip
     const reason = `ledgers close again, after ${seconds} s`
     this.#log.info(`${reason}: the network is at ledger ${seq}`)
-    this.#node.users.server?.announce({ notice: 'standstill', status: 'over', seq, reason }, false)
+    this.#node.gateway.server?.announce({ notice: 'standstill', status: 'over', seq, reason }, false)
   }
 }

@@ -68,11 +68,11 @@ export function createAdminSource(node: NodeView): AdminSource {
 }
 
 function statusOf(node: NodeView): NodeStatus {
-  const { config, driver, ledgers, network, users } = node
+  const { config, driver, ledgers, network, gateway } = node
   const consensus = node.chain.agreed
   const tip = driver.tip
   const reach = network.reachability()
-  const served = users.server?.status()
+  const served = gateway.server?.status()
   // The standstill is computed once, so that the sync state and the warnings cannot disagree.
   const standstill = findStandstill(node)
   // Seen from an abandoned chain, healthy validators look faulty, and every remedy for them would be wrong.

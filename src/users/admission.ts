@@ -3,9 +3,10 @@
  * and closing. `UserServer` asks it whether a new connection exceeds a limit, and which connections to evict when
  * handshakes or buffers pile up. `Listener` limits the raw sockets before that.
  */
+
+import type { UserLimits } from '../config/user-limits.js'
 import { CloseCode } from './close-codes.js'
 import type { Connection } from './connection.js'
-import type { UserLimits } from './limits.js'
 
 /** Limits the connections in their closing handshake. A further one terminates the oldest. */
 const CLOSING_MAX = 256

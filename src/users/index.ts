@@ -3,11 +3,10 @@
  * outputs. Start with user-server.ts. protocols/users.md and protocols/http.md specify the wire formats.
  */
 
+export { checkUserLimits, DEFAULT_USER_LIMITS, type UserLimits } from '../config/user-limits.js'
 export { followCertificate, readCertificate } from './certificate.js'
 export { CloseCode } from './close-codes.js'
-export { checkUserLimits, DEFAULT_USER_LIMITS, type UserLimits } from './limits.js'
 export { ListenError, type TlsFiles } from './port.js'
-export { challengeOf, NONCE_BYTES, verifyUserProof } from './proof.js'
 export {
   type OrderedReads,
   READS_PER_USER,

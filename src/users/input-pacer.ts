@@ -1,8 +1,8 @@
 import type { Logger } from 'pino'
 import type { PeerRates } from '../base/rates/peer-rates.js'
+import type { UserLimits } from '../config/user-limits.js'
 import type { PublicKey } from '../model/index.js'
 import type { Connection } from './connection.js'
-import type { UserLimits } from './limits.js'
 import { RaisedLimits } from './raised-limits.js'
 import { createUserRates } from './user-rates.js'
 

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino'
 import type { PeerRates } from '../base/rates/peer-rates.js'
+import { DEFAULT_USER_LIMITS, NEW_MESSAGE_BYTES, type UserLimits } from '../config/user-limits.js'
 import type { PublicKey } from '../model/index.js'
-import { DEFAULT_USER_LIMITS, NEW_MESSAGE_BYTES, type UserLimits } from './limits.js'
 import { createUserRates } from './user-rates.js'
 
 const { messagesPerMinute } = DEFAULT_USER_LIMITS

@@ -1,8 +1,8 @@
 /** The options and the status of `UserServer`. */
 import type { Logger } from 'pino'
+import type { UserLimits } from '../config/user-limits.js'
 import type { Hash, PublicKey } from '../model/index.js'
 import type { HttpService, HttpStatus } from './http/types.js'
-import type { UserLimits } from './limits.js'
 import type { TlsFiles } from './port.js'
 import type { InputHandler, UserProtocol } from './user-protocol.js'
 

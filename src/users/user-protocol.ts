@@ -5,18 +5,14 @@
  */
 import type { InputSource } from '../mempool/types.js'
 import type { PublicKey } from '../model/index.js'
+import type { UserNotice } from '../model/user-notice.js'
+
+export type { UserNotice }
 
 /** Whether the node took an input; a reason is for the user to read. */
 export type InputAdmission = { taken: true } | { taken: false; reason: string }
 
 export type InputHandler = (source: InputSource, content: Uint8Array) => InputAdmission
-
-/** A JSON object that tells a user what became of their input or of a ledger. */
-export interface UserNotice {
-  /** What happened: `input_refused`, `ledger_void`, `execution_failed` or a later one. */
-  notice: string
-  [field: string]: string | number | boolean | null | string[]
-}
 
 /** What a wire protocol may do with its connection. */
 export interface ProtocolLink {

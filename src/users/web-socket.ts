@@ -4,8 +4,8 @@
  */
 import { WebSocket } from 'ws'
 import { internalsOf } from '../base/internals.js'
+import { fragmentsMax } from '../config/user-limits.js'
 import { CloseCode } from './close-codes.js'
-import { fragmentsMax } from './limits.js'
 
 /** The memory overhead of each read. */
 const READ_COST_BYTES = 512

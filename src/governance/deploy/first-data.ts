@@ -4,12 +4,12 @@
  */
 import { join } from 'node:path'
 import { FIRST_DATA, RECORD } from '../../adapters/data.js'
-import type { Deployment } from '../../admin/index.js'
 import { exists } from '../../base/files.js'
 import { contractPaths, isDeployed } from '../../config/index.js'
 import type { Hash } from '../../model/index.js'
 import { removeFirstContent } from '../../programs/first-data.js'
 import type { StateStore } from '../../state/index.js'
+import type { Deployment } from '../types.js'
 import { selectOutlived } from './history.js'
 import type { ProgramStore } from './store.js'
 

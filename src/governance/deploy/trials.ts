@@ -8,7 +8,6 @@
 import { join } from 'node:path'
 import type { Logger } from 'pino'
 import * as v from 'valibot'
-import type { UndoneDeploy } from '../../admin/index.js'
 import { statOrNull } from '../../base/files.js'
 import { contractPaths, type NodeConfig } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
@@ -18,6 +17,7 @@ import { LOG_FILES, readLastLines } from '../../logs/index.js'
 import type { ConfigApproval, ConsensusConfig, Ledger } from '../../model/index.js'
 import type { Chain, LedgerListener } from '../../replication/driver/chain.js'
 import { readStored, writeStored } from '../../replication/stored-json.js'
+import type { UndoneDeploy } from '../types.js'
 import { findLastDeploy, isUndone, readDeployments } from './history.js'
 
 /** This node's last failure in a trial. Ledgers say that a trial has failed, and not why. */

@@ -87,10 +87,10 @@ export function examineExposure({ config, programs, guests }: NodeView): DoctorC
 }
 
 export function examineRisks(node: NodeView): DoctorCheck[] {
-  const { users, config, ledgers, network } = node
+  const { gateway, config, ledgers, network } = node
   return [
     ...examineExposure(node),
-    ...examineCertificate(users.server?.certificate),
+    ...examineCertificate(gateway.server?.certificate),
     ...examineHistory(keepsFullHistory(config, ledgers), network.peers(), config.history)
   ]
 }

@@ -90,6 +90,6 @@ function listMembers(node: NodeView, admin: AdminSource, activity: Activity, sta
 
 function viewDetails(node: NodeView, admin: AdminSource, checks: DoctorCheck[], names: Details['names']): Details {
   const { warnings, userUrls } = admin.status()
-  const userCount = node.users.server?.users().length ?? 0
+  const userCount = node.gateway.server?.users().length ?? 0
   return { checks, warnings, userUrls, peers: admin.peers(), names, userCount }
 }

@@ -181,7 +181,7 @@ function readPeers({ network }: NodeView): Reading[] {
   ]
 }
 
-function readUsers({ users: { server, pending } }: NodeView): Reading[] {
+function readUsers({ gateway: { server }, users: { pending } }: NodeView): Reading[] {
   const status = server?.status()
   if (status === undefined) return []
   const { inputsTaken: taken, inputsRefused: refused, http } = status

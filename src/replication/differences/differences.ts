@@ -8,7 +8,6 @@
  */
 
 import type { Logger } from 'pino'
-import type { Agreement, DifferenceStatus } from '../../admin/types.js'
 import { BoundedMap } from '../../base/collections/index.js'
 import { LOG_EVENT } from '../../base/log-events.js'
 import { pause } from '../../base/pause.js'
@@ -29,6 +28,7 @@ import { isConfirmed, isSame, type Run } from '../execution/run.js'
 import { Fetch, optionsOf } from '../fetch/fetch.js'
 import type { PeerChoice } from '../fetch/peer-choice.js'
 import type { Turn } from '../fetch/race.js'
+import type { Agreement, DifferenceStatus } from './types.js'
 import { ANSWER_BYTES, answerRequest, REQUEST_BYTES, remoteResult } from './wire.js'
 
 const SERVICE = 'result'

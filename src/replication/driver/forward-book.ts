@@ -25,11 +25,11 @@ import {
   SIGNING_DOMAINS,
   type Signed
 } from '../../codec/index.js'
+import { challengeOf } from '../../codec/user-proof.js'
 import { inputIdOf } from '../../mempool/input-id.js'
 import type { PendingInput, Selection } from '../../mempool/types.js'
 import type { Hash, ProposalInput, ProposalUser, PublicKey } from '../../model/index.js'
 import { hasSession, signatureOf } from '../../model/inputs/index.js'
-import { challengeOf } from '../../users/index.js'
 import type { UserProofs } from './user-proofs.js'
 
 /** A forward with a valid signature and valid proofs. */

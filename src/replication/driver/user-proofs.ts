@@ -6,11 +6,11 @@
 
 import { BoundedMap } from '../../base/collections/index.js'
 import { CodecError, isForged, PROPOSAL_LIMITS } from '../../codec/index.js'
+import { verifyUserProof } from '../../codec/user-proof.js'
 import { toHex } from '../../crypto/hex.js'
 import { blake3Hex } from '../../crypto/index.js'
 import type { Hash, ProposalInput, ProposalUser, PublicKey } from '../../model/index.js'
 import { isBatch, isUnsigned } from '../../model/inputs/index.js'
-import { verifyUserProof } from '../../users/index.js'
 
 /** Valid proofs are cached, so that a user costs one signature check per connection instead of one per ledger. */
 const PROOFS_REMEMBERED = 65_536

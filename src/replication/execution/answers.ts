@@ -13,7 +13,8 @@ import type { Hash, Ledger, PublicKey, UserOutput } from '../../model/index.js'
 import { hasSession } from '../../model/inputs/index.js'
 import { usersOutputsOf } from '../../model/reserved-keys.js'
 import { workOf } from '../../model/retry.js'
-import type { UserNotice, UserServer } from '../../users/index.js'
+import type { UserNotice } from '../../model/user-notice.js'
+import type { ConnectedUsers } from '../connected-users.js'
 import type { Chain } from '../driver/chain.js'
 import type { DeliveredMark } from './delivered.js'
 import { RecordedAnswers } from './ledger-requests.js'
@@ -28,7 +29,7 @@ export type Settlement =
   | { status: 'repeated'; ledger: Ledger }
 
 interface Users {
-  readonly server: Pick<UserServer, 'deliver' | 'notify' | 'users'> | null
+  readonly server: Pick<ConnectedUsers, 'deliver' | 'notify' | 'users'> | null
   /** The users have been sent all that this ledger has for them. */
   answered?(seq: number): void
 }

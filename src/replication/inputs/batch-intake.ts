@@ -21,11 +21,11 @@ import { coversExpiry, type DedupLog, findTaken, knowsLiveBatches, loggedIdOf } 
 import { type BatchInput, findObstacle } from '../../consensus/request-batches.js'
 import { type DropCause, type InputOutcome, STOPPING } from '../../mempool/input-outcomes.js'
 import { DEFAULT_PENDING_LIMITS } from '../../mempool/limits.js'
+import { type Charge, LoadShedder } from '../../mempool/load-shedder.js'
 import { OriginShares } from '../../mempool/origin-shares.js'
 import type { PendingInputs } from '../../mempool/pending-inputs.js'
 import type { Hash, Input, Ledger, PublicKey } from '../../model/index.js'
 import { isBatch } from '../../model/inputs/index.js'
-import { type Charge, LoadShedder } from './load-shedder.js'
 
 /** A batch that expires too late for this many ledgers is dropped: this node's clock is then ahead of the network's. */
 const PREMATURE_LEDGERS = 16

@@ -2,7 +2,7 @@
 import type { PendingInputs } from '../../mempool/pending-inputs.js'
 import type { PublicKey } from '../../model/index.js'
 import { JOBS_RUNNING } from '../../model/jobs.js'
-import type { UserServer } from '../../users/index.js'
+import type { ConnectedUsers } from '../connected-users.js'
 import type { LedgerListener } from '../driver/chain.js'
 import type { JobClock } from './job-clock.js'
 
@@ -10,7 +10,7 @@ import type { JobClock } from './job-clock.js'
 const CHECK_MS = 1000
 
 export interface JobNoticesOptions {
-  users: { readonly server: Pick<UserServer, 'notify'> | null; pending: Pick<PendingInputs, 'senders'> }
+  users: { readonly server: Pick<ConnectedUsers, 'notify'> | null; pending: Pick<PendingInputs, 'senders'> }
   jobClock: Pick<JobClock, 'hasBacklog'>
   signal: AbortSignal
 }

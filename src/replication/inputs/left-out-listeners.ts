@@ -10,7 +10,7 @@ import type { Logger } from 'pino'
 import { formatCount } from '../../base/format.js'
 import { listenersPerValidator } from '../../consensus/close-ledger.js'
 import type { Ledger, ProposalUser } from '../../model/index.js'
-import type { UserServer } from '../../users/index.js'
+import type { ConnectedUsers } from '../connected-users.js'
 import type { Chain, LedgerListener } from '../driver/chain.js'
 import { observerPlaces } from '../forwarding/composer.js'
 
@@ -25,7 +25,7 @@ const GRACE = { ms: 2500, checks: 3 }
 const REPEAT_MS = 60_000
 
 export interface LeftOutListenersOptions {
-  users: { readonly server: Pick<UserServer, 'listeners' | 'notify'> | null }
+  users: { readonly server: Pick<ConnectedUsers, 'listeners' | 'notify'> | null }
   chain: Pick<Chain, 'agreed'>
   log: Logger
 }

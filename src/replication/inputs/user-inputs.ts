@@ -1,6 +1,5 @@
 /**
- * Connects the user-facing server (`src/users`) to replication. It starts the server, and owns the queue in which the
- * inputs of this node's users wait for a ledger.
+ * Owns the queue in which the inputs of this node's users wait for a ledger.
  *
  * Three kinds of input share that queue: unsigned inputs from a logged-in connection, HotPocket's signed inputs
  * (`SignedInputs`), and batches of signed requests (`BatchIntake`). `ProposalSource` draws from it. This file also
@@ -15,18 +14,7 @@ import { PendingInputs } from '../../mempool/pending-inputs.js'
 import type { Hash, Input, Ledger, LedgerInput, ProposalUser } from '../../model/index.js'
 import { carriedIn, waitingIn, workOf } from '../../model/retry.js'
 import { WIRE, wireOf } from '../../model/wire.js'
-import type { HttpService } from '../../users/http/types.js'
-import {
-  createPrototypeProtocol,
-  DEFAULT_USER_LIMITS,
-  followCertificate,
-  type HotPocketPort,
-  type OrderedReads,
-  type RequestTerms,
-  readCertificate,
-  UserServer
-} from '../../users/index.js'
-import type { CallService } from '../../users/websocket/calls.js'
+import type { ConnectedUsers } from '../connected-users.js'
 import type { Chain } from '../driver/chain.js'
 import { BatchIntake } from './batch-intake.js'
 import { type ChainAtStart, SignedInputs } from './signed-inputs.js'
@@ -37,22 +25,17 @@ const BUSY_MS = 1000
 const BURST_MS = 2
 /** An answer that has not come after this many ledgers is no longer awaited at a stop. */
 const AWAITED_LEDGERS = 256
-const SIGNED_ONLY =
-  "this network takes only signed inputs: use `request` of a client of release 0.3 or later, or the node's hpport"
 
 /** What this class needs of `ProposalSource`, which is built later. */
 interface InputSink {
   readonly hasInputs: boolean
-  readonly hasProposed: boolean
   offer(): void
-  usersChanged(): void
 }
 
 export interface UserInputsOptions {
   config: NodeConfig
   networkId: Hash
   chain: Pick<Chain, 'agreed' | 'dates'>
-  wire?: { willReachSoon(version: number): boolean }
   /** The last ledger at the start. */
   tip: ChainAtStart & { timeMs: number }
   log: Logger
@@ -62,8 +45,8 @@ export class UserInputs {
   readonly pending: PendingInputs
   readonly signed: SignedInputs
   readonly batches: BatchIntake
-  /** Null before `listen`, and on a node that serves no users. */
-  server: UserServer | null = null
+  /** Null before the node listens, and on a node that serves no users. */
+  server: ConnectedUsers | null = null
   readonly #options: UserInputsOptions
   /** The ledgers that have inputs of this node's users, and are not answered yet. */
   readonly #unanswered = new Set<number>()
@@ -74,7 +57,6 @@ export class UserInputs {
   #sink: InputSink | null = null
   #busyUntilMs = 0
   #burstTimer: NodeJS.Timeout | undefined
-  #unfollowCertificate = (): void => {}
 
   constructor(options: UserInputsOptions) {
     this.#options = options
@@ -110,71 +92,13 @@ export class UserInputs {
     return this.pending.size > 0 || this.#unanswered.size > 0 || this.#hasWaiting
   }
 
-  get requestTerms(): RequestTerms {
-    const { networkId, chain, config, wire } = this.#options
-    const {
-      messageBytes = DEFAULT_USER_LIMITS.messageBytes,
-      messagesPerMinute = DEFAULT_USER_LIMITS.messagesPerMinute
-    } = config.users.limits ?? {}
-    return {
-      networkId,
-      timeMs: this.batches.nowMs,
-      // A client keeps these terms for its whole connection. A new network therefore says yes in advance, and holds the
-      // requests until its wire version supports them.
-      takesRequests: wireOf(chain.agreed) >= WIRE.requestBatches || wire?.willReachSoon(WIRE.requestBatches) === true,
-      signedOnly: chain.agreed.signedOnly === true,
-      inputBytes: this.inputBytes,
-      messageBytes,
-      messagesPerMinute,
-      fits: (user) => this.pending.time.fits(user)
-    }
-  }
-
   /** The connected users whom the ledgers should name even without an input. */
   connected(): ProposalUser[] {
     return this.server?.listeners() ?? []
   }
 
-  async listen(
-    sink: InputSink,
-    reads?: OrderedReads,
-    hotPocket?: HotPocketPort,
-    http?: HttpService,
-    calls?: CallService[]
-  ): Promise<void> {
-    const { config, networkId, log } = this.#options
-    const { host, port, limits, tls } = config.users
+  connect(sink: InputSink): void {
     this.#sink = sink
-    if (port === null && hotPocket === undefined) return
-    const server = new UserServer({
-      host,
-      port,
-      hotPocket,
-      http: config.users.isHttpOff ? undefined : http,
-      origins: config.users.origins,
-      proxies: config.users.proxies,
-      ...(tls === null ? {} : { tls: await readCertificate(tls) }),
-      networkId,
-      nodeKey: config.keys.publicKey,
-      recoveries: config.recoveries,
-      limits: { ...DEFAULT_USER_LIMITS, ...limits },
-      log: log.child({ part: 'users' }),
-      protocol: createPrototypeProtocol(reads, calls),
-      onInput: (source, content) => {
-        if (this.#options.chain.agreed.signedOnly) return { taken: false, reason: SIGNED_ONLY }
-        const added = this.pending.add(source, content)
-        if (added.taken) sink.offer()
-        return added
-      },
-      isCrowded: (user) => this.pending.isCrowded(user),
-      isEarly: (user) => sink.hasProposed && this.pending.hasSeveral(user),
-      isBusy: () => this.isBusy,
-      onUsersChanged: () => sink.usersChanged()
-    })
-    this.server = server
-    await server.start()
-    if (tls === null) return
-    this.#unfollowCertificate = followCertificate({ paths: tls, use: (files) => server.useCertificate(files), log })
   }
 
   ledgerClosed(ledger: Ledger, beganMs: number): void {
@@ -209,11 +133,9 @@ export class UserInputs {
     return this.pending.dropUnselected().length
   }
 
-  async stop(): Promise<void> {
+  stop(): void {
     this.#sink = null
     clearTimeout(this.#burstTimer)
-    this.#unfollowCertificate()
-    await this.server?.stop()
   }
 
   /**

@@ -12,8 +12,8 @@
  */
 import type { Logger } from 'pino'
 import * as v from 'valibot'
-import { RESTORED_META } from '../../backup/metas.js'
 import type { LedgerStore } from '../../ledger/index.js'
+import { RESTORED_META } from '../../ledger/restored.js'
 import type { PublicKey } from '../../model/index.js'
 import type { Network } from '../../network/index.js'
 import type { Chain } from '../driver/chain.js'

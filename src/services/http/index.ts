@@ -24,6 +24,7 @@ import type { ApiNode } from '../../users/http/api/types.js'
 import { createPageFallbacks } from '../../users/http/pages.js'
 import type { HttpFallback, HttpRoute, HttpService } from '../../users/http/types.js'
 import type { Requests } from '../../users/requests/types.js'
+import type { Gateway } from '../gateway.js'
 import { PageFiles } from './page-files.js'
 import { ProgramInForce, type ProgramParts } from './program-in-force.js'
 import { vouchFor } from './stand-ins.js'
@@ -38,7 +39,8 @@ export interface HttpParts extends ProgramParts {
   signer: Signer
   chain: ProgramParts['chain'] & Pick<Chain, 'dates'>
   programs: Pick<Programs, 'use' | 'settingsOr'>
-  users: Pick<UserInputs, 'inputBytes' | 'batches' | 'requestTerms'>
+  users: Pick<UserInputs, 'inputBytes' | 'batches'>
+  gateway: Pick<Gateway, 'requestTerms'>
   requests: Requests
   subscriptions: EventService
   log: Logger
@@ -59,7 +61,7 @@ export function createHttpService(parts: HttpParts): HttpService {
       return {
         ledger: { seq: ledgers.tip().seq, timeMs: ledgers.tipLink().header.timeMs },
         wireVersion,
-        takesRequests: users.requestTerms.takesRequests,
+        takesRequests: parts.gateway.requestTerms.takesRequests,
         signedOnly: chain.agreed.signedOnly === true,
         inputBytes: users.inputBytes
       }

@@ -16,6 +16,7 @@ import { messageOf } from '../../base/thrown.js'
 import { splitOutput } from '../../codec/index.js'
 import { describeStaleRead } from '../../compare/stale-read.js'
 import { contractPaths, type NodeConfig } from '../../config/index.js'
+import { DEFAULT_READS } from '../../config/user-limits.js'
 import {
   budgetOf,
   type ContractRunner,
@@ -34,7 +35,6 @@ import type { DeliveredMark } from '../../replication/execution/delivered.js'
 import { contractLimits, createRunner, type RunnerPlace } from '../../replication/runner.js'
 import { listChangedBlocks, roomOfReader, type StateStore } from '../../state/index.js'
 import { type ReadAnswer as Answer, type OrderedReads, ReadError, type Reads } from '../../users/index.js'
-import { DEFAULT_READS } from '../../users/limits.js'
 import { CheckedReader, type Reader } from './checked-reader.js'
 import { FirstLedgers } from './first-ledger.js'
 import { GROUP_LIMITS, GroupSize } from './group-size.js'

@@ -7,7 +7,7 @@ import { createGunzip } from 'node:zlib'
 import type { Signal } from '../../base/light-signal.js'
 import { setExtensibleTimeout, TimeCredit } from '../../base/rates/pace.js'
 import { messageOf } from '../../base/thrown.js'
-import { fragmentsMax, type UserLimits } from '../limits.js'
+import { fragmentsMax, type UserLimits } from '../../config/user-limits.js'
 import { badRequest, HttpError } from './errors.js'
 
 export interface BodyOptions {

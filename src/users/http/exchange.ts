@@ -6,7 +6,7 @@
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import { LightSignal, type Signal, toAbortSignal } from '../../base/light-signal.js'
 import { setExtensibleTimeout, TimeCredit } from '../../base/rates/pace.js'
-import type { UserLimits } from '../limits.js'
+import type { UserLimits } from '../../config/user-limits.js'
 import { checkBodyHeaders, hasBody, isGzip, readBody, unpackBody } from './body.js'
 import { HttpError } from './errors.js'
 import type { HttpShares } from './shares.js'

@@ -4,10 +4,10 @@
  */
 import { BoundedMap } from '../../base/collections/index.js'
 import { PeerRates } from '../../base/rates/peer-rates.js'
+import type { UserLimits } from '../../config/user-limits.js'
 import type { PublicKey } from '../../model/index.js'
 import type { Arrival } from '../connection-rates.js'
 import type { InputPacer } from '../input-pacer.js'
-import type { UserLimits } from '../limits.js'
 import { HttpError } from './errors.js'
 
 /** Only the most recent addresses and users are remembered. */

@@ -28,7 +28,6 @@ import {
   verifyExport,
   writeBackup
 } from '../../../src/backup/index.js'
-import { RESTORED_META } from '../../../src/backup/metas.js'
 import { withLedgerStore } from '../../../src/backup/stores.js'
 import { genesisLedger } from '../../../src/codec/index.js'
 import {
@@ -43,6 +42,7 @@ import { blake3, createKeyPair } from '../../../src/crypto/index.js'
 import { isProgramWhole } from '../../../src/governance/deploy/store.js'
 import { GuestLists } from '../../../src/governance/join/guest-lists.js'
 import { encodeLinkRecord, type LedgerLink, LedgerStore, verifyChain, verifyKept } from '../../../src/ledger/index.js'
+import { RESTORED_META } from '../../../src/ledger/restored.js'
 import type { Genesis, Hash } from '../../../src/model/index.js'
 import { StateStore } from '../../../src/state/index.js'
 import { needs } from '../../helpers/needs.js'

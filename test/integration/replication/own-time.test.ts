@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
+import { type Charge, LoadShedder } from '../../../src/mempool/load-shedder.js'
 import { PendingInputs } from '../../../src/mempool/pending-inputs.js'
 import type { PendingInput } from '../../../src/mempool/types.js'
-import { type Charge, LoadShedder } from '../../../src/replication/inputs/load-shedder.js'
 
 const VALIDATORS = 4
 const CONTENT = Buffer.of(1)

@@ -22,7 +22,7 @@ const NO_CAP: Replacement = {
   to: 'return'
 }
 const NO_SHEDDING: Replacement = {
-  file: 'replication/inputs/load-shedder.ts',
+  file: 'mempool/load-shedder.ts',
   from: 'const hasRoom = leftMs >= 1',
   to: 'const hasRoom = true'
 }

@@ -1,9 +1,9 @@
+import { challengeOf } from '../../../src/codec/user-proof.js'
 import type { Signer } from '../../../src/crypto/index.js'
 import { inputIdOf } from '../../../src/mempool/input-id.js'
 import type { InputSource } from '../../../src/mempool/types.js'
 import type { Hash, ProposalUser, PublicKey, UserProof } from '../../../src/model/index.js'
 import type { UserNotice, UserServer, UserServerOptions, UserServerStatus } from '../../../src/users/index.js'
-import { challengeOf } from '../../../src/users/proof.js'
 import { runIn } from './running.js'
 import type { SimProcess } from './sim-process.js'
 

@@ -17,6 +17,7 @@ import {
   signPayload,
   voteBytes
 } from '../../../src/codec/index.js'
+import { challengeOf } from '../../../src/codec/user-proof.js'
 import { closeLedger, type LedgerTip, tipOf } from '../../../src/consensus/close-ledger.js'
 import { advanceDedupLog, type DedupLog, dedupLogAt } from '../../../src/consensus/dedup-log.js'
 import type { Signer } from '../../../src/crypto/index.js'
@@ -32,7 +33,6 @@ import type {
   PublicKey,
   Vote
 } from '../../../src/model/index.js'
-import { challengeOf } from '../../../src/users/proof.js'
 import type { Message } from '../messages.js'
 import type { Scene } from '../scene.js'
 import { keyPairOf, SimSigner } from './quick-keys.js'

@@ -21,7 +21,7 @@ function setUp() {
     connected: [MUTE, WELL],
     driver: { quorum: 3, abstention: null as object | null, tip: { seq: 7 }, heardWithin: () => [WELL] },
     backlog: { isExecuting: false },
-    users: { server: { announce: (notice: UserNotice, isLasting: boolean) => told.push({ ...notice, isLasting }) } }
+    gateway: { server: { announce: (notice: UserNotice, isLasting: boolean) => told.push({ ...notice, isLasting }) } }
   }
   const told: (UserNotice & { isLasting: boolean })[] = []
   const lines: string[] = []

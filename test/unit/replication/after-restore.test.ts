@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { RESTORED_META } from '../../../src/backup/metas.js'
 import { encodeLedgerRecord, parseLedgerRecord } from '../../../src/codec/index.js'
+import { RESTORED_META } from '../../../src/ledger/restored.js'
 import type { Ledger } from '../../../src/model/index.js'
 import type { PeerInfo } from '../../../src/network/index.js'
 import { describeOwnAbstention } from '../../../src/operator/after-restore.js'

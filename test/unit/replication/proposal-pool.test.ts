@@ -1,10 +1,10 @@
 import { pino } from 'pino'
 import { describe, expect, it } from 'vitest'
 import { EMPTY_OUTPUTS_ROOT, LIMITS, partHashOf } from '../../../src/codec/index.js'
+import { challengeOf } from '../../../src/codec/user-proof.js'
 import { createKeyPair, Signer } from '../../../src/crypto/index.js'
 import { openProposal } from '../../../src/replication/driver/proposal-parts.js'
 import { type ProposalDraft, ProposalPool } from '../../../src/replication/driver/proposal-pool.js'
-import { challengeOf } from '../../../src/users/index.js'
 import { makeSigner, signForward, signInputs, TestUser } from './forwarding/helpers.js'
 
 const networkId = 'ab'.repeat(32)

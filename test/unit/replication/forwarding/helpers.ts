@@ -7,6 +7,7 @@ import {
   SIGNING_DOMAINS,
   signPayload
 } from '../../../../src/codec/index.js'
+import { challengeOf } from '../../../../src/codec/user-proof.js'
 import type { LedgerTip } from '../../../../src/consensus/close-ledger.js'
 import { dedupLogAt } from '../../../../src/consensus/dedup-log.js'
 import { blake3Hex, createKeyPair, Signer } from '../../../../src/crypto/index.js'
@@ -14,7 +15,6 @@ import type { PendingInputs } from '../../../../src/mempool/pending-inputs.js'
 import type { InputSource } from '../../../../src/mempool/types.js'
 import type { Ledger, ProposalUser } from '../../../../src/model/index.js'
 import type { Forward } from '../../../../src/replication/driver/forward-book.js'
-import { challengeOf } from '../../../../src/users/index.js'
 
 export const NETWORK = 'ab'.repeat(32)
 export const log = pino({ level: 'silent' })

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
+import { challengeOf, verifyUserProof } from '../../../src/codec/user-proof.js'
 import { blake3Hex, createKeyPair, Signer } from '../../../src/crypto/index.js'
 import { inputIdOf } from '../../../src/mempool/input-id.js'
-import { challengeOf, verifyUserProof } from '../../../src/users/index.js'
 
 const fixture = JSON.parse(readFileSync(new URL('../../fixtures/prototype/handshake.json', import.meta.url), 'utf8'))
 const { networkId, nodeKey, expiryMs, pubkey } = fixture

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { CostBook } from '../../../src/mempool/cost-book.js'
+import { type Charge, LoadShedder } from '../../../src/mempool/load-shedder.js'
 import type { Input } from '../../../src/model/index.js'
-import { type Charge, LoadShedder } from '../../../src/replication/inputs/load-shedder.js'
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }))
 afterEach(() => void vi.useRealTimers())

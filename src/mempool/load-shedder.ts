@@ -12,11 +12,11 @@
  * See "Load" in protocols/retries.md.
  */
 
-import { BoundedMap } from '../../base/collections/index.js'
-import type { CostBook, Pool } from '../../mempool/cost-book.js'
-import type { LedgerTime } from '../../mempool/ledger-time.js'
-import { OriginShares } from '../../mempool/origin-shares.js'
-import type { Input, PublicKey } from '../../model/index.js'
+import { BoundedMap } from '../base/collections/index.js'
+import type { Input, PublicKey } from '../model/index.js'
+import type { CostBook, Pool } from './cost-book.js'
+import type { LedgerTime } from './ledger-time.js'
+import { OriginShares } from './origin-shares.js'
 
 /** An address may hold this many times what is still free. Alone, it reaches that bound at four fifths of a queue. */
 const ORIGIN_FACTOR = 4
