@@ -103,6 +103,8 @@ export interface NodeStatus {
   /** How far agreed time is ahead of the clocks; 0 when it is not. */
   timeAheadMs: number
   sync: SyncState
+  /** Set while the network may have ledgers of which this node knows nothing. `ageMs` is the age of ledger `seq`. */
+  cutOff?: { seq: number; ageMs: number; reason: string }
   quorum: QuorumStatus
   /** The last connection error of each missing validator, by key. Older nodes do not send this field. */
   whyMissing?: Record<PublicKey, string>

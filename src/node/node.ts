@@ -28,6 +28,7 @@ import { WireUpgrade } from '../governance/wire-upgrade.js'
 import { SCHEDULE_FOLDER } from '../model/jobs.js'
 import { wireOf } from '../model/wire.js'
 import { DEFAULT_LIMITS as NETWORK_LIMITS, openNetwork } from '../network/index.js'
+import { CutOffWatch } from '../operator/cut-off.js'
 import { serveOperator } from '../operator/index.js'
 import type { NodeView } from '../operator/node-view.js'
 import { OwnNonVotingReasons } from '../operator/own-non-voting-reasons.js'
@@ -203,8 +204,10 @@ async function assemble(
 
   // Execution
   const proofs = new OutputProofs(baseFor('proofs'))
-  const events = await Events.open(baseFor('events'))
   const backlog = new Backlog(catchUp, signal)
+  const cutOff = new CutOffWatch({ ...base, publicKey, catchUp, closes, driver, backlog, forks })
+  const findCutOff = cutOff.find
+  const events = await Events.open({ ...baseFor('events'), findCutOff })
   const signed = createSignedRequests({ ...baseFor('requests'), driver, backlog, wire, jobClock })
   const { requests, results } = signed
   const answers = new Answers({ users, proofs, events, requests: results, chain }, ledgers.executions, delivered)
@@ -221,7 +224,16 @@ async function assemble(
     tip: () => driver.tip,
     lastExecution: () => executor.lastExecution
   })
-  const reads = new ContractReads({ ...baseFor('reads'), genesis, delivered, agreedState, source, backlog, programs })
+  const reads = new ContractReads({
+    ...baseFor('reads'),
+    genesis,
+    delivered,
+    agreedState,
+    source,
+    backlog,
+    programs,
+    findCutOff
+  })
   const partyLine = connectPartyLine(base)
   connectContractPeers(base)
   const scrub = createScrub({ ...base, ...execution, driver, knownFrom })
@@ -242,7 +254,15 @@ async function assemble(
 
   const hpPort = await prepareHpPort({ ...baseFor('users'), genesis, driver, executor, catchUp, closes, proofs, reads })
   const subscriptions = events.serve(reads)
-  const http = createHttpService({ ...baseFor('users'), requests, reads, subscriptions, programs, agreedState })
+  const http = createHttpService({
+    ...baseFor('users'),
+    requests,
+    reads,
+    subscriptions,
+    programs,
+    agreedState,
+    findCutOff
+  })
 
   nonVotingReasons.connect({ network, driver, executor, programs, backlog })
 
@@ -256,6 +276,7 @@ async function assemble(
     wire,
     trials,
     closes,
+    cutOff,
     time,
     source,
     peers,

@@ -73,6 +73,7 @@ function statusOf(node: NodeView): NodeStatus {
   const tip = driver.tip
   const reach = network.reachability()
   const served = gateway.server?.status()
+  const { cutOff } = node.reads
   // The standstill is computed once, so that the sync state and the warnings cannot disagree.
   const standstill = findStandstill(node)
   // Seen from an abandoned chain, healthy validators look faulty, and every remedy for them would be wrong.
@@ -92,6 +93,7 @@ function statusOf(node: NodeView): NodeStatus {
     lclTimeMs: tip.seq === 0 ? null : tip.timeMs,
     timeAheadMs: timeAheadMs(node),
     sync: syncState(node, standstill !== null),
+    ...(cutOff && { cutOff }),
     quorum: quorumStatus(node),
     whyMissing: Object.fromEntries(
       network

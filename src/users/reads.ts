@@ -23,12 +23,23 @@ export class ReadError extends Error {
   }
 }
 
+/** The mark on the data of a node that is cut off from its network. */
+export interface CutOff {
+  /** The node's last ledger. */
+  seq: number
+  /** How old that ledger is, and thus how old the data may be. */
+  ageMs: number
+  reason: string
+}
+
 /** One user may have this many reads waiting or running, over all connections. */
 export const READS_PER_USER = 256
 
 /** Read-only runs of the contract on this node alone, for every user protocol. */
 export interface Reads {
   readonly isEnabled: boolean
+  /** Set while answers may be out of date. */
+  readonly cutOff?: CutOff | null
   /** Names the address of a user who is about to read, by which the node shares its time. */
   arrived?(user: PublicKey, address: string): void
   /**
@@ -50,7 +61,7 @@ export interface ReadAnswer {
 /**
  * Monotonic reads: the user passes on the newest ledger that it has seen, so that no node answers from an older state.
  */
-export interface OrderedReads extends Pick<Reads, 'arrived'> {
+export interface OrderedReads extends Pick<Reads, 'arrived' | 'cutOff'> {
   readonly isEnabled: boolean
   /** All that this node has told its users comes from this ledger or earlier ones. */
   readonly toldSeq: number

@@ -12,6 +12,7 @@ import { parseConfigText, readConfigText } from '../../config/index.js'
 import { withCommandLock } from '../../system/directory-lock.js'
 import { usageError } from '../errors.js'
 import { checkBinaryStdout, STDIO, withInputFile, withOutputFile } from '../named-file.js'
+import { noteIfCutOff } from '../operator/data-age.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
 import { adviseOnEntry, loadRekey } from '../operator/new-key.js'
 import { loadBackup, orOffline } from '../operator/node-api.js'
@@ -66,6 +67,7 @@ async function writeBackup(dir: string, file: string, options: BackupFlags): Pro
 
 async function runBackup(dir: string, file: string, options: BackupFlags): Promise<void> {
   await requireContractDir(dir)
+  await noteIfCutOff(dir)
   const result = await writeBackup(dir, file, options)
   for (const note of result.notes ?? []) printNote(`note: ${note}`)
   if (options.json) return printValue(result)

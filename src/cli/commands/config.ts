@@ -23,6 +23,7 @@ import { wireOf } from '../../model/wire.js'
 import { usageError } from '../errors.js'
 import { type ApprovalOptions, addApprovalOptions, describePending, submitApproval } from '../operator/approvals.js'
 import { readSetApproval } from '../operator/config-names.js'
+import { noteIfCutOff } from '../operator/data-age.js'
 import { loadNames } from '../operator/node-names.js'
 import { type JsonOption, requireContractDir } from '../options.js'
 import { printLine, printValue } from '../terminal/output.js'
@@ -115,6 +116,7 @@ function formatConfig(config: ConfigView, local: LocalSetting[], names: NodeName
 async function runList(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const config = await adminRequest(dir, '/v1/config')
+  await noteIfCutOff(dir)
   const local = await readLocal(dir)
   if (options.json) {
     const agreed = Object.fromEntries(

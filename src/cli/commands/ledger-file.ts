@@ -9,6 +9,7 @@ import { formatCount } from '../../base/format.js'
 import type { Recovery } from '../../ledger/index.js'
 import { CliError } from '../errors.js'
 import { STDIO, withInputFile, withOutputFile } from '../named-file.js'
+import { noteIfCutOff } from '../operator/data-age.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
 import { readFullNetworkId } from '../operator/network-id.js'
 import { loadBackup, orOffline } from '../operator/node-api.js'
@@ -24,6 +25,7 @@ interface ExportCommandOptions {
 
 async function runExport(dir: string, file: string, options: ExportCommandOptions): Promise<void> {
   await requireContractDir(dir)
+  await noteIfCutOff(dir)
   const range = { from: options.from, to: options.to }
   const result = await withOutputFile(file, { nodeDir: dir, json: options.json }, (path) =>
     orOffline(

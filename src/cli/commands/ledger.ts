@@ -26,6 +26,7 @@ import { shellWord } from '../../base/shell-word.js'
 import { isContractDir } from '../../config/index.js'
 import { CliError, usageError } from '../errors.js'
 import { STDIO } from '../named-file.js'
+import { noteIfCutOff } from '../operator/data-age.js'
 import { withProgress } from '../operator/long-task.js'
 import { readFullNetworkId } from '../operator/network-id.js'
 import { type OfflineLedgers, readLedger, readLedgers } from '../operator/node-api.js'
@@ -103,6 +104,7 @@ async function listAll(dir: string, options: ListOptions): Promise<LedgerSummary
 }
 
 async function runList(dir: string, options: ListOptions): Promise<void> {
+  await noteIfCutOff(dir)
   const rows = await (options.user === undefined ? listAll(dir, options) : listOfUser(dir, options.user, options))
   if (options.json) return printValue(rows)
   printLine(
@@ -228,6 +230,7 @@ async function sortArguments(first: string, second: string): Promise<{ ref: Ledg
 
 async function runShow(first: string, second: string, options: JsonOption): Promise<void> {
   const { ref, dir } = await sortArguments(first, second)
+  await noteIfCutOff(dir)
   const ledger = await readLedger(dir, ref)
   if (ledger === null)
     throw new CliError(

@@ -22,6 +22,7 @@ import { formatCount } from '../../base/format.js'
 import { defaultDir } from '../default-dir.js'
 import { CliError, usageError } from '../errors.js'
 import { requireRoomOnStdout } from '../named-file.js'
+import { noteIfCutOff } from '../operator/data-age.js'
 import { orOffline } from '../operator/node-api.js'
 import { findRedirectedSql, readSqlFile } from '../operator/sql-input.js'
 import { requireContractDir, wholeNumber } from '../options.js'
@@ -102,6 +103,7 @@ async function openSource(source: string): Promise<Ask> {
   const loadStored = () => import('../operator/stored-query.js')
   if (await isBackup(source)) return async (...query) => (await loadStored()).queryBackup(source, ...query)
   await requireContractDir(source)
+  await noteIfCutOff(source)
   return (...query) =>
     orOffline(
       () => adminQuery(source, ...query),

@@ -13,6 +13,7 @@ import { statOrNull } from '../../base/files.js'
 import { formatBytes, formatCount } from '../../base/format.js'
 import { CliError } from '../errors.js'
 import { STDIO, withInputFile } from '../named-file.js'
+import { noteIfCutOff } from '../operator/data-age.js'
 import { runLongTask } from '../operator/long-task.js'
 import { readLedgers } from '../operator/node-api.js'
 import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
@@ -102,6 +103,7 @@ function formatRow(row: RequestRow): string {
 
 async function runRequests(source: string, options: RequestsOptions): Promise<void> {
   const isFile = source === STDIO || (await statOrNull(source))?.isFile()
+  if (!isFile) await noteIfCutOff(source)
   const { requests, hasMore } = await (isFile ? listOfFile : listOfNode)(source, options)
   requests.reverse()
   if (hasMore) printNote('there may be older requests: --count or --to shows them')

@@ -15,6 +15,7 @@ import {
 import { exists } from '../../base/files.js'
 import { contractPaths, isContractDir } from '../../config/index.js'
 import { CliError } from '../errors.js'
+import { noteIfCutOff } from '../operator/data-age.js'
 import { orOffline, withLedgers } from '../operator/node-api.js'
 import { requireContractDir, wholeNumber } from '../options.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
@@ -40,6 +41,7 @@ interface StateHash {
 
 async function askNode(dir: string): Promise<StateHash> {
   const { root, files, bytes, isIntact } = await adminRequest(dir, '/v1/state')
+  await noteIfCutOff(dir)
   return { of: 'agreed', root, files, bytes, isIntact, ledger: await adminRequest(dir, `/v1/state/roots/${root}`) }
 }
 

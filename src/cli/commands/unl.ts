@@ -10,6 +10,7 @@ import { isContractDir } from '../../config/index.js'
 import type { NodeNames } from '../../config/names.js'
 import { usageError } from '../errors.js'
 import { type ApprovalOptions, addApprovalOptions, describePending, submitApproval } from '../operator/approvals.js'
+import { noteIfCutOff } from '../operator/data-age.js'
 import { isInvitation, parseInvitation } from '../operator/invitation-line.js'
 import { addInvited } from '../operator/invitations.js'
 import { loadNames, resolveName, withName } from '../operator/node-names.js'
@@ -37,6 +38,7 @@ function formatUnl(unl: UnlView, names: NodeNames): string {
 async function runList(dir: string, options: JsonOption): Promise<void> {
   await requireContractDir(dir)
   const unl = await adminRequest(dir, '/v1/unl')
+  await noteIfCutOff(dir)
   if (options.json) return printValue(unl)
   printLine(formatUnl(unl, await loadNames(dir)))
 }

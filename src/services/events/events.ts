@@ -14,6 +14,7 @@ import { EventLog } from '../../users/events/event-log.js'
 import { EventHub } from '../../users/events/hub.js'
 import type { EventService, Head } from '../../users/events/types.js'
 import { DEFAULT_USER_LIMITS } from '../../users/index.js'
+import type { CutOff } from '../../users/reads.js'
 import type { ContractReads } from '../reads/contract-reads.js'
 import { agreedRootOf, eventsIn, StoredEvents, type StoredEventsOptions } from './archive.js'
 import { readState } from './read-state.js'
@@ -25,6 +26,7 @@ export interface EventsOptions extends StoredEventsOptions {
   config: NodeConfig
   chain: Pick<Chain, 'agreed'>
   users: { readonly isBusy: boolean; readonly owesAnswers: boolean }
+  findCutOff?: () => CutOff | null
 }
 
 export class Events implements LedgerListener {
@@ -39,6 +41,8 @@ export class Events implements LedgerListener {
     // own events.
     const isBusy = (): boolean => users.owesAnswers || ledgers.tip().seq > this.#log.head.seq + 1
     const findLag = ({ seq, timeMs }: Head): string | null => {
+      const cutOff = options.findCutOff?.()
+      if (cutOff) return cutOff.reason
       const ageMs = Date.now() - (timeMs ?? 0)
       const { roundtimeMs, execTimeoutMs } = chain.agreed
       if (ageMs <= 2 * roundtimeMs + execTimeoutMs + LAG_MS || seq === 0) return null

@@ -8,7 +8,7 @@ import { fitsJsonBounds, isJson } from '../../base/json.js'
 import { answerOfRead, toLine } from '../../codec/frames.js'
 import type { PublicKey } from '../../model/index.js'
 import type { ReadState, Refusal } from '../../users/events/types.js'
-import type { ReadError } from '../../users/index.js'
+import type { ReadError, Reads } from '../../users/index.js'
 import type { ContractReads } from '../reads/contract-reads.js'
 
 /** Within these bounds, the client library parses the message that carries the state. */
@@ -16,7 +16,7 @@ const STATE_BOUNDS = { structure: 8 * 1024 * 1024, depth: 900 }
 
 /** Runs a subscriber's read, and says which ledgers its state includes. */
 export async function readState(
-  reads: Pick<ContractReads, 'readWithSeq'>,
+  reads: Pick<ContractReads, 'readWithSeq'> & Pick<Reads, 'cutOff'>,
   user: PublicKey,
   message: Uint8Array,
   signal: AbortSignal,
@@ -27,7 +27,8 @@ export async function readState(
   const { kind, payload } = answerOfRead(Buffer.concat(answer.outputs))
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length)
   if (kind === 'error') return { code: 'contract_error', reason: bytes.toString(), isFinal: true }
-  return { members: membersOf(kind, bytes), seq: answer.seq }
+  const mark = reads.cutOff ? `,"cutOff":${JSON.stringify(reads.cutOff)}` : ''
+  return { members: membersOf(kind, bytes) + mark, seq: answer.seq }
 }
 
 /**

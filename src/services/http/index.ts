@@ -23,6 +23,7 @@ import { createApiRoutes } from '../../users/http/api/routes.js'
 import type { ApiNode } from '../../users/http/api/types.js'
 import { createPageFallbacks } from '../../users/http/pages.js'
 import type { HttpFallback, HttpRoute, HttpService } from '../../users/http/types.js'
+import type { CutOff } from '../../users/reads.js'
 import type { Requests } from '../../users/requests/types.js'
 import type { Gateway } from '../gateway.js'
 import { PageFiles } from './page-files.js'
@@ -43,6 +44,7 @@ export interface HttpParts extends ProgramParts {
   gateway: Pick<Gateway, 'requestTerms'>
   requests: Requests
   subscriptions: EventService
+  findCutOff: () => CutOff | null
   log: Logger
 }
 
@@ -89,5 +91,5 @@ export function createHttpService(parts: HttpParts): HttpService {
   }
   const adapter = createAdapterFallback(node, calls, hasAdapter, nameCaller, new WritingReads(parts.log))
   const fallbacks: HttpFallback[] = [files, adapter, deepLinks]
-  return { routes, fallbacks }
+  return { routes, fallbacks, findCutOff: parts.findCutOff }
 }

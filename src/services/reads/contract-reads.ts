@@ -35,6 +35,7 @@ import type { DeliveredMark } from '../../replication/execution/delivered.js'
 import { contractLimits, createRunner, type RunnerPlace } from '../../replication/runner.js'
 import { listChangedBlocks, roomOfReader, type StateStore } from '../../state/index.js'
 import { type ReadAnswer as Answer, type OrderedReads, ReadError, type Reads } from '../../users/index.js'
+import type { CutOff } from '../../users/reads.js'
 import { CheckedReader, type Reader } from './checked-reader.js'
 import { FirstLedgers } from './first-ledger.js'
 import { GROUP_LIMITS, GroupSize } from './group-size.js'
@@ -63,6 +64,7 @@ export interface ContractReadsOptions {
   /** `source` and `backlog` show whether a ledger is under way. */
   source: { readonly hasInputs: boolean }
   backlog: { readonly size: number }
+  findCutOff?: () => CutOff | null
   log: Logger
 }
 
@@ -142,6 +144,10 @@ export class ContractReads implements Reads, OrderedReads {
 
   get isEnabled(): boolean {
     return this.#whyOff === null
+  }
+
+  get cutOff(): CutOff | null {
+    return this.#options.findCutOff?.() ?? null
   }
 
   get toldSeq(): number {

@@ -193,8 +193,11 @@ class HotPocketSession implements ProtocolSession, Recipient {
     this.#backend.reads.arrived?.(this.user, this.link.address)
     this.#backend.reads.read(this.user, content, this.link.signal).then(
       (outputs) => {
+        const { cutOff } = this.#backend.reads
+        const mark = cutOff && { cut_off: { seq: cutOff.seq, age_ms: cutOff.ageMs, reason: cutOff.reason } }
         for (const output of outputs) {
-          if (!this.#send({ type: 'contract_read_response', reply_for: id, content: new Content(output) })) return
+          if (!this.#send({ type: 'contract_read_response', reply_for: id, content: new Content(output), ...mark }))
+            return
         }
         end({})
       },

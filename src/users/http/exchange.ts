@@ -7,6 +7,7 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:
 import { LightSignal, type Signal, toAbortSignal } from '../../base/light-signal.js'
 import { setExtensibleTimeout, TimeCredit } from '../../base/rates/pace.js'
 import type { UserLimits } from '../../config/user-limits.js'
+import type { CutOff } from '../reads.js'
 import { checkBodyHeaders, hasBody, isGzip, readBody, unpackBody } from './body.js'
 import { HttpError } from './errors.js'
 import type { HttpShares } from './shares.js'
@@ -24,6 +25,7 @@ export interface ExchangeContext {
   shares: HttpShares
   /** Reports a change of `heldBytes`. */
   buffered(change: number): void
+  findCutOff?: (() => CutOff | null) | undefined
 }
 
 /** How a request came to the node, or to a trusted proxy before it. */
@@ -144,7 +146,11 @@ export class Exchange implements Caller {
   /** Begins a response whose body follows through `write`. The head leaves with the first write. */
   begin(status: number, headers: OutgoingHttpHeaders): void {
     if (this.#hasUnreadBody) this.setHeader('Connection', 'close')
-    this.#response.writeHead(status, headers)
+    const cutOff = this.#context.findCutOff?.()
+    if (!cutOff) return void this.#response.writeHead(status, headers)
+    this.setHeader('HP-Cut-Off', Math.ceil(cutOff.ageMs / 1000))
+    // A cache would keep the mark after the node is back, because a 304 removes no header.
+    this.#response.writeHead(status, { ...headers, 'cache-control': 'no-store' })
   }
 
   /**

@@ -59,7 +59,12 @@ export class HttpFront {
   constructor(options: HttpFrontOptions) {
     const { limits, rates, buffered, now } = options
     this.#options = options
-    this.#context = { limits, buffered, shares: new HttpShares(limits, rates, now) }
+    this.#context = {
+      limits,
+      buffered,
+      shares: new HttpShares(limits, rates, now),
+      findCutOff: options.service.findCutOff
+    }
   }
 
   get exchanges(): Iterable<Exchange> {

@@ -1,4 +1,5 @@
 /** The interfaces through which the node plugs its API routes and the program's web page into the HTTP server. */
+import type { CutOff } from '../reads.js'
 import type { HttpError } from './errors.js'
 import type { Exchange } from './exchange.js'
 
@@ -33,6 +34,7 @@ export interface PageFile {
 export interface HttpService {
   routes: readonly HttpRoute[]
   fallbacks: readonly HttpFallback[]
+  findCutOff?: () => CutOff | null
 }
 
 export interface HttpStatus {

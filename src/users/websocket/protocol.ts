@@ -27,6 +27,7 @@ const NOTICES_ON_REQUEST = new Set([
   'inputs_unread',
   'input_rate',
   'standstill',
+  'cut_off',
   'jobs_running',
   'requests_settled',
   'not_listening',
@@ -137,7 +138,14 @@ class PrototypeSession implements ProtocolSession {
       this.#notices = helo.notices
       if (helo.readTag !== undefined && this.#reads !== undefined) {
         const { positions } = helo
-        this.#ownReads = new PrototypeReads(this.#link, this.#reads, helo.pubkey, helo.readTag, positions === true)
+        this.#ownReads = new PrototypeReads(
+          this.#link,
+          this.#reads,
+          helo.pubkey,
+          helo.readTag,
+          positions === true,
+          (notice) => this.sendNotice(notice)
+        )
         // This notice comes first, so that any other message tells a client that the node knows no reads.
         this.sendNotice({ notice: 'reads', concurrent: READS_PER_CONNECTION, ...(positions && { positions }) })
       }

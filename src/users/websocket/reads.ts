@@ -8,7 +8,7 @@
 import type { PublicKey } from '../../model/index.js'
 import { CloseCode } from '../close-codes.js'
 import type { OrderedReads, ReadError } from '../reads.js'
-import type { ProtocolLink } from '../user-protocol.js'
+import type { ProtocolLink, UserNotice } from '../user-protocol.js'
 
 /** A request and its answer both begin with the tag of 16 bytes and an id of 4 bytes. */
 export const HEAD_BYTES = 20
@@ -28,6 +28,7 @@ export class PrototypeReads {
   readonly #user: PublicKey
   readonly #tag: Buffer
   readonly #hasPositions: boolean
+  readonly #sendNotice: (notice: UserNotice) => void
   /** The ledger that the user's next reads must include. */
   #after = 0
   /** True from the user's position until the read that it was sent for. */
@@ -35,7 +36,15 @@ export class PrototypeReads {
   #sentSeq = 0
 
   /** @param hasPositions the helo has asked for positions */
-  constructor(link: ProtocolLink, reads: OrderedReads, user: PublicKey, tag: Buffer, hasPositions: boolean) {
+  constructor(
+    link: ProtocolLink,
+    reads: OrderedReads,
+    user: PublicKey,
+    tag: Buffer,
+    hasPositions: boolean,
+    sendNotice: (notice: UserNotice) => void
+  ) {
+    this.#sendNotice = sendNotice
     this.#hasPositions = hasPositions
     this.#link = link
     this.#reads = reads
@@ -57,10 +66,13 @@ export class PrototypeReads {
     this.#isReadDue = false
     // A view would keep the socket's whole buffer alive while the read waits.
     const head = new Uint8Array(message.subarray(0, HEAD_BYTES))
+    const read = message.readUInt32BE(this.#tag.length)
     this.#reads.arrived?.(this.#user, this.#link.address)
     this.#reads.readWithSeq(this.#user, message.subarray(HEAD_BYTES), this.#link.signal, this.#after).then(
       ({ outputs, seq }) => {
         this.sendPosition(seq)
+        const { cutOff } = this.#reads
+        if (cutOff) this.#sendNotice({ notice: 'cut_off', read, ...cutOff })
         this.#link.send(encodeReadAnswer(head, outputs), true)
       },
       (error: ReadError) => this.#refuse(head, error)

@@ -1,0 +1,95 @@
+/** An observer loses the only validator, and goes on answering. */
+import { once } from 'node:events'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { WebSocket } from 'ws'
+import { encodeHelo } from '../../src/client/messages.js'
+import { parseConfigText, readConfigText, writeConfig } from '../../src/config/index.js'
+import { createKeyPair, Signer } from '../../src/crypto/index.js'
+import { callCli } from '../helpers/call-cli.js'
+import { startCounters } from '../helpers/counter-cluster.js'
+import { HotPocketUser } from '../helpers/hotpocket-user.js'
+import { findFreePort, HOST } from '../helpers/ports.js'
+
+const cluster = await startCounters({ nodes: 1, observers: 1 })
+const [validator, observer] = [cluster.node(0), cluster.node(1)]
+const get = (path: string) => fetch(observer.userUrl.replace('ws', 'http') + path)
+const TAG = '12'.repeat(16)
+
+/** Makes the read with the id 7, and returns the notices that precede its answer. */
+async function noticesOfRead(notices: string[]): Promise<Record<string, unknown>[]> {
+  const socket = new WebSocket(observer.userUrl)
+  onTestFinished(() => socket.terminate())
+  const { challenge } = JSON.parse(String((await once(socket, 'message'))[0]))
+  const keys = createKeyPair()
+  const signature = Buffer.from(new Signer(keys).sign(Buffer.from(challenge))).toString('hex')
+  socket.send(encodeHelo(challenge, keys.publicKey, 0, signature, notices, TAG))
+  const head = Buffer.from(`${TAG}00000007`, 'hex')
+  socket.send(Buffer.concat([head, Buffer.from('get\n')]))
+  const seen: Record<string, unknown>[] = []
+  return await new Promise((resolve) =>
+    socket.on('message', (data: Buffer, isBinary) => {
+      if (!isBinary) seen.push(JSON.parse(String(data)))
+      else if (head.equals(data.subarray(0, head.length))) resolve(seen.filter(({ notice }) => notice !== 'reads'))
+    })
+  )
+}
+
+async function readEventsUntil(text: string): Promise<string> {
+  let stream = ''
+  for await (const chunk of (await get('/v1/events?read=get')).body ?? []) {
+    stream += Buffer.from(chunk).toString()
+    if (stream.includes(text)) break
+  }
+  return stream
+}
+
+it('a node that is cut off marks all that it hands out, until it is back', { timeout: 300_000 }, async () => {
+  const hpport = await findFreePort()
+  await writeConfig(observer.dir, { ...parseConfigText((await readConfigText(observer.dir)).text), hpport })
+  await observer.stop()
+  await observer.start()
+  await cluster.waitUntilReady()
+  expect(await (await cluster.connect(1)).client.request('add')).toBe(1)
+  await cluster.waitUntilSettled()
+  const mark = async () => (await get('/v1/read?message=get')).headers.get('HP-Cut-Off')
+  expect(await mark()).toBeNull()
+  expect(await noticesOfRead(['cut_off'])).toEqual([])
+  const before = await callCli(['ledger', 'show', observer.dir, '1', '--json'])
+  expect(before).toMatchObject({ code: 0, stderr: '' })
+
+  await validator.stop()
+  const { seq, cutOff } = await observer.waitFor('the mark', (status) => status.cutOff !== undefined)
+  expect(cutOff).toEqual({ seq, ageMs: expect.any(Number), reason: expect.stringContaining('0 of the 1 validators') })
+  const read = await get('/v1/read?message=get')
+  expect([read.status, await read.text(), read.headers.get('Cache-Control')]).toEqual([200, '1', 'no-store'])
+  expect(Number(read.headers.get('HP-Cut-Off'))).toBeGreaterThanOrEqual(2)
+  for (const path of ['/', '/v1/info']) expect((await get(path)).headers.get('HP-Cut-Off')).toMatch(/^\d+$/)
+  expect(await noticesOfRead(['cut_off'])).toMatchObject([{ notice: 'cut_off', read: 7, seq }])
+  expect(await noticesOfRead([])).toEqual([])
+  expect(await readEventsUntil('event: behind')).toContain(`"value":1,"cutOff":{"seq":${seq},`)
+  const { client } = await HotPocketUser.connect(`ws://${HOST}:${hpport}`)
+  expect(await client.submitContractReadRequest('get\n', 'id', 60_000)).toContain('1')
+
+  const warning = expect.stringMatching(
+    new RegExp(`^warning: the data may be up to .+ s old, and ends at ledger ${seq}: `)
+  )
+  expect(await callCli(['ledger', 'show', observer.dir, '1', '--json'])).toEqual({ ...before, stderr: warning })
+  for (const [words, ...more] of [
+    ['query', '--keys'],
+    ['state hash'],
+    ['ledger ls'],
+    ['requests'],
+    ['unl ls'],
+    ['config ls'],
+    ['ledger export', join(cluster.dir, 'ledgers')],
+    ['backup', join(cluster.dir, 'backup')]
+  ] as [string, ...string[]][]) {
+    const { stdout, ...rest } = await callCli([...words.split(' '), observer.dir, ...more, '--json'])
+    expect(rest, words).toEqual({ code: 0, stderr: warning })
+    expect(JSON.parse(stdout)).toBeTypeOf('object')
+  }
+
+  await validator.start()
+  await cluster.waitUntil('no mark', async () => (await mark()) === null)
+})
