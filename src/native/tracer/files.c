@@ -11,6 +11,7 @@
  *
  * Real file times advance in ticks of some milliseconds, so whether two writes get the same one is chance. The second revision
  * never asks that. A file changes at most once in a moment, and the tracer lets a tick pass between two moments.
+ * The first revision's times are in standing-files.c.
  */
 #include "files.h"
 
@@ -23,15 +24,12 @@
 
 #define FILES (1 << 17)
 #define FILE_PROBES 64
-#define SET_TIMES 256
 #define INODE_BASE (1L << 40)
 #define BLOCK_BYTES 4096
 #define SECTOR_BYTES 512
 #define AGREED_DEVICE 1
 /* Each moment skips to a rank that follows from its time. Threads that race for numbers thus upset only their own moment. */
 #define RANKS_PER_MS 4096
-#define TICK_POLLS_MAX 100
-#define TICK_POLL_NS 250000
 
 #define SET(time, ns) ((time).tv_sec = (ns) / SECOND_NS, (time).tv_nsec = (ns) % SECOND_NS)
 
@@ -41,13 +39,8 @@ static int agreed_world = 1;
 static long ranks[2];
 /* The agreed time of the program's start, and the real time up to which files count as older. That is 0 during the start. */
 static long entered_ns, settled_ns;
-/* The second revision: the files that have changed in this moment. */
+/* The files that have changed in this moment. */
 static struct file *changed;
-/* The first revision: the latest real time that a file has shown. */
-static long newest_ns;
-/* The first revision: times that the program has given to files. They are agreed already. */
-static long set_times[SET_TIMES];
-static unsigned set_count;
 static char home[PATH_BYTES];
 static unsigned owner, group;
 
@@ -56,7 +49,8 @@ void enter_files(struct task *task) {
   if (size > 0) home[size - 1] = '/';
   owner = SYS(getuid), group = SYS(getgid);
   agreed_world++;
-  ranks[1] = set_count = settled_ns = 0;
+  ranks[1] = settled_ns = 0;
+  forget_set_times();
   changed = 0;
   entered_ns = time_of(task);
 }
@@ -89,11 +83,8 @@ static void close_changes(void) {
 
 /* A change in the new moment must not get a real time that the program has already seen. */
 void begin_files(void) {
-  if (revision >= WATCHED_FILES) return close_changes();
-  if (settled_ns == 0) newest_ns = settled_ns = read_clock(CLOCK_REALTIME);
-  for (int naps = 0; naps < TICK_POLLS_MAX && read_clock(CLOCK_REALTIME_COARSE) <= newest_ns; naps++)
-    SYS(nanosleep, &(struct timespec){.tv_nsec = TICK_POLL_NS});
-  newest_ns = 0;
+  if (revision >= WATCHED_FILES) close_changes();
+  else settled_ns = begin_standing_files(settled_ns);
 }
 
 static int is_within(const char *path, const char *folder) {
@@ -202,19 +193,9 @@ static unsigned agreed_links(struct file *file, unsigned links) {
   return (file && file->is_created) || links == 0 ? links : 1;
 }
 
-void note_set_times(struct task *task, long address) {
-  struct timespec times[2];
-  if (peek(task, address, times, sizeof times) && times[1].tv_nsec < SECOND_NS) set_times[set_count++ % SET_TIMES] = TO_NS(times[1]);
-}
-
 static long agreed_time(struct task *task, struct file *file, long real_ns, long touched_ns) {
   if (revision >= WATCHED_FILES) return date_file(file, real_ns, touched_ns);
-  for (unsigned index = 0; index < set_count && index < SET_TIMES; index++)
-    if (set_times[index] == real_ns && real_ns >= 0) return real_ns;
-  if (settled_ns == 0 || real_ns <= settled_ns || !file) return entered_ns;
-  if (real_ns > newest_ns && real_ns <= read_clock(CLOCK_REALTIME)) newest_ns = real_ns;
-  if (file->real_ns != real_ns) file->real_ns = real_ns, file->agreed_ns = time_of(task);
-  return file->agreed_ns;
+  return date_standing_file(task, file, real_ns, entered_ns, settled_ns);
 }
 
 /* The other variant of a simulated machine counts down. */

@@ -8,6 +8,10 @@
 /* O_TMPFILE includes the bit of O_DIRECTORY. */
 #define CREATING_FLAGS (O_CREAT | (O_TMPFILE & ~O_DIRECTORY))
 
+/* The wait for a tick of the real file clock. */
+#define TICK_POLLS_MAX 100
+#define TICK_POLL_NS 250000
+
 struct file {
   unsigned long device, inode;
   /* The run of a program that the entry belongs to. Entries of earlier runs are free. */
@@ -35,6 +39,16 @@ struct file *add_file(struct task *task, unsigned long device, unsigned long ino
 
 /* Gives the file the present time. */
 void note_change(struct file *file);
+
+/* standing-files.c. `settled_ns` is the real time up to which files count as older than the program, or 0 during its start. */
+
+/* Begins a moment, and returns the new `settled_ns`. */
+long begin_standing_files(long settled_ns);
+
+/* @param entered_ns the agreed time of the program's start */
+long date_standing_file(struct task *task, struct file *file, long real_ns, long entered_ns, long settled_ns);
+
+void forget_set_times(void);
 
 /* file-changes.c */
 
