@@ -26,19 +26,19 @@ import { describeStray, Mirror } from '../mirror.js'
 import { type AdapterOptions, MIRROR_FOLDER, START_FACTOR } from '../options.js'
 import { asStart, failLedger, markFailedStart, warnOperator } from '../program.js'
 import { whileStopped } from '../quiet.js'
-import { type Survey, saveSurvey } from '../survey.js'
-import { CANNOT_UNDO, retries } from '../undo-request.js'
+import { retries } from '../undo-request.js'
 import { world } from '../world.js'
 import { withAgreedSource } from './connection.js'
 import { exchange } from './exchange.js'
 import { LateCopy } from './late-copy.js'
-import { LateSurvey } from './late-survey.js'
 import { LateWrites } from './late-writes.js'
 import { type HttpRequest, parseResponse } from './message.js'
 import { describeMiss, ownResponse, toMessage } from './responses.js'
+import { type Run, runOnNode } from './runs.js'
 import { StartFailure, WebServer } from './server.js'
 import { findFreePort } from './shared-loopback.js'
 import { StateLogs } from './state-logs.js'
+import { SurveyRun } from './survey-run.js'
 
 /** At a ledger's end, the server must be idle for this long. That catches deferred work, such as `setTimeout(save)`. */
 const HOLD_MS = 5
@@ -70,7 +70,7 @@ export class LedgerServer {
   readonly #local: LocalFiles
   readonly #late: LateWrites
   readonly #lateCopy: LateCopy
-  readonly #lateSurvey: LateSurvey | null
+  readonly #run: Run
   readonly #logs: StateLogs
   #server: WebServer | null = null
   /**
@@ -86,14 +86,6 @@ export class LedgerServer {
   #aftercareEndsS: number | null = null
   /** When the last start of the server began. */
   #beganNs = 0n
-  /** What a survey, the profiling run of `hp-p2p check` (../survey.ts), reports about the server itself. */
-  readonly #seen: Required<Pick<Survey, 'ports' | 'likelyPorts' | 'usedPort' | 'startMs' | 'requestMs'>> = {
-    ports: [],
-    likelyPorts: [],
-    usedPort: null,
-    startMs: 0,
-    requestMs: 0
-  }
 
   constructor(
     private readonly words: readonly string[],
@@ -109,8 +101,17 @@ export class LedgerServer {
     const collect = async () => this.#mirror.isChanged() && (await this.#whilePaused(() => this.#collect()))
     this.#late = new LateWrites(options, { findDataSince: (timeNs) => this.#changes.findDataSince(timeNs), collect })
     this.#lateCopy = new LateCopy(stateDir)
-    const repeat = (request: HttpRequest) => this.#repeat(request)
-    this.#lateSurvey = options.survey ? new LateSurvey(this.#changes, { collect, repeat }, options.linger) : null
+    this.#run = options.survey
+      ? new SurveyRun(options, {
+          stateDir,
+          changes: this.#changes,
+          mirror: this.#mirror,
+          server: () => this.#server,
+          collect,
+          awaitSaves: (server) => this.#awaitSaves(server),
+          shutDown: () => this.#shutDown()
+        })
+      : runOnNode(this.#late, this.#changes)
   }
 
   async serve(request: HttpRequest, user: string, budget: LedgerBudget): Promise<Buffer> {
@@ -149,14 +150,16 @@ export class LedgerServer {
     const hadRequests = this.#restsSinceNs === null
     this.#startFailure = null
     await this.#beginLedger()
-    if (hadRequests && this.#lateSurvey !== null) return await this.#endSurvey(this.#lateSurvey)
-    if (hadRequests && this.#server !== null) {
-      await this.#awaitSaves(this.#server)
-      if (this.options.shutdown || this.#isForOneLedger) await this.#shutDown()
-      this.#aftercareEndsS = timeS + AFTERCARE_S
+    const finish = async () => {
+      if (hadRequests && this.#server !== null) {
+        await this.#awaitSaves(this.#server)
+        if (this.options.shutdown || this.#isForOneLedger) await this.#shutDown()
+        this.#aftercareEndsS = timeS + AFTERCARE_S
+      }
+      this.#logs.advance(ledgerHash)
+      await this.#rest()
     }
-    this.#logs.advance(ledgerHash)
-    await this.#rest()
+    await (hadRequests ? this.#run.endLedger(finish) : finish())
   }
 
   /** Lets a server save what it has acknowledged in the last minutes. Without the agreed world, its timers run anyway. */
@@ -207,7 +210,7 @@ export class LedgerServer {
     const isKept = this.#server !== null
     const server = this.#server ?? (await asStart(() => this.#start()))
     if (typeof server === 'string') return await this.#fail({ kind: 'start', status: 503, text: server }, this.#beganNs)
-    const isExact = !retries.areOffered || this.#lateSurvey !== null || this.#late.dependsOn(request)
+    const isExact = this.#run.needsExactStart(request)
     // A timer that is due now saves for an earlier request.
     if (isExact) world.catchUp()
     const beganNs = isExact ? await nextFileTime() : fileClock()
@@ -225,27 +228,22 @@ export class LedgerServer {
       const [status, text] = describeMiss(result, timeout)
       return await this.#fail({ kind, status, text }, beganNs)
     }
-    this.#seen.requestMs = Math.max(this.#seen.requestMs, runningNow() - beganMs)
+    this.#run.noteDuration('requestMs', runningNow() - beganMs)
     await server.settle(endMs - runningNow())
     const stray = this.#collect()
     if (stray !== null) return await this.#fail({ kind: 'other', status: 502, text: describeStray(stray) }, beganNs)
     const refusal = budget.book(user, result)
     if (refusal !== null) return await this.#fail({ kind: 'other', status: 503, text: refusal }, beganNs)
-    const watcher = this.#lateSurvey ?? this.#late
-    watcher.noteResponse(request, parseResponse(result).status, beganNs)
+    this.#run.noteResponse(request, parseResponse(result).status, beganNs)
     return result
   }
 
-  /**
-   * Kills the server and has the request undone. Its memory cannot be rolled back, so all nodes execute the ledger
-   * again even if no file has changed.
-   */
+  /** Kills the server and has the request undone. */
   async #fail(failure: Failure, beganNs: bigint): Promise<Failure> {
-    if (this.options.survey) this.#notePorts()
-    await this.#server?.kill()
-    this.#server = null
-    if (retries.areOffered && !this.options.survey) await retries.undo(failure)
-    if (!this.options.survey && this.#changes.findSince(beganNs) !== null) failLedger(`${failure.text}, ${CANNOT_UNDO}`)
+    await this.#run.fail(failure, beganNs, async () => {
+      await this.#server?.kill()
+      this.#server = null
+    })
     return failure
   }
 
@@ -267,7 +265,7 @@ export class LedgerServer {
     try {
       if (!(await server.waitForStart(this.options.timeout * 1000)))
         throw new StartFailure(describeSilence(seconds, this.options.port))
-      this.#seen.startMs = Math.max(this.#seen.startMs, runningNow() - beganMs)
+      this.#run.noteDuration('startMs', runningNow() - beganMs)
       await world.endStart()
       await server.finishStart(this.options.timeout * 1000, this.isOnTrial)
     } catch (error) {
@@ -334,7 +332,7 @@ export class LedgerServer {
   async #awaitSaves(server: WebServer): Promise<void> {
     await server.settle(this.options.timeout * 1000, HOLD_MS)
     world.skip(HOLD_MS)
-    if (this.#lateSurvey === null) await this.#late.linger()
+    await this.#run.linger()
     await server.settle(this.options.timeout * 1000)
   }
 
@@ -361,40 +359,5 @@ export class LedgerServer {
     if (await this.#logs.checkpointUnder(() => this.#server?.pids() ?? [])) return
     await this.#shutDown()
     this.#logs.checkpoint()
-  }
-
-  #notePorts(): void {
-    if (this.#server === null) return
-    const { address, likelyPorts } = this.#server
-    const ports = this.#server.listPorts()
-    if (ports.length > 0) this.#seen.ports = ports
-    this.#seen.likelyPorts = likelyPorts
-    if (address && 'port' in address) this.#seen.usedPort = address.port
-  }
-
-  /** Sends a request of a survey again. Its response does not matter. */
-  async #repeat(request: HttpRequest): Promise<void> {
-    const [server, limitMs] = [this.#server, this.options.timeout * 1000]
-    if (!server?.address || server.hasEnded) return
-    world.releaseTimers()
-    await exchange(withAgreedSource(server.address), request, limitMs, { onResponse: () => world.endRequest() })
-    world.endRequest()
-    await server.settle(limitMs)
-    this.#collect()
-  }
-
-  async #endSurvey(survey: LateSurvey): Promise<void> {
-    if (this.#server !== null) {
-      await this.#awaitSaves(this.#server)
-      await survey.watch()
-    }
-    this.#notePorts()
-    const beside = this.#mirror.survey()
-    const saves = await survey.finish(() => this.#shutDown())
-    const layout = {
-      beside: [...new Set([...beside, ...this.#mirror.survey()])],
-      sharesPackages: this.#mirror.sharesPackages
-    }
-    saveSurvey(this.stateDir, { ...layout, ...saves, ...this.#seen })
   }
 }

@@ -1,0 +1,38 @@
+/**
+ * The server for ledgers (writer.ts) runs for one of two purposes: on a node, where its results must be agreed, or in the
+ * survey of `hp-p2p check` (survey-run.ts). `Run` holds all that differs between the two.
+ */
+import type { FileChanges } from '../changes.js'
+import { failLedger } from '../program.js'
+import { CANNOT_UNDO, retries } from '../undo-request.js'
+import type { LateWrites } from './late-writes.js'
+import type { HttpRequest } from './message.js'
+
+export interface Run {
+  /** True if no earlier write may pass for one of this request. */
+  needsExactStart(request: HttpRequest): boolean
+  /** Hears of the real time that a start or a request has taken. */
+  noteDuration(kind: 'startMs' | 'requestMs', ms: number): void
+  /** Is called once the server is quiet. */
+  noteResponse(request: HttpRequest, status: number, beganNs: bigint): void
+  /** Waits for the saves that follow a ledger's last response. */
+  linger(): Promise<void>
+  /** Deals with a request that has failed. @param kill ends the server */
+  fail(failure: { text: string }, beganNs: bigint, kill: () => Promise<void>): Promise<void>
+  /** Ends a ledger that had requests. @param finish gives the state its agreed form */
+  endLedger(finish: () => Promise<void>): Promise<void>
+}
+
+export const runOnNode = (late: LateWrites, changes: FileChanges): Run => ({
+  needsExactStart: (request) => !retries.areOffered || late.dependsOn(request),
+  noteDuration: () => {},
+  noteResponse: (request, status, beganNs) => late.noteResponse(request, status, beganNs),
+  linger: () => late.linger(),
+  // The server's memory cannot be rolled back, so all nodes execute the ledger again even if no file has changed.
+  async fail(failure, beganNs, kill) {
+    await kill()
+    if (retries.areOffered) await retries.undo(failure)
+    if (changes.findSince(beganNs) !== null) failLedger(`${failure.text}, ${CANNOT_UNDO}`)
+  },
+  endLedger: (finish) => finish()
+})

@@ -1,0 +1,101 @@
+/**
+ * A web server's run in a survey, the profiling run of `hp-p2p check` (../survey.ts). It has one ledger, undoes nothing, and
+ * ends by writing down the server's ports and times, its writes beside the code, and its late saves (late-survey.ts).
+ */
+import type { FileChanges } from '../changes.js'
+import type { Mirror } from '../mirror.js'
+import type { AdapterOptions } from '../options.js'
+import { type Survey, saveSurvey } from '../survey.js'
+import { world } from '../world.js'
+import { withAgreedSource } from './connection.js'
+import { exchange } from './exchange.js'
+import { LateSurvey } from './late-survey.js'
+import type { HttpRequest } from './message.js'
+import type { Run } from './runs.js'
+import type { WebServer } from './server.js'
+
+/** The parts of the server for ledgers that a survey uses. */
+interface Surveyed {
+  stateDir: string
+  changes: FileChanges
+  mirror: Mirror
+  server(): WebServer | null
+  /** Brings into the state what has been saved beside the code. The server may be in the middle of a save. */
+  collect(): Promise<unknown>
+  awaitSaves(server: WebServer): Promise<void>
+  shutDown(): Promise<void>
+}
+
+export class SurveyRun implements Run {
+  readonly #late: LateSurvey
+  readonly #seen: Required<Pick<Survey, 'ports' | 'likelyPorts' | 'usedPort' | 'startMs' | 'requestMs'>> = {
+    ports: [],
+    likelyPorts: [],
+    usedPort: null,
+    startMs: 0,
+    requestMs: 0
+  }
+
+  constructor(
+    private readonly options: AdapterOptions,
+    private readonly writer: Surveyed
+  ) {
+    const server = { collect: writer.collect, repeat: (request: HttpRequest) => this.#repeat(request) }
+    this.#late = new LateSurvey(writer.changes, server, options.linger)
+  }
+
+  needsExactStart(): boolean {
+    return true
+  }
+
+  noteDuration(kind: 'startMs' | 'requestMs', ms: number): void {
+    this.#seen[kind] = Math.max(this.#seen[kind], ms)
+  }
+
+  noteResponse(request: HttpRequest, status: number, beganNs: bigint): void {
+    this.#late.noteResponse(request, status, beganNs)
+  }
+
+  /** `endLedger` watches for longer. */
+  async linger(): Promise<void> {}
+
+  async fail(_failure: unknown, _beganNs: bigint, kill: () => Promise<void>): Promise<void> {
+    this.#notePorts()
+    await kill()
+  }
+
+  async endLedger(): Promise<void> {
+    const { mirror, stateDir, awaitSaves, shutDown } = this.writer
+    const server = this.writer.server()
+    if (server !== null) {
+      await awaitSaves(server)
+      await this.#late.watch()
+    }
+    this.#notePorts()
+    const beside = mirror.survey()
+    const saves = await this.#late.finish(shutDown)
+    const layout = { beside: [...new Set([...beside, ...mirror.survey()])], sharesPackages: mirror.sharesPackages }
+    saveSurvey(stateDir, { ...layout, ...saves, ...this.#seen })
+  }
+
+  #notePorts(): void {
+    const server = this.writer.server()
+    if (server === null) return
+    const { address, likelyPorts } = server
+    const ports = server.listPorts()
+    if (ports.length > 0) this.#seen.ports = ports
+    this.#seen.likelyPorts = likelyPorts
+    if (address && 'port' in address) this.#seen.usedPort = address.port
+  }
+
+  /** Sends a request again. Its response does not matter. */
+  async #repeat(request: HttpRequest): Promise<void> {
+    const [server, limitMs] = [this.writer.server(), this.options.timeout * 1000]
+    if (!server?.address || server.hasEnded) return
+    world.releaseTimers()
+    await exchange(withAgreedSource(server.address), request, limitMs, { onResponse: () => world.endRequest() })
+    world.endRequest()
+    await server.settle(limitMs)
+    this.writer.mirror.collect(() => server.pids())
+  }
+}
