@@ -6,18 +6,15 @@ const BENCHES: Record<string, () => Promise<unknown>> = {
   attack: () =>
     /--on[ =]requests\b/.test(process.argv.join(' ')) ? import('./bad-requests.js') : import('./attack.js'),
   bank: () => import('./bank/index.js'),
-  calls: () => import('./calls.js'),
   chart: () => import('./bank/draw.js'),
   events: () => import('./events.js'),
   idle: () => import('./idle.js'),
-  jobs: () => import('./jobs.js'),
   load: () => import('./load/index.js'),
   rival: () => import('./rival/index.js'),
   scale: () => import('./scale.js'),
   slow: () => import('./slow.js'),
   steady: () => import('./bank/steady.js'),
-  store: () => import('./store.js'),
-  year: () => import('./year.js')
+  store: () => import('./store.js')
 }
 
 const name = process.argv[2] ?? ''
