@@ -54,9 +54,6 @@ export function startCpuClock(pids: readonly number[]): () => number {
   }
 }
 
-/** The CPU time, in seconds, of this process's children that have ended. */
-export const cpuOfEndedChildren = (): number => ticksOf(process.pid).children / TICKS_PER_SECOND
-
 /** Reads the resource usage of a process from /proc. */
 export function usageOf(pid: number): Usage {
   const ticks = ticksOfTree(pid).reduce((sum, [, { own, children }]) => sum + own + children, 0)
