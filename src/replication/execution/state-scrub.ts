@@ -4,6 +4,7 @@
  */
 
 import type { Logger } from 'pino'
+import { BackgroundTask } from '../../base/background-task.js'
 import { pause } from '../../base/pause.js'
 import type { StateCopy, StateStore } from '../../state/index.js'
 import type { Executor } from './executor.js'
@@ -36,28 +37,16 @@ export interface StateScrubOptions {
  * Verifies the state directory and the snapshot in the background, soon after the start and once a day. Each slice runs
  * between two ledgers, so a contract's writes are never taken for damage, and no repair happens under an execution.
  */
-export class StateScrub {
+export class StateScrub extends BackgroundTask {
   readonly #options: StateScrubOptions
-  readonly #stopping = new AbortController()
-  #running: Promise<void> | null = null
 
   constructor(options: StateScrubOptions) {
+    super()
     this.#options = options
   }
 
-  /** Settles when the scrub has stopped or failed. */
-  start(): Promise<void> {
-    this.#running ??= this.#run()
-    return this.#running
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    await this.#running
-  }
-
-  async #run(): Promise<void> {
-    const { signal } = this.#stopping
+  protected async run(): Promise<void> {
+    const { signal } = this
     await pause(START_MS, signal)
     while (!signal.aborted) {
       const endMs = performance.now() + PERIOD_MS
@@ -69,7 +58,7 @@ export class StateScrub {
 
   async #pass(copy: StateCopy): Promise<void> {
     const { state, stateRepair, executor, log } = this.#options
-    const { signal } = this.#stopping
+    const { signal } = this
     let verifier: ReturnType<StateStore['beginVerifying']> | undefined
     while (verifier?.isDone !== true && !signal.aborted) {
       const askedMs = performance.now()

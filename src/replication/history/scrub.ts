@@ -5,6 +5,7 @@
  */
 
 import type { Logger } from 'pino'
+import { BackgroundTask } from '../../base/background-task.js'
 import { DAY_MS } from '../../base/duration.js'
 import { pause } from '../../base/pause.js'
 import { LIMITS } from '../../codec/index.js'
@@ -54,19 +55,18 @@ interface Range {
   tries: number
 }
 
-export class Scrub {
+export class Scrub extends BackgroundTask {
   readonly #options: ScrubOptions
   readonly #repair: LedgerRepair
-  readonly #stopping = new AbortController()
-  #running: Promise<void> | null = null
   /** The ranges that wait for a retry. */
   #left: Range[] = []
   /** The damage that was repaired since the last report. */
   #repaired: { count: number; first: LedgerProblem | null } = { count: 0, first: null }
 
   constructor(options: ScrubOptions) {
+    super()
     this.#options = options
-    this.#repair = new LedgerRepair({ ...options, signal: this.#stopping.signal })
+    this.#repair = new LedgerRepair({ ...options, signal: this.signal })
   }
 
   /** The first damaged ledger that no peer had when it was asked for, or null. */
@@ -74,38 +74,27 @@ export class Scrub {
     return this.#left.find(({ tries }) => tries >= TRIES_BEFORE_WARNING)?.problem?.seq ?? null
   }
 
-  /** Settles when the scrub has stopped or failed. */
-  start(): Promise<void> {
-    this.#running ??= this.#run()
-    return this.#running
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort()
-    await this.#running
-  }
-
-  async #run(): Promise<void> {
-    await pause(START_MS, this.#stopping.signal)
+  protected async run(): Promise<void> {
+    await pause(START_MS, this.signal)
     const { seq } = this.#options.ledgers.tip()
     // The newest ledgers come first: consensus may need them, and a full pass can take hours.
     await this.#pass(Math.max(0, seq - LIMITS.forwardLedgers), seq, performance.now() + LAST_MS)
-    while (!this.#stopping.signal.aborted) {
+    while (!this.signal.aborted) {
       const kept = this.#options.ledgers.tip().seq - this.#options.ledgers.first() + 1
       const endMs = performance.now() + scrubPeriodMs(kept)
       // Ledgers that close during a pass were checked as they closed, and belong to the next pass.
       await this.#pass(0, this.#options.ledgers.tip().seq + 1, endMs)
-      await pause(Math.max(0, endMs - performance.now()), this.#stopping.signal)
+      await pause(Math.max(0, endMs - performance.now()), this.signal)
     }
   }
 
   /** Checks these ledgers, and retries failed repairs until `endMs`. */
   async #pass(from: number, to: number, endMs: number): Promise<void> {
-    const { signal } = this.#stopping
+    const { signal } = this
     this.#left = await this.#checkRanges([{ from, to, problem: null, tries: 0 }])
     let waitMs = RETRY_MS
     while (this.#left.length > 0 && !signal.aborted && performance.now() < endMs) {
-      await pause(waitMs, this.#stopping.signal)
+      await pause(waitMs, this.signal)
       if (!signal.aborted) this.#left = await this.#checkRanges(this.#left)
       waitMs = Math.min(2 * waitMs, RETRY_MAX_MS)
     }
@@ -119,7 +108,7 @@ export class Scrub {
       try {
         await this.#check(range, left)
       } catch (error) {
-        if (this.#stopping.signal.aborted) break
+        if (this.signal.aborted) break
         log.warn(`kept ledgers could not be checked: ${(error as Error).message}`)
         keepForRetry(left, range)
       }
@@ -130,7 +119,7 @@ export class Scrub {
 
   async #check({ from, to, tries }: Range, left: Range[]): Promise<void> {
     const { ledgers } = this.#options
-    const { signal } = this.#stopping
+    const { signal } = this
     const trust = new TrustChain(ledgers.getGenesis() as Genesis, ledgers.recoveries)
     /** The repairs since the last good ledger. Damage that shows up again has not been repaired. */
     const tried = new Set<string>()
@@ -156,7 +145,7 @@ export class Scrub {
         if (seq < next - 1) return keepForRetry(left, { from: next, to, problem: null, tries })
         next++
       }
-      await pause(Math.max(PAUSE_MIN_MS, PAUSE_FACTOR * tookMs), this.#stopping.signal)
+      await pause(Math.max(PAUSE_MIN_MS, PAUSE_FACTOR * tookMs), this.signal)
     }
     // The outputs of the last ledger can be checked once the next one has agreed on them.
     if (next <= to) keepForRetry(left, { from: next, to: next, problem: null, tries })
