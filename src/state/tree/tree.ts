@@ -116,11 +116,6 @@ export function listDepth(size: number): number {
   return depth
 }
 
-/** Content hash from the block hashes (32 bytes each). */
-export function contentHash(blocks: Uint8Array): Hash {
-  return BlockHashes.of(blocks).hash
-}
-
 /** Hash of block `index` of a file. */
 export function blockHash(file: FileNode, index: number): Hash {
   return file.blocks.count === 0 ? file.hash : file.blocks.at(index)

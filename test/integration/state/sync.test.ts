@@ -4,8 +4,9 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { blake3Hex } from '../../../src/crypto/index.js'
 import type { ChunkWant, FetchChunks, StateStore, SyncOptions } from '../../../src/state/index.js'
 import { ROOT_LEVEL, syncState } from '../../../src/state/index.js'
+import { BlockHashes } from '../../../src/state/tree/block-hashes.js'
 import { rootWant } from '../../../src/state/tree/chunks.js'
-import { contentHash, encodeRootChunk, rootOf } from '../../../src/state/tree/tree.js'
+import { encodeRootChunk, rootOf } from '../../../src/state/tree/tree.js'
 import { listTree, log, makeBytes, quickDir, Sandbox } from '../../unit/state/helpers.js'
 
 describe('copying a state', { timeout: 60_000 }, () => {
@@ -319,6 +320,6 @@ describe('copying a state', { timeout: 60_000 }, () => {
   })
 
   function contentHashOf(listing: Buffer): string {
-    return listing.length === 0 ? contentHash(listing) : blake3Hex(listing)
+    return listing.length === 0 ? BlockHashes.of(listing).hash : blake3Hex(listing)
   }
 })
