@@ -1,4 +1,4 @@
-/** Finds out why a file cannot be executed, so that an error can name the right remedy: `chmod`, or another mount. */
+/** Says whether a file can be executed, and why not, so that an error can name the right remedy: `chmod`, or another mount. */
 
 import { accessSync, constants, statSync } from 'node:fs'
 import { errorCodeOf } from './thrown.js'
@@ -31,4 +31,14 @@ const NOEXEC_ADVICE =
 /** Says what helps with a file that may not be executed. */
 export function adviseOnNotExecutable(path: string): string {
   return isOnNoexec(path) ? NOEXEC_ADVICE : '`chmod +x` it'
+}
+
+/** True for a file that this user may execute. A folder is none. */
+export function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK)
+    return statSync(path).isFile()
+  } catch {
+    return false
+  }
 }

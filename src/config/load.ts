@@ -5,14 +5,13 @@
  */
 
 import { createPrivateKey, X509Certificate } from 'node:crypto'
-import { constants } from 'node:fs'
-import { access, readFile, stat } from 'node:fs/promises'
+import { readFile, stat } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { basename, delimiter, isAbsolute, join, resolve } from 'node:path'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import { describeSpan, durationMs, spellOutAmbiguous } from '../base/duration.js'
-import { adviseOnNotExecutable } from '../base/executable.js'
-import { isFile, isReachable, statOrNull } from '../base/files.js'
+import { adviseOnNotExecutable, isExecutable } from '../base/executable.js'
+import { isReachable, statOrNull } from '../base/files.js'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
 import type { ConsensusConfig } from '../model/index.js'
 import { WIRE } from '../model/wire.js'
@@ -45,16 +44,9 @@ export async function findInPath(name: string): Promise<string | null> {
   for (const folder of (process.env.PATH ?? '').split(delimiter)) {
     if (!isAbsolute(folder)) continue
     const path = join(folder, name)
-    if ((await isFile(path)) && (await isExecutable(path))) return path
+    if (isExecutable(path)) return path
   }
   return null
-}
-
-async function isExecutable(path: string): Promise<boolean> {
-  return access(path, constants.X_OK).then(
-    () => true,
-    () => false
-  )
 }
 
 async function checkBinary(written: string, path: string, report: Report): Promise<void> {
@@ -63,14 +55,14 @@ async function checkBinary(written: string, path: string, report: Report): Promi
   const found = await stat(path).catch((error: unknown) => errorCodeOf(error) ?? 'EIO')
   if (typeof found === 'string') {
     const inHome = written.startsWith('~/') ? join(homedir(), written.slice(2)) : null
-    const isInHome = inHome !== null && (await isExecutable(inHome))
+    const isInHome = inHome !== null && isExecutable(inHome)
     const elsewhere = isInHome ? inHome : await findInPath(written.slice(written.lastIndexOf('/') + 1))
     const hint = elsewhere === null ? 'put the executable there or correct the path' : `did you mean "${elsewhere}"?`
     const why = found === 'ENOENT' || found === 'ENOTDIR' ? 'does not exist' : `cannot be read (${found})`
     return report('binary-missing', 'binary', `binary ${path} ${why}: ${hint}`)
   }
   if (!found.isFile()) return report('binary-missing', 'binary', `binary ${path} is not a file: correct the path`)
-  if (!(await isExecutable(path))) {
+  if (!isExecutable(path)) {
     report('binary-not-executable', 'binary', `binary ${path} is not executable: ${adviseOnNotExecutable(path)}`)
   }
 }

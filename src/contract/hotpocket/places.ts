@@ -5,10 +5,10 @@
 
 import { mkdirSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join } from 'node:path'
+import { isExecutable } from '../../base/executable.js'
 import { linkOwnFiles, listOwnFiles } from '../run/own-files.js'
 import { pythonVariables } from '../run/python.js'
 import type { RunContext } from '../run/types.js'
-import { isExecutable } from '../sandbox/bwrap.js'
 import type { View } from '../sandbox/layout.js'
 import { kindOf } from '../sandbox/system-paths.js'
 import type { StartSpec } from '../start/types.js'

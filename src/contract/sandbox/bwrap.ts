@@ -4,9 +4,10 @@
  */
 
 import { execFile } from 'node:child_process'
-import { accessSync, constants, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { delimiter, isAbsolute, join } from 'node:path'
 import { promisify } from 'node:util'
+import { isExecutable } from '../../base/executable.js'
 import { findRemedy } from '../errors.js'
 import { CONTRACT_ID, CONTRACT_NAME } from './own-settings.js'
 import type { StartMethod } from './types.js'
@@ -105,13 +106,4 @@ export function explainFailure(text: string): string {
 
 function isAtLeast(version: Version, wanted: Version): boolean {
   return version[0] > wanted[0] || (version[0] === wanted[0] && version[1] >= wanted[1])
-}
-
-export function isExecutable(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK)
-    return statSync(path).isFile()
-  } catch {
-    return false
-  }
 }

@@ -3,9 +3,9 @@
  * in `--contract app.py --adapter http`.
  */
 import { extname, resolve } from 'node:path'
+import { isExecutable } from '../../../base/executable.js'
 import { isFile } from '../../../base/files.js'
 import { findInPath } from '../../../config/index.js'
-import { isExecutable } from '../../../contract/sandbox/bwrap.js'
 import { isInSystem } from '../../../contract/sandbox/system-paths.js'
 import type { ProgramCommand } from '../../../programs/manifest.js'
 import { CliError } from '../../errors.js'
