@@ -21,12 +21,19 @@ import * as pb from '../../../src/codec/pb/sync.js'
 import { type LedgerTip, nextTip, tipOf } from '../../../src/consensus/close-ledger.js'
 import { DEFAULT_TIMEOUTS } from '../../../src/consensus/events.js'
 import { createKeyPair, Signer } from '../../../src/crypto/index.js'
-import type { ConfigApproval, ConsensusConfig, Hash, Ledger, PublicKey } from '../../../src/model/index.js'
+import type {
+  ConfigApproval,
+  ConsensusConfig,
+  Hash,
+  Ledger,
+  ProposalUser,
+  PublicKey
+} from '../../../src/model/index.js'
 import { WIRE, wireOf } from '../../../src/model/wire.js'
 import type { Network, RequestOptions } from '../../../src/network/index.js'
 import { ConsensusDriver } from '../../../src/replication/driver/consensus-driver.js'
 import { identifyInputs } from '../../../src/replication/driver/forward-book.js'
-import { Journal } from '../../../src/replication/driver/journal.js'
+import { Journal, type JournalFile } from '../../../src/replication/driver/journal.js'
 import type { ProposalContent } from '../../../src/replication/driver/proposal-content.js'
 import { ProposalPool } from '../../../src/replication/driver/proposal-pool.js'
 import { ProposalFetcher } from '../../../src/replication/fetch/proposal-fetcher.js'
@@ -60,6 +67,7 @@ export function describeMessage(bytes: Uint8Array) {
     case 'vote':
       return {
         type: message.type,
+        signed: message.vote.signed,
         proposals: message.vote.proposals,
         ...decodeVotePayload(message.vote.signed.payload)
       }
@@ -86,6 +94,11 @@ export class Member {
   approvals: ConfigApproval[] = []
   /** Gives the number of bytes of a journal write that reach the disk before the power fails; null if it does not. */
   tear: (bytes: Uint8Array) => number | null = () => null
+  openJournal = (): JournalFile => this.#tearableFile()
+  /** How long it takes to store the next ledger. */
+  storeMs = (): number => 0
+  /** The users whom the next proposal names if no input waits. */
+  listeners = (): ProposalUser[] => []
   /** Takes the messages instead of a driver. */
   script: ((message: Described, from: Member) => void) | null = null
   /** Answers a request for proposals. */
@@ -117,7 +130,7 @@ export class Member {
     const pool = this.#createPool()
     this.pool = pool
     const isAlive = (): boolean => this.pool === pool
-    const { journal, records } = await Journal.open(this.#tearableFile(), net.networkId, this.key)
+    const { journal, records } = await Journal.open(this.openJournal(), net.networkId, this.key)
     const tip = this.ledgers.reduce((last, { ledger }) => nextTip(last, ledger), tipOf(net.genesis))
     const member = this
     const driver: ConsensusDriver = await ConsensusDriver.create(
@@ -142,9 +155,13 @@ export class Member {
           get agreed() {
             return member.config
           },
-          append: async (ledger, certificate) => (isAlive() ? this.#store(driver, { ledger, certificate }) : never)
+          append: async (ledger, certificate) => {
+            const storeMs = this.storeMs()
+            if (storeMs > 0) await sleep(storeMs)
+            return isAlive() ? this.#store(driver, { ledger, certificate }) : never
+          }
         },
-        lifecycle: { fail: (error) => net.errors.push(error) }
+        lifecycle: { fail: (error) => isAlive() && net.errors.push(error) }
       },
       records
     )
@@ -241,7 +258,7 @@ export class Member {
   }
 
   #compose(seq: number): ProposalContent {
-    const users = this.#waiting === null ? [] : [this.#user.entry]
+    const users = this.#waiting === null ? this.listeners() : [this.#user.entry]
     if (this.#waiting === null || this.#waiting.seq !== null) return { users, inputs: [] }
     this.#waiting.seq = seq
     return { users, inputs: this.#waiting.inputs }
@@ -251,6 +268,7 @@ export class Member {
     const { hash, header, inputs } = closed.ledger
     const others = this.net.members.flatMap(({ ledgers }) => ledgers[header.seq - 1]?.ledger.hash ?? [])
     if (others.some((other) => other !== hash)) this.net.errors.push(`ledger ${header.seq} has forked`)
+    if (header.seq !== this.ledgers.length + 1) this.net.errors.push(`ledger ${header.seq} is stored out of order`)
     this.ledgers.push(closed)
     this.#answer(header.seq - 1)
     if (this.#waiting?.seq === header.seq && inputs.length === 0) {

@@ -1,39 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { Journal, JournalError } from '../../src/replication/driver/journal.js'
-import { DriverNet } from './driver-net.js'
 import { Random } from './random.js'
 import { SimDisk } from './sim-disk.js'
-
-const POWER_CUTS = 60
-const LEDGERS_AFTER = 4
-const HEAL_MS = 40_000
-
-describe('real drivers, journals and pools', () => {
-  test('keep their word over power cuts, and go on', { timeout: 600_000 }, async () => {
-    const random = new Random(1)
-    const net = new DriverNet(random, 0.1)
-    try {
-      await Promise.all(net.nodes.map((node) => node.start()))
-      for (let cut = 0; cut < POWER_CUTS; cut++) {
-        await delay(random.between(0, 80))
-        const fallen = random.chance(0.3) ? net.nodes : [random.pick(net.nodes)]
-        for (const node of fallen) node.cutPower()
-        await Promise.all(fallen.map((node) => node.start()))
-        net.check()
-      }
-      net.lossRate = 0
-      const goal = net.ledgers + LEDGERS_AFTER
-      const untilMs = Date.now() + HEAL_MS
-      while (net.nodes.some(({ tip }) => tip.seq < goal) && Date.now() < untilMs) await delay(5)
-      net.check()
-      expect(net.nodes.map(({ tip }) => tip.seq >= goal)).toEqual([true, true, true, true])
-      expect(net.locksRestored).toBeGreaterThan(0)
-    } finally {
-      await net.stop()
-    }
-  })
-})
 
 describe('a journal on a disk that forgets', () => {
   const networkId = 'aa'.repeat(32)
