@@ -70,7 +70,7 @@ const parts = [
   {
     name: 'backup',
     job: 'Backup and export files',
-    imports: [...FORMATS, 'system', 'ledger', 'state', 'config', 'admin']
+    imports: [...FORMATS, 'system', 'ledger', 'state', 'config', 'admin', 'adapters/options']
   },
   {
     name: 'sdk',

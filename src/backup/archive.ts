@@ -7,6 +7,7 @@
 import { randomBytes } from 'node:crypto'
 import { type FileHandle, open, rename, stat, unlink } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
+import { constants, gunzipSync } from 'node:zlib'
 import { syncDir } from '../base/durable-file.js'
 import { exists, readPieces, readRange } from '../base/files.js'
 import { errorCodeOf } from '../base/thrown.js'
@@ -24,7 +25,9 @@ import { ArchiveError, toArchiveError } from './errors.js'
  */
 export type ArchiveKind = 'ledgers' | 'backup'
 
-const VERSION = 1
+/** A file gets the lowest version that has all its frames, so that older releases can read it if possible. */
+export const VERSIONS = { plain: 1, privateFiles: 2 } as const
+const NEWEST: Record<ArchiveKind, number> = { ledgers: VERSIONS.plain, backup: VERSIONS.privateFiles }
 const END = 255
 const FRAME_HEAD_BYTES = 5
 const HASH_BYTES = 32
@@ -44,6 +47,16 @@ export interface Written {
   bytes: number
   /** The BLAKE3-256 digest of all bytes before the last frame, which stores it. */
   digest: Hash
+}
+
+/** True for the first bytes of a backup or an export, also of one that gzip has packed. */
+export function beginsLikeArchive(head: Buffer): boolean {
+  try {
+    const text = head[0] === 0x1f ? gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH }) : head
+    return FIRST_LINE.test(text.toString('latin1', 0, FIRST_LINE_MAX))
+  } catch {
+    return false
+  }
 }
 
 function frameHead(type: number, payloadBytes: number): Buffer {
@@ -76,7 +89,12 @@ export class ArchiveWriter {
   }
 
   /** Only the owner can read the new file. @throws ArchiveError 'exists' or 'io' */
-  static async create(path: string, kind: ArchiveKind, nodeDir?: string): Promise<ArchiveWriter> {
+  static async create(
+    path: string,
+    kind: ArchiveKind,
+    nodeDir?: string,
+    version: number = VERSIONS.plain
+  ): Promise<ArchiveWriter> {
     const place = resolve(path)
     const draft = `${place}.${randomBytes(6).toString('hex')}.part`
     try {
@@ -84,7 +102,7 @@ export class ArchiveWriter {
         throw new ArchiveError('exists', `${place} is there already: name another file or remove it`)
       }
       const writer = new ArchiveWriter(place, draft, await open(draft, 'wx', 0o600), nodeDir)
-      writer.#add(Buffer.from(`hp-p2p ${kind} ${VERSION}\n`))
+      writer.#add(Buffer.from(`hp-p2p ${kind} ${version}\n`))
       return writer
     } catch (error) {
       if (errorCodeOf(error) === 'ENOENT') {
@@ -165,9 +183,10 @@ export async function writeArchive<T>(
   path: string,
   kind: ArchiveKind,
   write: (archive: ArchiveWriter) => Promise<T>,
-  nodeDir?: string
+  nodeDir?: string,
+  version?: number
 ): Promise<Written & { result: T }> {
-  const archive = await ArchiveWriter.create(path, kind, nodeDir)
+  const archive = await ArchiveWriter.create(path, kind, nodeDir, version)
   try {
     const result = await write(archive)
     return { ...(await archive.finish()), result }
@@ -255,8 +274,8 @@ async function checkFirstLine(file: FileHandle, path: string, kind: ArchiveKind)
     const instead = has === 'backup' ? '`hp-p2p restore` reads it' : '`hp-p2p ledger import` reads it'
     throw new ArchiveError('no-archive', `${path} is no ${wanted}: ${instead}`)
   }
-  if (Number(version) !== VERSION) {
-    const message = `${path} has version ${version}, this program reads ${VERSION}: use the newer hp-p2p that wrote it`
+  if (Number(version) > NEWEST[kind]) {
+    const message = `${path} has version ${version}, this program reads ${NEWEST[kind]}: use the newer hp-p2p that wrote it`
     throw new ArchiveError('newer-version', message)
   }
   return line.length

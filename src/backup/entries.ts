@@ -17,7 +17,7 @@ import type { FrameQueue } from './ledger-frames.js'
  * The frames that a backup adds to the chain's frames: the manifest, directory entries with their content, and small
  * stored values.
  */
-export const BACKUP_FRAMES = { manifest: 16, entry: 17, piece: 18, meta: 19, earlier: 20 } as const
+export const BACKUP_FRAMES = { manifest: 16, entry: 17, piece: 18, meta: 19, earlier: 20, private: 21 } as const
 
 export const PROGRAMS = 'hist/programs'
 /** Matches the folder of the deployed programs, each program in it, and their content. */
@@ -35,7 +35,7 @@ export type Entry =
   | { kind: 'file'; path: string; bytes: number; executable: boolean }
   | { kind: 'link'; path: string; target: string }
 
-const showPath = (path: string): string => JSON.stringify(path.slice(0, 100))
+export const showPath = (path: string): string => JSON.stringify(path.slice(0, 100))
 
 export async function writeEntry(archive: ArchiveWriter, entry: Entry): Promise<void> {
   await archive.write(BACKUP_FRAMES.entry, Buffer.from(JSON.stringify(entry)))

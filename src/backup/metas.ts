@@ -2,7 +2,9 @@
 import type { PublicKey } from '../model/index.js'
 import { prefixOf } from '../model/network-id.js'
 
-const OWN = ['wishes', 'guests', 'guests-pruned', 'inviter']
+/** A restore only lists these. The operator may have withdrawn any of them since the backup. */
+export const APPROVALS_META = 'wishes'
+const OWN = [APPROVALS_META, 'guests', 'guests-pruned', 'inviter']
 const OF_VALIDATOR = /^guests\.[0-9a-f]{1,64}$/
 
 /** More than a node lets connect. */

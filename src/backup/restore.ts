@@ -11,7 +11,8 @@ import { dirname, resolve } from 'node:path'
 import { syncFolder, syncUpwards } from '../base/durable-file.js'
 import { makeDirs, removeAll, statOrNull } from '../base/files.js'
 import { errorCodeOf } from '../base/thrown.js'
-import { hasWork, networkIdOf } from '../codec/index.js'
+import { decodeApprovals, hasWork, networkIdOf } from '../codec/index.js'
+import * as pb from '../codec/pb/consensus.js'
 import {
   contractPaths,
   ensureContractDirs,
@@ -26,17 +27,21 @@ import { createKeyPair } from '../crypto/index.js'
 import { fullNetworkIdOf } from '../ledger/config-dates.js'
 import { type LedgerStore, verifyChain } from '../ledger/index.js'
 import { RESTORED_META } from '../ledger/restored.js'
-import type { Hash, LedgerHeader, PublicKey } from '../model/index.js'
+import type { ConfigApproval, Hash, LedgerHeader, PublicKey } from '../model/index.js'
 import { StateError } from '../state/index.js'
 import { ArchiveReader } from './archive.js'
 import { BACKUP_FRAMES, EntryWriter, JSON_BYTES_MAX, PIECE_BYTES_MAX, readEntry, readJson } from './entries.js'
 import { ArchiveError, toArchiveError } from './errors.js'
 import { importFrames } from './ledger-file.js'
 import { FrameQueue, LedgerFrames, type LedgerProgress, ledgerFrameBytes } from './ledger-frames.js'
-import { isSavedMeta, OBSERVERS_MAX } from './metas.js'
+import { APPROVALS_META, isSavedMeta, OBSERVERS_MAX } from './metas.js'
 import { findProgramFaults, type ProgramCheck } from './needed-programs.js'
+import { restorePrivateFiles } from './private-files.js'
 import { withLedgerStore, withStateStore } from './stores.js'
 import type { Manifest } from './write-backup.js'
+
+const NO_PRIVATE_FILES =
+  'the release that made this backup saved no private files: if the contract keeps any beside state/, such as a key, copy them from the old directory before the first start'
 
 export interface RestoreOptions extends LedgerProgress, ProgramCheck {
   /** Also restores the ledgers beyond the saved state. The node must then execute them with their agreed results. */
@@ -65,6 +70,8 @@ export interface RestoreReport {
   /** Ledgers restored. */
   first: number
   tip: number
+  /** What the operator had approved when the backup was made. The restored node approves none of it. */
+  approvals: ConfigApproval[]
   /** Warnings, for example about missing files that hp.cfg names. */
   notes: string[]
 }
@@ -153,8 +160,7 @@ async function putInPlace(draft: string, place: string): Promise<void> {
 function frameBytes(type: number): number | undefined {
   if (type === BACKUP_FRAMES.piece) return PIECE_BYTES_MAX
   if (type === BACKUP_FRAMES.earlier) return 0
-  const isJson = type === BACKUP_FRAMES.manifest || type === BACKUP_FRAMES.entry || type === BACKUP_FRAMES.meta
-  return isJson ? JSON_BYTES_MAX : ledgerFrameBytes(type)
+  return Object.values<number>(BACKUP_FRAMES).includes(type) ? JSON_BYTES_MAX : ledgerFrameBytes(type)
 }
 
 interface RestoredChain {
@@ -172,6 +178,17 @@ function describeLater(first: number, last: number, isRestored: boolean): string
     : `${later}: that is left out, and the node fetches it if a peer has it. If none does, and the program always repeats its results, restore with --replay to get those writes back`
 }
 
+function readApprovals(bytes: Buffer, notes: string[]): ConfigApproval[] {
+  try {
+    return decodeApprovals(pb.Proposal.decode(bytes).approvals)
+  } catch {
+    notes.push(
+      "the backup's list of approvals is damaged: repeat any `unl`, `config set` or `deploy` that is still wanted"
+    )
+    return []
+  }
+}
+
 class Restore {
   readonly #archive: ArchiveReader
   readonly #frames: FrameQueue
@@ -187,12 +204,12 @@ class Restore {
 
   async run(): Promise<Omit<RestoreReport, 'dir'>> {
     const manifest = await this.#readManifest()
-    await this.#restoreFiles()
+    await this.#restoreFiles(manifest)
     const { publicKey, notes } = await this.#restoreConfig(manifest)
     return await withLedgerStore(this.#dir, async (store) => {
       const { first, tip, agreeing, warnings } = await this.#restoreLedgers(store, manifest)
       await this.#restoreState(manifest)
-      await this.#restoreMetas(store)
+      const approvals = await this.#restoreMetas(store, notes)
       await store.putMeta(RESTORED_META, Buffer.from(JSON.stringify(manifest.observers)))
       const unl = (await store.configAt(store.tip().seq + 1))?.unl ?? []
       const { networkId, stateRoot, keys } = manifest
@@ -201,37 +218,40 @@ class Restore {
       const place = { seq, timeMs, hasOpenInputs: hasWork(agreeing), stateRoot, first, tip }
       const role = { isValidator: unl.includes(publicKey), validators: unl.length, isNewKey: !keys }
       const fullNetworkId = (await fullNetworkIdOf(store)) ?? networkId
-      return { publicKey, ...role, networkId, fullNetworkId, ...place, notes }
+      return { publicKey, ...role, networkId, fullNetworkId, ...place, approvals, notes }
     })
   }
 
   async #readManifest(): Promise<Manifest> {
     const frame = await this.#frames.take(BACKUP_FRAMES.manifest)
     if (frame === null) throw this.#archive.damaged('its description is missing')
-    const { version, networkId, seq, stateRoot, keys, observers = [] } = readJson(this.#archive, frame.payload)
+    const fields = readJson(this.#archive, frame.payload)
+    const { version, networkId, seq, stateRoot, observers = [] } = fields
     const isHash = (value: unknown): value is Hash => typeof value === 'string' && /^[0-9a-f]{64}$/.test(value)
     if (!isHash(networkId) || !isHash(stateRoot) || !Number.isSafeInteger(seq) || (seq as number) < 0) {
       throw this.#archive.damaged('its description is invalid')
     }
     if (!Array.isArray(observers) || observers.length > OBSERVERS_MAX || !observers.every(isHash))
       throw this.#archive.damaged('its list of observers is invalid')
-    return { version: String(version), networkId, seq: seq as number, stateRoot, keys: keys === true, observers }
+    const holds = { keys: fields.keys === true, privateFiles: fields.privateFiles === true }
+    return { version: String(version), networkId, seq: seq as number, stateRoot, ...holds, observers }
   }
 
-  async #restoreFiles(): Promise<void> {
+  async #restoreFiles({ keys }: Manifest): Promise<void> {
     const writer = new EntryWriter(this.#dir, this.#archive, this.#frames)
     for await (const payload of this.#frames.takeAll(BACKUP_FRAMES.entry)) {
       await writer.write(readEntry(this.#archive, payload))
     }
+    if (!(await isContractDir(this.#dir))) throw this.#archive.damaged('it has no hp.cfg')
+    if (keys) await restorePrivateFiles(this.#dir, this.#archive, this.#frames)
   }
 
   /** The backup's hp.cfg must load. A backup without keys gets a new key pair. */
-  async #restoreConfig({ keys }: Manifest): Promise<{ publicKey: PublicKey; notes: string[] }> {
-    if (!(await isContractDir(this.#dir))) throw this.#archive.damaged('it has no hp.cfg')
+  async #restoreConfig({ keys, privateFiles }: Manifest): Promise<{ publicKey: PublicKey; notes: string[] }> {
     const value = parseConfigText((await readConfigText(this.#dir)).text)
     if (!keys) await writeConfig(this.#dir, { ...value, ...keyFieldsOf(createKeyPair()) })
     const config = await loadConfig(this.#dir, { checkFiles: false })
-    const notes: string[] = []
+    const notes = keys && !privateFiles ? [NO_PRIVATE_FILES] : []
     await loadConfig(this.#dir).catch((error: Error) => {
       notes.push(error.message.replaceAll(this.#dir, '<dir>'))
     })
@@ -291,7 +311,9 @@ class Restore {
     })
   }
 
-  async #restoreMetas(store: LedgerStore): Promise<void> {
+  /** Returns the approvals, which it does not store. */
+  async #restoreMetas(store: LedgerStore, notes: string[]): Promise<ConfigApproval[]> {
+    let approvals: ConfigApproval[] = []
     for await (const payload of this.#frames.takeAll(BACKUP_FRAMES.meta)) {
       const { name, value } = readJson(this.#archive, payload)
       if (typeof name !== 'string' || !isSavedMeta(name) || typeof value !== 'string') {
@@ -299,9 +321,11 @@ class Restore {
       }
       const bytes = Buffer.from(value, 'base64')
       if (bytes.length > 64 * 1024) throw this.#archive.damaged('it holds a value that is too large')
-      await store.putMeta(name, bytes)
+      if (name === APPROVALS_META) approvals = readApprovals(bytes, notes)
+      else await store.putMeta(name, bytes)
     }
     const left = await this.#frames.peek()
     if (left !== null) throw this.#archive.damaged(`a part of type ${left.type} is out of its place`)
+    return approvals
   }
 }

@@ -6,25 +6,33 @@
  * execution with the same result could bring the state up to them, and an execution need not be repeatable.
  */
 
-import { open, readdir, readlink, stat } from 'node:fs/promises'
-import { join } from 'node:path'
+import { open, readdir, readlink, realpath, stat } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { BackupResult } from '../admin/index.js'
 import { listIfThere, readPieces, withOpen } from '../base/files.js'
 import { VERSION } from '../base/package.js'
 import { errorCodeOf } from '../base/thrown.js'
 import { hasWork } from '../codec/index.js'
-import { contractPaths, findOriginalRoot, loadConfig, parseConfigText, readConfigText } from '../config/index.js'
+import {
+  contractPaths,
+  findOriginalRoot,
+  loadConfig,
+  type NodeConfig,
+  parseConfigText,
+  readConfigText
+} from '../config/index.js'
 import { type LedgerStore, verifyChain } from '../ledger/index.js'
 import type { Hash, LedgerHeader, PublicKey } from '../model/index.js'
 import { type DirNode, type FileNode, type PinnedState, StateError, type StateStore } from '../state/index.js'
 import { checkLinkTarget } from '../state/tree/tree.js'
-import { type ArchiveWriter, writeArchive } from './archive.js'
+import { type ArchiveWriter, VERSIONS, writeArchive } from './archive.js'
 import { BACKUP_FRAMES, checkEntryPath, PIECE_BYTES_MAX, PROGRAMS, writeEntry, writeFileEntry } from './entries.js'
 import { ArchiveError, toArchiveError } from './errors.js'
 import { type LedgerProgress, writeLedgerFrames } from './ledger-frames.js'
 import { OBSERVERS_MAX, savedMetas } from './metas.js'
 import { findProgramFaults, type ProgramCheck } from './needed-programs.js'
+import { PrivateFiles } from './private-files.js'
 
 /** This many ledgers below the tip are searched for the state's root. */
 const ROOTS_TRIED = 10_000
@@ -44,7 +52,7 @@ export interface BackupParts {
 export interface BackupOptions extends LedgerProgress, ProgramCheck {
   /** How long a running node may take to commit what it has answered so far. The default is 0. */
   patienceMs?: number | undefined
-  /** False leaves the key pair out, and a restore then creates a new pair. The default is true. */
+  /** False leaves out the key pair and the private files. A restore then creates a new pair. The default is true. */
   keys?: boolean | undefined
   /** The observers that are connected to a running node. */
   observers?: PublicKey[] | undefined
@@ -59,13 +67,15 @@ export interface Manifest {
   seq: number
   stateRoot: Hash
   keys: boolean
+  /** True if the private files were saved, even if there were none. Older backups lack the field. */
+  privateFiles: boolean
   /** These nodes may have a newer backup. */
   observers: PublicKey[]
 }
 
 /**
- * Writes hp.cfg, the contract's programs, the last agreed state, the ledgers, the approvals and the guests into one new
- * file, readable by its owner alone.
+ * Writes hp.cfg, the contract's programs, the last agreed state, the private files, the ledgers, the approvals and the
+ * guests into one new file, readable by its owner alone.
  *
  * @throws ArchiveError 'exists', 'io', 'missing'
  */
@@ -75,6 +85,7 @@ export async function writeBackup(
   options: BackupOptions = {}
 ): Promise<BackupResult> {
   const { ledgers, state } = parts
+  if (options.keys !== false) await refusePublicPlace(parts.dir, path)
   const unpin = await ledgers.pin()
   let pinned: PinnedState | undefined
   try {
@@ -132,11 +143,23 @@ async function writePinned(
   const last = Math.max(seq, closed)
   const keys = options.keys ?? true
   const networkId = (await ledgers.header(0))?.networkId as Hash
+  const config = await loadConfig(dir, { checkFiles: false })
+  // They are listed before the file exists, which may come to lie among them.
+  const privateFiles = await PrivateFiles.list(config, options.signal)
   const write = async (archive: ArchiveWriter): Promise<string[]> => {
     const observers = (options.observers ?? []).slice(0, OBSERVERS_MAX)
-    const manifest: Manifest = { version: VERSION, networkId, seq, stateRoot: root, keys, observers }
+    const manifest: Manifest = {
+      version: VERSION,
+      networkId,
+      seq,
+      stateRoot: root,
+      keys,
+      privateFiles: keys,
+      observers
+    }
     await archive.write(BACKUP_FRAMES.manifest, Buffer.from(JSON.stringify(manifest)))
-    const notes = await writeConfigEntry(archive, dir, keys)
+    await writeConfigEntry(archive, dir, keys)
+    const notes: string[] = []
     if (last > seq) {
       notes.push(
         `this node has ledgers up to ${last}, but its state has only reached ledger ${seq}: a restore ends there, so make another backup when \`hp-p2p status\` says synced`
@@ -151,6 +174,8 @@ async function writePinned(
     // Release the state before the slow writing of ledgers, so that commits need not preserve its old blocks any
     // longer.
     pinned.release()
+    notes.push(...(keys ? await privateFiles.write(archive) : privateFiles.describeAbsence()))
+    notes.unshift(...(await findFilesOutside(config, privateFiles)))
     notes.push(...(await writeEarlier(archive, ledgers, options)))
     await writeLedgerFrames(archive, ledgers, { first: Math.min(ledgers.first(), last + 1), last }, options)
     for (const name of savedMetas((await ledgers.configAt(seq + 1))?.unl ?? [])) {
@@ -161,7 +186,8 @@ async function writePinned(
     }
     return notes
   }
-  const written = await writeArchive(path, 'backup', write, dir)
+  const version = keys && !privateFiles.isEmpty ? VERSIONS.privateFiles : VERSIONS.plain
+  const written = await writeArchive(path, 'backup', write, dir, version)
   const place = { seq, timeMs, hasOpenInputs: hasWork(header), tip: last }
   return { path: written.path, bytes: written.bytes, ...place, stateRoot: root, notes: written.result }
 }
@@ -185,24 +211,42 @@ async function writeEarlier(archive: ArchiveWriter, ledgers: LedgerStore, option
   return notes
 }
 
-async function writeConfigEntry(archive: ArchiveWriter, dir: string, keys: boolean): Promise<string[]> {
+async function writeConfigEntry(archive: ArchiveWriter, dir: string, keys: boolean): Promise<void> {
   const { text } = await readConfigText(dir)
-  const value = parseConfigText(text)
-  const { pubkey: _, seckey: __, ...others } = value
+  const { pubkey: _, seckey: __, ...others } = parseConfigText(text)
   const bytes = Buffer.from(keys ? text : `${JSON.stringify(others, null, 2)}\n`)
   await writeFileEntry(archive, { path: 'cfg/hp.cfg', bytes: bytes.length, executable: false }, [bytes])
-  const config = await loadConfig(dir, { checkFiles: false })
+}
+
+/** Names the files that hp.cfg refers to, and that the backup lacks. */
+async function findFilesOutside(config: NodeConfig, saved: PrivateFiles): Promise<string[]> {
   const { tls } = config.users
-  const notes = tls === null ? [] : [`certificate and key for users, ${tls.certPath} and ${tls.keyPath}, are not in it`]
-  const { bin, state } = contractPaths(dir)
-  if (config.consensus.interface === 'hotpocket')
-    notes.push("the contract's private files, beside state/, are not in it")
-  else if (![bin, state].some((place) => config.contract.binary.startsWith(`${place}/`))) {
+  const notes: string[] = []
+  if (tls !== null && !((await saved.holds(tls.certPath)) && (await saved.holds(tls.keyPath))))
+    notes.push(`certificate and key for users, ${tls.certPath} and ${tls.keyPath}, are not in it`)
+  const { bin, state } = contractPaths(config.dir)
+  const { binary } = config.contract
+  const isSaved = [bin, state].some((place) => binary.startsWith(`${place}/`)) || (await saved.holds(binary))
+  if (config.consensus.interface !== 'hotpocket' && !isSaved) {
     // A bare name may be a program in PATH.
-    const binary = String(value.binary).includes('/') ? config.contract.binary : value.binary
-    notes.push(`the contract's executable, ${binary}, is not in it`)
+    const written = String(parseConfigText((await readConfigText(config.dir)).text).binary)
+    notes.push(`the contract's executable, ${written.includes('/') ? binary : written}, is not in it`)
   }
   return notes
+}
+
+/** Peers fetch the state and the program, and a part of the program is served as the web page. */
+async function refusePublicPlace(dir: string, path: string): Promise<void> {
+  const { bin, state, programs } = contractPaths(dir)
+  const [folder, ...shared] = await Promise.all(
+    [dirname(resolve(path)), bin, state, programs].map((place) => realpath(place).catch(() => null))
+  )
+  const around = shared.find((place) => place !== null && `${folder}/`.startsWith(`${place}/`))
+  if (around !== undefined)
+    throw new ArchiveError(
+      'io',
+      `a backup holds the secret key, and peers can fetch ${around}: name a place outside it`
+    )
 }
 
 /** Writes the original program as bin/, and the deployed programs. The restored node installs the program in force. */

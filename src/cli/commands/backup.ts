@@ -12,6 +12,7 @@ import { parseConfigText, readConfigText } from '../../config/index.js'
 import { withCommandLock } from '../../system/directory-lock.js'
 import { usageError } from '../errors.js'
 import { checkBinaryStdout, STDIO, withInputFile, withOutputFile } from '../named-file.js'
+import { describeUnrenewed } from '../operator/approvals.js'
 import { noteIfCutOff } from '../operator/data-age.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
 import { adviseOnEntry, loadRekey } from '../operator/new-key.js'
@@ -131,19 +132,22 @@ async function runRestore(file: string, dir: string, options: JsonOption & { rep
     'The ledgers and the state are verified. Not checked: that the program runs on this machine, and whether other nodes have later ledgers.'
   )
   for (const line of await adviceOf(report)) printNote(line)
+  for (const line of describeUnrenewed(report.approvals, dir)) printNote(line)
   printLine(`Next: \`hp-p2p run ${shellWord(dir)}\`.`)
 }
 
 export function addBackupCommands(program: Command): void {
   program
     .command('backup <dir> <file>')
-    .description('Back up a running or stopped node into one new file: hp.cfg, contract, ledgers and agreed state.')
+    .description(
+      'Back up a running or stopped node into one new file: hp.cfg, contract, private files, ledgers and state.'
+    )
     .option(
       '--keep <count>',
       'take <file> as a folder, and keep so many backups in it; fewer if its disk is short',
       wholeNumber(1, 100_000)
     )
-    .option('--no-keys', 'leave the key pair out: the restored node gets a new one')
+    .option('--no-keys', 'leave out the key pair and the private files: the restored node gets a new key')
     .option('--json', 'print JSON')
     .addHelpText(
       'after',

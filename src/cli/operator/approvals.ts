@@ -16,6 +16,7 @@ import {
   NOT_READY_YET,
   type PendingChangeView
 } from '../../admin/index.js'
+import { shellWord } from '../../base/shell-word.js'
 import { AGREED_KEYS } from '../../config/index.js'
 import type { NodeNames } from '../../config/names.js'
 import { isFulfilled, ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
@@ -61,6 +62,24 @@ export function describeApproval(approval: ConfigApproval): string {
   if (approval.kind === 'program') return `program ${nameProgram(approval.hash)}`
   if (approval.kind === 'wire') return `wire version ${approval.version}`
   return `${approval.kind === 'add-validator' ? 'add' : 'remove'} validator ${approval.key}`
+}
+
+/** The command that gives an approval. A node approves a wire version by itself. */
+function commandFor(approval: ConfigApproval, dir: string): string | null {
+  if (approval.kind === 'wire') return null
+  if (approval.kind === 'set') return `hp-p2p config set ${dir} ${describeApproval(approval)}`
+  if (approval.kind === 'program') return `hp-p2p deploy ${dir} ${nameProgram(approval.hash)}`
+  return `hp-p2p unl ${approval.kind === 'add-validator' ? 'add' : 'remove'} ${dir} ${approval.key}`
+}
+
+/** Lists the approvals of a backup, which a restored node does not renew. */
+export function describeUnrenewed(approvals: ConfigApproval[], dir: string): string[] {
+  const commands = approvals.flatMap((approval) => commandFor(approval, shellWord(dir)) ?? [])
+  if (commands.length === 0) return []
+  return [
+    'The node had approvals pending, which may have been withdrawn since. It renews none. Once it runs, repeat those that you still want:',
+    ...commands.map((command) => `  ${command}`)
+  ]
 }
 
 /** Compares the number of supporters with the number needed. */

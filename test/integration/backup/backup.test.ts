@@ -8,6 +8,7 @@ import {
   readdir,
   readFile,
   readlink,
+  rename,
   rm,
   stat,
   symlink,
@@ -15,6 +16,7 @@ import {
 } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { ArchiveWriter, writeArchive } from '../../../src/backup/archive.js'
@@ -39,6 +41,7 @@ import {
   writeConfig
 } from '../../../src/config/index.js'
 import { blake3, createKeyPair } from '../../../src/crypto/index.js'
+import { Approvals } from '../../../src/governance/approvals.js'
 import { isProgramWhole } from '../../../src/governance/deploy/store.js'
 import { GuestLists } from '../../../src/governance/join/guest-lists.js'
 import { encodeLinkRecord, type LedgerLink, LedgerStore, verifyChain, verifyKept } from '../../../src/ledger/index.js'
@@ -47,7 +50,7 @@ import type { Genesis, Hash } from '../../../src/model/index.js'
 import { StateStore } from '../../../src/state/index.js'
 import { needs } from '../../helpers/needs.js'
 import { waitUntil } from '../../helpers/wait.js'
-import { finishCli, startCli } from '../../unit/cli/run-cli.js'
+import { callCli, finishCli, startCli } from '../../unit/cli/run-cli.js'
 import { certify, input, log, makeConfig, makeLedger, USERS } from '../../unit/ledger/chain.js'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 60_000 })
@@ -201,11 +204,10 @@ describe('a backup', () => {
     expect(await readdir(root)).toEqual(['node'])
   })
 
-  it('of a running node, restored, is that node: config, contract, ledgers, state, approvals', async () => {
+  it('of a running node, restored, is that node: config, contract, ledgers, state', async () => {
     await close(20)
     await changeState('a')
     await close(50, await commit(node.state))
-    await node.ledgers.putMeta('wishes', Buffer.from('wishes'))
     const { seq, tip, notes, bytes, stateRoot } = await writeBackup(node, fileOf('backup'))
     expect({ seq, tip, bytes }).toEqual({ seq: 70, tip: 70, bytes: (await stat(fileOf('backup'))).size })
     expect((await stat(fileOf('backup'))).mode & 0o777).toBe(0o600)
@@ -232,7 +234,6 @@ describe('a backup', () => {
     const store = await LedgerStore.open(contractPaths(dir).ledgers, { log })
     expect(store.tip()).toEqual(node.ledgers.tip())
     expect(await verifyChain(store)).toMatchObject({ ok: true, checked: 70 })
-    expect(Buffer.from((await store.getMeta('wishes')) ?? '').toString()).toBe('wishes')
     await store.close()
     const state = await StateStore.open({
       stateDir: contractPaths(dir).state,
@@ -503,6 +504,102 @@ describe('a backup', () => {
   })
 })
 
+it('a restored node renews no approval, and the command lists them', async () => {
+  await close(1)
+  const [config, hash] = [makeConfig(), 'ab'.repeat(32)]
+  const approvals = await Approvals.load(node.ledgers, config)
+  await approvals.add({ kind: 'program', hash }, config)
+  await approvals.add({ kind: 'set', name: 'threshold', value: 90 }, config)
+  await approvals.add({ kind: 'remove-validator', key: config.unl[1] as string }, config, true)
+  await writeBackup(node, fileOf('backup'))
+  const dir = fileOf('restored')
+  const { err } = await callCli(['restore', fileOf('backup'), dir])
+  for (const words of [`deploy ${dir} ${hash}`, `config set ${dir} threshold 90`, `unl remove ${dir} ${config.unl[1]}`])
+    expect(err).toContain(`  hp-p2p ${words}\n`)
+  expect(await withLedgerStore(dir, async (store) => (await Approvals.load(store, config)).own)).toEqual([])
+})
+
+describe('the private files', () => {
+  const at = (path: string) => join(node.dir, path)
+  const listPrivate = async (dir: string) =>
+    Object.entries(await listTree(dir)).filter(([path]) => !/^(bin|hist|log|state)(\/|$)/.test(path))
+  const restore = async (name = 'backup') => (await restoreBackup(fileOf(name), fileOf('restored'))).dir
+  /** Acts as the contract at the moment when a frame with this text is written. */
+  function meanwhile(text: string, act: () => Promise<void>): void {
+    const { write } = ArchiveWriter.prototype
+    vi.spyOn(ArchiveWriter.prototype, 'write').mockImplementation(async function (this: ArchiveWriter, type, payload) {
+      if (type === BACKUP_FRAMES.private && Buffer.from(payload).includes(text)) await act()
+      await write.call(this, type, payload)
+    })
+  }
+
+  beforeEach(async () => {
+    await close(1)
+    await rm(at('bin/outside'))
+    await mkdir(at('own/empty'), { recursive: true })
+    await writeFile(at('own/key.pem'), 'the signing key')
+  })
+
+  it('are restored for their owner alone, and left out with the keys', async () => {
+    await writeFile(at('own/large'), randomBytes(2.5 * PIECE_BYTES_MAX))
+    await writeFile(at('.tool \n'), '', { mode: 0o755 })
+    await writeFile(at('cfg/tlskey.pem'), 'what clients have pinned')
+    await symlink('../state/first', at('own/link'))
+    expect((await writeBackup(node, fileOf('backup'))).notes).toEqual([])
+    const dir = await restore()
+    expect(await listPrivate(dir)).toEqual(await listPrivate(node.dir))
+    expect((await stat(join(dir, 'own/key.pem'))).mode & 0o777).toBe(0o600)
+    const { notes } = await writeBackup(node, fileOf('bare'), { keys: false })
+    expect(notes).toEqual([expect.stringContaining('lacks .tool ?, cfg/tlskey.pem, own/key.pem, own/large')])
+    const bare = await readFile(fileOf('bare'), 'latin1')
+    expect([bare.slice(0, 16), /the signing key|have pinned/.test(bare)]).toEqual(['hp-p2p backup 1\n', false])
+  })
+
+  it('include no earlier backup, other node, outer link or excess, and a note names each', async () => {
+    await writeBackup(node, at('own/monday'))
+    await writeFile(at('packed'), gzipSync(await readFile(at('own/monday'))))
+    await restoreBackup(at('own/monday'), at('spare'))
+    await symlink('/etc', at('outer'))
+    await writeFile(at('huge'), Buffer.alloc(2 << 20))
+    await writeConfig(node.dir, {
+      ...parseConfigText((await readConfigText(node.dir)).text),
+      contractstatebytes: 1 << 20
+    })
+    const { notes } = await writeBackup(node, at('tuesday'))
+    expect(notes.map((note) => /lacks (.*?):/.exec(note)?.[1]).sort()).toEqual([
+      'huge',
+      'outer',
+      'own/monday, packed',
+      'spare'
+    ])
+    const paths = (await listPrivate(await restore('node/tuesday'))).map(([path]) => path)
+    expect(paths).toEqual(['cfg', 'cfg/hp.cfg', 'own', 'own/empty', 'own/key.pem'])
+  })
+
+  it('may shrink or vanish during the backup, which says so', async () => {
+    await writeFile(at('cache'), Buffer.alloc(2 * PIECE_BYTES_MAX))
+    await writeFile(at('later'), Buffer.alloc(3 * PIECE_BYTES_MAX))
+    meanwhile('"cache"', () => writeFile(at('cache'), 'short').then(() => rm(at('later'))))
+    expect((await writeBackup(node, fileOf('backup'))).notes).toEqual([expect.stringMatching(/^cache changed during/)])
+    expect(await readFile(join(await restore(), 'own/key.pem'), 'utf8')).toBe('the signing key')
+  })
+
+  it('are not read through a link that replaces their folder meanwhile', async () => {
+    await mkdir(fileOf('hidden'))
+    await writeFile(fileOf('hidden/key.pem'), 'not for the contract')
+    meanwhile('"own/empty"', () => rename(at('own'), at('old')).then(() => symlink(fileOf('hidden'), at('own'))))
+    expect((await writeBackup(node, fileOf('backup'))).notes).toEqual([expect.stringContaining('lacks own/key.pem')])
+    expect((await readFile(fileOf('backup'))).includes('not for the contract')).toBe(false)
+  })
+})
+
+it('a backup with the key is not written where peers would fetch it', async () => {
+  await close(1)
+  await symlink(join(node.dir, 'state'), fileOf('way'))
+  for (const path of ['node/state/backup', 'node/bin/lib/backup', 'way/backup'])
+    await expect(writeBackup(node, fileOf(path))).rejects.toThrow('peers can fetch')
+})
+
 describe('a file that is no good backup', () => {
   const refused = async (path: string, code?: string): Promise<string> => {
     const error = await restoreBackup(path, fileOf('restored')).then(
@@ -595,6 +692,23 @@ describe('a file that is no good backup', () => {
     const parts = await goodParts()
     for (const path of ['state/link', 'bin/link2']) {
       expect(await refused(await put(parts.toSpliced(5, 0, entry({ kind: 'link', path, target }))))).toContain(what)
+    }
+  })
+
+  it('because a private file would replace a part of the node, or leave it, is refused', async () => {
+    const parts = await goodParts()
+    const index = parts.findIndex(({ type }) => type < BACKUP_FRAMES.manifest)
+    const file = (path: string) => ({ kind: 'file', path })
+    for (const entries of [
+      ...['../outside', '/outside', 'hist/journal', 'state/more', 'bin', 'cfg', 'cfg/hp.cfg'].map((path) => [
+        file(path)
+      ]),
+      [{ kind: 'link', path: 'way', target: '..' }],
+      [{ kind: 'link', path: 'way', target: 'hist' }, file('way/journal')],
+      [{ kind: 'link', path: 'way', target: 'hist/journal' }, file('way')]
+    ]) {
+      const added = entries.map((value) => ({ ...entry(value), type: BACKUP_FRAMES.private }))
+      expect(await refused(await put(parts.toSpliced(index, 0, ...added)), 'damaged')).toContain('the private file')
     }
   })
 
