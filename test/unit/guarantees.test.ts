@@ -1,6 +1,7 @@
 /** Keeps the table in docs/development/guarantees.md in step with the guarantees and with the tests that it names. */
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
+import { titlesIn } from '../helpers/test-titles.js'
 import { tierOf } from '../helpers/tiers.js'
 
 const urlOf = (path: string): URL => new URL(`../../${path}`, import.meta.url)
@@ -19,13 +20,6 @@ const rows = read('docs/development/guarantees.md')
     const [, name = '', file = '', title = ''] = line.split('|').map((cell) => cell.trim())
     return { name, file: file.replaceAll('`', ''), title }
   })
-
-/** Finds the titles of tests and groups, also after the table of an `each`. */
-function titlesIn(file: string): string[] {
-  if (!file.endsWith('.test.ts') || !existsSync(urlOf(file))) return []
-  const calls = read(file).matchAll(/(?:\b(?:it|test|describe)|\))\(\s*(['"`])(.+?)\1,/g)
-  return [...calls].map(([, , title = '']) => title)
-}
 
 it('every guarantee has a row, in the order of the manual, and every row has a guarantee', () => {
   expect(notPromised).toBeDefined()
