@@ -240,7 +240,7 @@ const parts = [
   },
   {
     name: 'cli',
-    job: '`commands/`, and the work behind them: `project/`, `devnet/`, `deploy/`, `service/`, `operator/`, `receipts/`, `user/`, `terminal/` and `start/`',
+    job: '`commands/`, and the work behind them: `project/`, `devnet/`, `deploy/`, `service/`, `sudo/`, `operator/`, `receipts/`, `user/`, `terminal/` and `start/`',
     imports: [
       'crypto',
       'codec',

@@ -10,7 +10,7 @@ import { text } from 'node:stream/consumers'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
 import type { PublicKey } from '../model/index.js'
 import { holdsLock, readNodePid } from '../system/directory-lock.js'
-import { closedError } from '../system/directory-owner.js'
+import { asOwnerOf, closedError } from '../system/directory-owner.js'
 import { AdminError, type AdminErrorCode } from './errors.js'
 import type { Health } from './health.js'
 import type { ConfigView, UnlView } from './membership.js'
@@ -161,14 +161,16 @@ function readAnswer(answer: Answer): unknown {
   throw new AdminError(code, typeof error?.message === 'string' ? error.message : `the node answered ${answer.status}`)
 }
 
-async function ask(dir: string, path: string, body: string | null, options: CallOptions): Promise<unknown> {
-  try {
-    const short = await shortSocketPath(adminSocketPath(dir))
-    return readAnswer(await fetchAnswer(short.path, path, body, options).finally(() => short.release()))
-  } catch (error) {
-    options.signal?.throwIfAborted()
-    throw await connectError(dir, error)
-  }
+function ask(dir: string, path: string, body: string | null, options: CallOptions): Promise<unknown> {
+  return asOwnerOf(dir, async () => {
+    try {
+      const short = await shortSocketPath(adminSocketPath(dir))
+      return readAnswer(await fetchAnswer(short.path, path, body, options).finally(() => short.release()))
+    } catch (error) {
+      options.signal?.throwIfAborted()
+      throw await connectError(dir, error)
+    }
+  })
 }
 
 /**

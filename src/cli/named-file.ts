@@ -1,6 +1,6 @@
 /** The files that a user names on the command line. The name `-` means standard input or standard output. */
 import { randomBytes } from 'node:crypto'
-import { createWriteStream, fstatSync } from 'node:fs'
+import { constants, createWriteStream, fstatSync } from 'node:fs'
 import { open, rm, stat } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { PassThrough } from 'node:stream'
@@ -11,7 +11,8 @@ import { errorCodeOf, messageOf } from '../base/thrown.js'
 import { hasLeftRoot } from '../system/credentials.js'
 import { CliError, usageError } from './errors.js'
 import { untilSignal } from './operator/long-task.js'
-import { isBeyondService, openOperatorFile, requireNewFile, saveOperatorFile } from './service/operator-files.js'
+import { mayAccess } from './sudo/become.js'
+import { isBeyondNode, openOperatorFile, requireNewFile, saveOperatorFile } from './sudo/operator-files.js'
 import { inWorkFolder } from './work-folder.js'
 
 export const STDIO = '-'
@@ -29,6 +30,12 @@ export function refuseSharedStdin(uses: Record<string, boolean>): void {
   if (other !== undefined) throw usageError(`${one} and ${other} cannot both come from the standard input`)
 }
 
+const refuseUnreadable =
+  (path: string) =>
+  (error: unknown): never => {
+    throw new CliError(`${describeFile(path)} cannot be read: ${REASONS[errorCodeOf(error) ?? ''] ?? messageOf(error)}`)
+  }
+
 /** @throws CliError */
 export async function readNamedFile(path: string, bytesMax = Number.POSITIVE_INFINITY): Promise<Buffer> {
   const chunks: Buffer[] = []
@@ -41,7 +48,7 @@ export async function readNamedFile(path: string, bytesMax = Number.POSITIVE_INF
     }
     return Buffer.concat(chunks)
   } catch (error) {
-    throw new CliError(`${describeFile(path)} cannot be read: ${REASONS[errorCodeOf(error) ?? ''] ?? messageOf(error)}`)
+    return refuseUnreadable(path)(error)
   }
 }
 
@@ -58,27 +65,30 @@ export async function readNamedText(path: string, bytesMax = TEXT_BYTES_MAX): Pr
 
 /**
  * For work that reads a file more than once, or by position. Standard input is saved in a temporary file first, and so
- * is a file for a service's account.
+ * is a file that only root can read for the node's owner.
  *
  * @param isForNode the work brings a node back, so the copy may take the disk space that is reserved for nodes
+ * @param near takes the copy if it can, because the temporary folder may be too small for a node's data
  */
 export async function withInputFile<T>(
   path: string,
   work: (path: string) => Promise<T>,
-  { isForNode = false } = {}
+  { isForNode = false, near }: { isForNode?: boolean; near?: string } = {}
 ): Promise<T> {
-  if (path !== STDIO && !hasLeftRoot()) return await work(path)
+  if (path !== STDIO && (!hasLeftRoot() || mayAccess(path, constants.R_OK))) return await work(path)
   if (path === STDIO && process.stdin.isTTY)
     throw usageError('"-" means the standard input: pipe the file into this command')
-  return await inWorkFolder('input', async (folder) => {
+  const withCopy = async (folder: string) => {
     const copy = join(folder, 'stdin')
     const { sparingReserve, temporaryUse } = await loadReserve()
     const use = temporaryUse(`a copy of ${describeFile(path)}`)
     const guard = isForNode ? new PassThrough() : sparingReserve(folder, use)
-    const source = path === STDIO ? process.stdin : await openOperatorFile(path)
+    const source = path === STDIO ? process.stdin : await openOperatorFile(path).catch(refuseUnreadable(path))
     await untilSignal((signal) => pipeline(source, guard, createWriteStream(copy, { mode: 0o600 }), { signal }))
     return await work(copy)
-  })
+  }
+  const isNear = path !== STDIO && near !== undefined && mayAccess(near, constants.W_OK)
+  return await inWorkFolder('input', withCopy, isNear ? near : undefined)
 }
 
 /** The shell may have sent the standard output to a file on a node's disk. @throws ReserveError */
@@ -107,7 +117,7 @@ export async function withOutputFile<T extends { path: string }>(
 ): Promise<T> {
   const target = path === STDIO ? path : resolve(path)
   if (target === STDIO) checkBinaryStdout(json)
-  else if (await isBeyondService(dirname(target))) await requireNewFile(target)
+  else if (await isBeyondNode(dirname(target), nodeDir)) await requireNewFile(target)
   else return await write(target)
   const copy = resolve(nodeDir, 'hist', `stdout-${randomBytes(6).toString('hex')}.tmp`)
   try {

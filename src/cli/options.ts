@@ -8,7 +8,8 @@ import { shellWord } from '../base/shell-word.js'
 import { errorCodeOf } from '../base/thrown.js'
 import { contractPaths, isContractDir, peerToMultiaddr, refuseHalfMoved } from '../config/index.js'
 import { NETWORK_ID_RULE } from '../model/network-id.js'
-import { closedError } from '../system/directory-owner.js'
+import { hasLeftRoot } from '../system/credentials.js'
+import { asOwnerOf, closedError } from '../system/directory-owner.js'
 import { CliError, EXIT, usageError } from './errors.js'
 import { DEV_NETWORK } from './project/build.js'
 import { isServiceDir, listServiceDirs } from './service/places.js'
@@ -83,25 +84,37 @@ export function nodeAddress(pasted: string): string {
   throw usageError(`"${pasted}" is no address of a node: \`hp-p2p id\` prints them there, as ${examples}`)
 }
 
-/** Every command on an existing node begins here. On a service's node, root goes on as the service's account. */
+const noNodes = new Set<string>()
+
+/** For a path that root has found to be a file. Its owner must not get a node past that look by renaming. */
+export function markAsNoNode(path: string): void {
+  noNodes.add(path)
+}
+
 export async function requireContractDir(dir: string): Promise<void> {
-  if (process.getuid?.() === 0 && isServiceDir(dir)) await (await import('./service/sudo.js')).becomeServiceAccount(dir)
-  if (await isContractDir(dir)) return
-  await stat(contractPaths(dir).config).catch(async (error: unknown) => {
-    if (errorCodeOf(error) !== 'EACCES') return
-    if (!isServiceDir(dir)) throw await closedError(dir)
-    throw new CliError(`${dir} belongs to a service: put \`sudo\` before the command`, EXIT.notReachable)
-  })
+  if (noNodes.has(dir) || !(await asOwnerOf(dir, () => isContractDir(dir)))) throw await explainNoNode(dir)
+}
+
+/** Returns the error for a path at which this user finds no node. */
+export async function explainNoNode(dir: string): Promise<Error> {
+  if ((await stat(contractPaths(dir).config).then(() => null, errorCodeOf)) === 'EACCES') {
+    if (!isServiceDir(dir)) return await closedError(dir)
+    const remedy = hasLeftRoot()
+      ? `${dir} is closed to the service's account: \`sudo hp-p2p service install ${shellWord(dir)}\` gives it to that account`
+      : `${dir} belongs to a service: put \`sudo\` before the command`
+    return new CliError(remedy, EXIT.notReachable)
+  }
   await refuseHalfMoved(dir)
   const devNode = join(dir, DEV_NETWORK, 'node1')
   if (await isContractDir(devNode))
-    throw new CliError(
+    return new CliError(
       `${dir} is a project, not a node: name one of the nodes of \`dev\`, such as ${shellWord(devNode)}`
     )
   const moved = listServiceDirs().find((each) => basename(each) === basename(dir))
-  if (moved !== undefined && !isServiceDir(dir))
-    throw new CliError(
-      `there is no node in ${dir}, but a service in ${moved}: use \`sudo\`, with that path or with none`
-    )
-  throw new CliError(`${dir} is not a contract directory (it has no cfg/hp.cfg): \`hp-p2p new\` makes one`)
+  if (moved !== undefined && !isServiceDir(dir)) {
+    const isRoot = hasLeftRoot() || process.getuid?.() === 0
+    const remedy = isRoot ? 'name that path' : 'name that path, and put `sudo` before the command'
+    return new CliError(`there is no node in ${dir}, but a service in ${moved}: ${remedy}`)
+  }
+  return new CliError(`${dir} is not a contract directory (it has no cfg/hp.cfg): \`hp-p2p new\` makes one`)
 }

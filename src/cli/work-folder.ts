@@ -5,8 +5,12 @@ import { join } from 'node:path'
 import { removeTree } from '../state/disk/files.js'
 
 /** Runs `work` in a temporary folder, and removes whatever a contract has left there. */
-export async function inWorkFolder<T>(name: string, work: (folder: string) => Promise<T>): Promise<T> {
-  const folder = await realpath(await mkdtemp(join(tmpdir(), `hp-${name}-`)))
+export async function inWorkFolder<T>(
+  name: string,
+  work: (folder: string) => Promise<T>,
+  parent = tmpdir()
+): Promise<T> {
+  const folder = await realpath(await mkdtemp(join(parent, `hp-${name}-`)))
   // A reader such as `head` ends the command at once, and the users' data must not stay behind.
   const removeAtExit = (): void => {
     try {

@@ -25,10 +25,13 @@ let current = ROOT
 /** True while a process of root acts as another user. */
 export const hasLeftRoot = (): boolean => current.uid !== 0
 
-function setIds(call: 'setresuid' | 'setresgid', id: number): void {
+/** The user that a process of root acts as. */
+export const currentUser = (): User => current
+
+function setIds(call: 'setresuid' | 'setresgid', id: number, saved = 0): void {
   const c = openLibrary()
   if (c === null) throw systemError(call, constants.errno.ENOSYS)
-  if (c.func(`int ${call}(uint32_t real, uint32_t effective, uint32_t saved)`)(id, id, 0) !== 0)
+  if (c.func(`int ${call}(uint32_t real, uint32_t effective, uint32_t saved)`)(id, id, saved) !== 0)
     throw systemError(call, c.errno())
 }
 
@@ -41,9 +44,21 @@ export function becomeUser({ uid, gid, groups = [gid] }: User): void {
   current = { uid, gid, groups }
 }
 
+/** Gives up the way back to root, as a process should that serves the network. Root itself stays root. */
+export function giveUpRoot(): void {
+  if (!hasLeftRoot()) return
+  const { uid, gid } = current
+  setIds('setresgid', gid, gid)
+  setIds('setresuid', uid, uid)
+  current = ROOT
+}
+
 /** Runs `work` as `user`. Calls may be nested, but must not overlap otherwise. */
 export async function asUser<T>(user: User, work: () => Promise<T>): Promise<T> {
   const before = current
+  // Root in a container may lack the right to change anything about its user.
+  if (user.uid === 0 && !hasLeftRoot() && process.getuid?.() === 0)
+    return await work().finally(() => hasLeftRoot() && becomeUser(ROOT))
   becomeUser(user)
   try {
     return await work()

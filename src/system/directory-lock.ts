@@ -11,7 +11,7 @@ import { makeDirs, statOrNull, withOpen } from '../base/files.js'
 import { checkFormat, readFormatFile } from '../base/storage-format.js'
 import { errorCodeOf, isDiskFull } from '../base/thrown.js'
 import { DirectoryError } from './directory-error.js'
-import { checkHistory, refuseAsRoot } from './directory-owner.js'
+import { checkHistory } from './directory-owner.js'
 import { tryLock } from './file-lock.js'
 import { usesLinux } from './platform.js'
 
@@ -130,11 +130,9 @@ async function lockFile(dir: string, file: FileHandle, kind: LockHolder): Promis
  * Locks a contract directory until the lock is released or this process ends.
  *
  * Throws `DirectoryError` 'already-running' if a node holds the lock, and 'refused' if a command does. A node first waits
- * for the command to end. Root gets 'not-reachable' on another user's directory. A directory of a newer release
- * is 'refused' too.
+ * for the command to end. A directory of a newer release is 'refused' too.
  */
 export async function acquireNodeLock(dir: string, kind: LockHolder = 'node'): Promise<NodeLock> {
-  await refuseAsRoot(dir)
   let file: FileHandle
   try {
     await makeDirs(join(resolve(dir), 'hist'), 0o700)

@@ -1,7 +1,4 @@
-/**
- * Checks that the current user may work on a node's directory, and explains the remedy if not. The usual mistake is a
- * command run with sudo, which would leave files of root that the node's own user cannot open.
- */
+/** Checks that the current user may work on a node's directory, and explains the remedy if not. */
 
 import { constants } from 'node:fs'
 import { access, readdir } from 'node:fs/promises'
@@ -9,6 +6,7 @@ import { join, resolve } from 'node:path'
 import { statOrNull } from '../base/files.js'
 import { shellWord } from '../base/shell-word.js'
 import { errorCodeOf } from '../base/thrown.js'
+import { asUser, type User } from './credentials.js'
 import { DirectoryError } from './directory-error.js'
 
 function belongsTo(dir: string, uid: number | null): DirectoryError {
@@ -26,14 +24,21 @@ export async function closedError(dir: string): Promise<DirectoryError> {
   return belongsTo(dir, (await ownerOf(resolve(dir, 'hist'))) ?? (await ownerOf(dir)))
 }
 
-/**
- * Root would leave files that the directory's owner cannot open, and the owner's node would no longer start. The
- * journal's owner decides, so a node that root has always run (as in a container) belongs to root.
- */
-export async function refuseAsRoot(dir: string): Promise<void> {
-  if (process.getuid?.() !== 0) return
-  const uid = (await ownerOf(resolve(dir, 'hist', 'journal'))) ?? (await ownerOf(dir))
-  if (uid !== null && uid !== 0) throw belongsTo(dir, uid)
+let owners = new Map<string, User>()
+let turn: Promise<unknown> = Promise.resolve()
+
+/** For a command of root that works on the nodes of several users. */
+export function setOwners(byDir: (readonly [string, User])[]): void {
+  owners = new Map(byDir.map(([dir, user]) => [resolve(dir), user]))
+}
+
+/** After `setOwners`, runs `work` as the directory's owner. Calls take turns, so they must not be nested. */
+export function asOwnerOf<T>(dir: string, work: () => Promise<T>): Promise<T> {
+  const owner = owners.size === 0 ? undefined : owners.get(resolve(dir))
+  if (owner === undefined) return work()
+  const result = turn.then(() => asUser(owner, work))
+  turn = result.catch(() => {})
+  return result
 }
 
 /** @throws DirectoryError if another user owns the node's files, for example after root has run the node */

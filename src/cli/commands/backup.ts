@@ -3,14 +3,16 @@
  * the command reads the directory itself. src/backup has the file format.
  */
 
+import { constants } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { adminPost, type BackupResult } from '../../admin/index.js'
 import type { RestoreReport } from '../../backup/index.js'
 import { shellWord } from '../../base/shell-word.js'
 import { parseConfigText, readConfigText } from '../../config/index.js'
+import { hasLeftRoot } from '../../system/credentials.js'
 import { withCommandLock } from '../../system/directory-lock.js'
-import { usageError } from '../errors.js'
+import { CliError, usageError } from '../errors.js'
 import { checkBinaryStdout, STDIO, withInputFile, withOutputFile } from '../named-file.js'
 import { describeUnrenewed } from '../operator/approvals.js'
 import { noteIfCutOff } from '../operator/data-age.js'
@@ -18,8 +20,9 @@ import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
 import { adviseOnEntry, loadRekey } from '../operator/new-key.js'
 import { loadBackup, orOffline } from '../operator/node-api.js'
 import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
-import { isBeyondService, requireNewFile } from '../service/operator-files.js'
-import { serviceOf } from '../service/places.js'
+import { isServiceBackup, isServiceDir, serviceOf } from '../service/places.js'
+import { mayAccess } from '../sudo/become.js'
+import { isBeyondNode, requireNewFile } from '../sudo/operator-files.js'
 import { formatRange, formatTime, printFields, printLine, printNote, printValue } from '../terminal/output.js'
 
 const loadPrograms = () => import('../../governance/deploy/store.js')
@@ -56,8 +59,10 @@ async function writeBackup(dir: string, file: string, options: BackupFlags): Pro
     checkBinaryStdout(options.json)
   } else {
     const path = resolve(file)
-    if (!(await isBeyondService(isRotated ? path : dirname(path)))) return await writeTo(dir, path, options)
-    if (isRotated) throw usageError(`--keep needs a folder that the service can write to: ${serviceOf(dir).backups}`)
+    if (!(await isBeyondNode(isRotated ? path : dirname(path), dir))) return await writeTo(dir, path, options)
+    if (isRotated && isServiceDir(dir))
+      throw usageError(`--keep needs a folder that the service can write to: ${serviceOf(dir).backups}`)
+    if (isRotated) throw usageError(`--keep needs a folder that the owner of ${dir} can write to`)
     await requireNewFile(path)
   }
   // The command records this backup, because the node cannot know whether it has arrived.
@@ -109,13 +114,26 @@ async function adviceOf(report: RestoreReport): Promise<string[]> {
   return lines
 }
 
+function printNextStep(file: string, dir: string): void {
+  const [install, run] = [`sudo hp-p2p service install ${shellWord(dir)}`, `hp-p2p run ${shellWord(dir)}`]
+  if (process.getuid?.() === 0)
+    printNote(
+      'warning: the directory belongs to root, so `run` would start its contract as root. `service install` gives it an account of its own.'
+    )
+  if (isServiceBackup(file) || isServiceDir(dir))
+    printLine(`Next: \`${install}\`, with its --domain if it had one. If this was only a trial, delete the directory.`)
+  else printLine(`Next: \`${run}\`${hasLeftRoot() ? `, or as a service \`${install}\`` : ''}.`)
+}
+
 async function runRestore(file: string, dir: string, options: JsonOption & { replay?: boolean }): Promise<void> {
+  if (isServiceBackup(file) && !hasLeftRoot() && process.getuid?.() !== 0 && !mayAccess(file, constants.R_OK))
+    throw new CliError(`${file} belongs to a service: put \`sudo\` before the command`)
   const { restoreBackup } = await loadBackup()
   const { isProgramWhole } = await loadPrograms()
   const { replay } = options
   const restore = (path: string) =>
     runLongTask(options, (task) => restoreBackup(path, dir, { replay, isProgramWhole, ...task }))
-  const report = await withInputFile(file, restore, { isForNode: true })
+  const report = await withInputFile(file, restore, { isForNode: true, near: dirname(resolve(dir)) })
   if (report.isNewKey) await withCommandLock(dir, async () => (await loadRekey()).adoptNewKey(dir, report.publicKey))
   for (const note of report.notes) printNote(`note: ${note}`)
   if (options.json) return printValue(report)
@@ -133,7 +151,7 @@ async function runRestore(file: string, dir: string, options: JsonOption & { rep
   )
   for (const line of await adviceOf(report)) printNote(line)
   for (const line of describeUnrenewed(report.approvals, dir)) printNote(line)
-  printLine(`Next: \`hp-p2p run ${shellWord(dir)}\`.`)
+  printNextStep(file, dir)
 }
 
 export function addBackupCommands(program: Command): void {

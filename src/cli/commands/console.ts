@@ -1,13 +1,14 @@
 /** `hp-p2p console` gets a one-time login link to the operator's web page from a running node, and opens it. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { rm, stat, writeFile } from 'node:fs/promises'
+import { rm, writeFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Command } from 'commander'
 import { AdminError, adminPost } from '../../admin/index.js'
 import { contractPaths } from '../../config/index.js'
+import { hasLeftRoot } from '../../system/credentials.js'
 import { CliError } from '../errors.js'
 import { portNumber, requireContractDir } from '../options.js'
 import { printLine, printNote, printValue } from '../terminal/output.js'
@@ -18,8 +19,8 @@ async function openBrowser(dir: string, url: URL): Promise<void> {
   const isMac = process.platform === 'darwin'
   const hasScreen = isMac ? !SSH_CONNECTION : DISPLAY || WAYLAND_DISPLAY
   const { hist } = contractPaths(dir)
-  // A file of root's would keep another user's node from starting.
-  if (!(BROWSER || hasScreen) || (await stat(hist)).uid !== process.getuid?.()) return
+  // The screen is the operator's, and not that of the node's account.
+  if (!(BROWSER || hasScreen) || hasLeftRoot()) return
   const path = join(hist, 'console.html')
   await rm(path, { force: true })
   await writeFile(path, `<!doctype html><meta http-equiv="refresh" content="0;url=${url}">`, {

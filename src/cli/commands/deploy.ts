@@ -1,7 +1,7 @@
 /** Declares `hp-p2p deploy` and its arguments. The work is in ../deploy, which is loaded only when it is needed. */
 import type { Command } from 'commander'
 import { isContractDir } from '../../config/index.js'
-import { defaultDir } from '../default-dir.js'
+import { hasConfig, placeDirs } from '../default-dir.js'
 import type { DeployOptions } from '../deploy/deploy.js'
 import { usageError } from '../errors.js'
 import { addWaitOption } from '../operator/approvals.js'
@@ -9,19 +9,14 @@ import { requireContractDir } from '../options.js'
 import { adapterOption } from '../project/adapters/choice.js'
 import { addDenyOption } from '../project/grants.js'
 
-async function runDeploy(
-  words: string[],
-  options: DeployOptions & { list?: boolean },
-  command: Command
-): Promise<void> {
+async function runDeploy(words: string[], options: DeployOptions & { list?: boolean }): Promise<void> {
   const named = options.list ? undefined : words.at(-1)
   if (!options.list && (named === undefined || (await isContractDir(named))))
     throw usageError('the program is missing: a file, folder or hash comes last; --list shows the deployed programs')
   // Whoever gives these means to look at the program, and must not approve it by an oversight.
   if ((options.unconfined || options.try === false) && !options.dryRun)
     throw usageError('--no-try and --unconfined go only with --dry-run: nothing is approved')
-  const given = named === undefined ? words : words.slice(0, -1)
-  const dirs = given.length > 0 ? given : [defaultDir(command)]
+  const dirs = named === undefined ? words : words.slice(0, -1)
   for (const dir of dirs) await requireContractDir(dir)
   const { deploy, listDeployments } = await import('../deploy/deploy.js')
   await (named === undefined ? listDeployments(dirs[0] as string, options) : deploy(dirs, named, options))
@@ -41,7 +36,12 @@ Example:
   hp-p2p deploy net/node* previous`
 
 export function addDeployCommand(program: Command): void {
-  addDenyOption(addWaitOption(program.command('deploy')))
+  const command = program.command('deploy')
+  placeDirs(command, () => {
+    const after = command.opts().list ? 0 : 1
+    return { first: 0, after, isMissing: (words) => words.length === after && !words.some(hasConfig) }
+  })
+  addDenyOption(addWaitOption(command))
     .argument('[dir...]', 'directories of running validators, then the program')
     .usage('[options] [dir...] <program>')
     .description('Approve a new program for the whole network; nodes fetch it from each other.')

@@ -34,6 +34,7 @@ import { type ExecTimeoutOption, execTimeoutOption, warnOfLongBudget } from '../
 import { foundingKeysOf } from '../project/founding.js'
 import { addGrantOptions, decideOnNeeds, type GrantOptions } from '../project/grants.js'
 import { listSome, type PrepareOptions, type Program, prepareProgram, writeProgram } from '../project/prepare.js'
+import { buildAsOwner, lookAsOwner } from '../sudo/build.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
 
@@ -113,14 +114,19 @@ async function createWithProgram(
     inWorkFolder('build', async (workDir) => {
       const { binary: _, ...given } = options
       const target = { network: null, recoveries: [] }
-      const preparing = paths.map((path) =>
-        prepareProgram(path, { ...given, workDir, signal, target, mayFallBack: true })
-      )
-      const program = (await Promise.all(preparing)).reduce(joinFiles)
+      const programs: (Program & { keys: object | undefined })[] = []
+      for (const path of paths) {
+        const build = async (workDir: string) => {
+          const built = await prepareProgram(path, { ...given, workDir, signal, target, mayFallBack: true })
+          return { ...built, keys: await foundingKeys?.(built) }
+        }
+        programs.push(await buildAsOwner(path, workDir, build))
+      }
+      const program = (programs as Program[]).reduce(joinFiles)
       warnOfLongBudget(program.manifest, options)
       const { binary, args: binargs, settings } = program.manifest
       const keys = {
-        ...(await foundingKeys?.(program)),
+        ...programs[0]?.keys,
         ...extra,
         ...(settings && { binsettings: settings }),
         ...decideOnNeeds(settings, options)
@@ -137,12 +143,16 @@ async function createWithProgram(
 }
 
 async function runNew(dir: string, options: NewOptions): Promise<void> {
-  const project = options.binary && existsSync(join(options.binary, 'contract.json')) ? options.binary : null
+  const { binary: named, binargs } = options
+  const isProject = await lookAsOwner(named, async () => named && existsSync(join(named, 'contract.json')))
+  const project = isProject ? (named as string) : null
   if (project !== null && options.binargs !== undefined)
     throw usageError(`${project} names its arguments in contract.json: leave out --binargs`)
   if (isAdapter(options.adapter) && options.binary === undefined) throw usageError('--adapter needs --binary')
   const whole = project ?? (isAdapter(options.adapter) ? (options.binary as string) : null)
-  const { files, ...contract } = await findContract(whole === null ? options.binary : undefined, options.binargs)
+  const { files, ...contract } = await lookAsOwner(named, () =>
+    findContract(whole === null ? named : undefined, binargs)
+  )
   const [program, ...brought] = files
   const extra = {
     ...(options.exectimeout !== undefined && { exectimeout: options.exectimeout }),
@@ -159,7 +169,7 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
       printNote(
         printable(`note: the program gets a read-only copy of ${listSome(brought)}, which every peer can fetch`)
       )
-    const behind = await findImportsBehind(files)
+    const behind = await lookAsOwner(program, () => findImportsBehind(files))
     if (behind.length > 0)
       printNote(
         printable(

@@ -19,7 +19,7 @@ import {
 import { createExporter, type ExportFormat, textOfCell } from '../../admin/query-export.js'
 import { statOrNull } from '../../base/files.js'
 import { formatCount } from '../../base/format.js'
-import { defaultDir } from '../default-dir.js'
+import { placeDirs } from '../default-dir.js'
 import { CliError, usageError } from '../errors.js'
 import { requireRoomOnStdout } from '../named-file.js'
 import { noteIfCutOff } from '../operator/data-age.js'
@@ -93,10 +93,10 @@ async function printTable(ask: Ask, request: QueryRequest): Promise<void> {
 }
 
 /** A single word is the source if it names one, or if the options leave no room for SQL. */
-async function sortWords([first, second]: (string | undefined)[], takesSql: boolean, command: Command) {
-  if (first === undefined) return { source: defaultDir(command), sql: undefined }
-  const isSource = second !== undefined || !takesSql || (first !== '-' && !/\s/.test(first)) || existsSync(first)
-  return isSource ? { source: first, sql: second } : { source: defaultDir(command), sql: first }
+function lacksSource([first, second]: string[], options: QueryOptions): boolean {
+  if (first === undefined) return true
+  const takesSql = options.file === undefined && !LISTS.some((name) => options[name])
+  return second === undefined && takesSql && (first === '-' || /\s/.test(first)) && !existsSync(first)
 }
 
 async function openSource(source: string): Promise<Ask> {
@@ -120,15 +120,9 @@ async function findSql(source: string, given: string | undefined, file: string |
   return given?.replace(/^\ufeff/, '') ?? (source === '-' ? undefined : await findRedirectedSql())
 }
 
-async function runQuery(
-  first: string | undefined,
-  second: string | undefined,
-  options: QueryOptions,
-  command: Command
-) {
+async function runQuery(source: string, given: string | undefined, options: QueryOptions) {
   const list = LISTS.find((name) => options[name])
   const { file, db: database, prefix, limit, timeout: seconds } = options
-  const { source, sql: given } = await sortWords([first, second], (list ?? file) === undefined, command)
   if (list !== undefined && (given ?? file) !== undefined)
     throw usageError(`--${list} takes no SQL: narrow it with --prefix`)
   const ask = await openSource(source)
@@ -184,6 +178,7 @@ export function addQueryCommand(program: Command): void {
     .option('--json', 'print JSON')
     .addHelpText('after', ABOUT)
     .action(runQuery)
+  placeDirs(query, () => ({ first: 0, after: null, isMissing: (words) => lacksSource(words, query.opts()) }))
   // Commander would take such SQL for an option, unless a space comes first.
   const parseOptions = query.parseOptions.bind(query)
   query.parseOptions = (words) =>

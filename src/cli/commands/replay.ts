@@ -18,7 +18,7 @@ import { CliError, usageError } from '../errors.js'
 import { LONG_TASK_TIMEOUT_MS, runLongTask } from '../operator/long-task.js'
 import { loadBackup, orOffline, readLedger, readLedgers } from '../operator/node-api.js'
 import { requireContractDir, wholeNumber } from '../options.js'
-import { requireOpenToService } from '../service/operator-files.js'
+import { requireOpenToOwner } from '../sudo/operator-files.js'
 import { printableLines, printLine, printNote, printValue } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
 
@@ -91,8 +91,8 @@ async function runReplay(dir: string, options: ReplayCommandOptions): Promise<vo
   if (from !== undefined && to !== undefined && from > to) throw usageError(`--from ${from} lies after --to ${to}`)
   if (shell && seq === undefined) throw usageError('--shell needs one ledger: name it with --seq')
   await requireContractDir(dir)
-  if (state !== undefined) await requireOpenToService(resolve(state), 'read')
-  if (keep !== undefined) await requireOpenToService(dirname(resolve(keep)), 'write to')
+  if (state !== undefined) await requireOpenToOwner(resolve(state), 'read')
+  if (keep !== undefined) await requireOpenToOwner(dirname(resolve(keep)), 'write to')
   const { replayLedgers, VERDICTS } = await import('../../debug/replay/replay.js')
   const { startDebugger } = await import('../../debug/replay/debugger.js')
   const onStart = (folder: string): void => {

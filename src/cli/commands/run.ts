@@ -3,7 +3,6 @@
  * unhandled errors, logging, the exit code, and restarting the node in the same process when it asks for that.
  */
 
-import { basename, resolve } from 'node:path'
 import { type Command, Option } from 'commander'
 import type { Logger } from 'pino'
 import { makeDurable } from '../../base/durable-file.js'
@@ -22,7 +21,6 @@ import { acquireNodeLock } from '../../system/directory-lock.js'
 import { CliError } from '../errors.js'
 import { loadNode } from '../operator/node-api.js'
 import { listenAddress } from '../options.js'
-import { listServiceDirs } from '../service/places.js'
 import { NODE_IGNORES, NODE_STOP_SIGNALS, onStopSignal, URGENT_SIGNALS } from '../signals.js'
 import { exitNow } from '../start/exit.js'
 import { createNodeLogger, LOG_FORMATS, type NodeLogOptions } from '../terminal/log.js'
@@ -60,9 +58,6 @@ function catchStrayErrors(log: Logger): StrayErrors {
 }
 
 async function prepare(dir: string, admin: NodeConfig['admin']): Promise<NodeConfig> {
-  // systemd sets INVOCATION_ID for the service itself, which an operator's own unit may run as root.
-  if (process.getuid?.() === 0 && !process.env.INVOCATION_ID && listServiceDirs().includes(resolve(dir)))
-    throw new CliError(`${dir} is a service: \`sudo systemctl start hp-p2p@${basename(resolve(dir))}\` starts it`)
   const config = await loadConfig(dir)
   // The lock comes first: the directory may belong to another user, or its running node may hold the ports.
   await (await acquireNodeLock(dir)).release()
@@ -115,6 +110,9 @@ export async function runNode(dir: string, options: RunOptions): Promise<void> {
   }
 }
 
+const RUNS_AS_ROOT =
+  'The node and its contract run as root: give the directory to another user, or use `hp-p2p service install`'
+
 async function runUntilStopped(dir: string, options: RunOptions): Promise<void> {
   const config = await prepare(dir, options.adminport)
   const log = createNodeLogger(config, options)
@@ -122,6 +120,7 @@ async function runUntilStopped(dir: string, options: RunOptions): Promise<void> 
   const strayErrors = catchStrayErrors(log)
   const fault = strayErrors.fatal
   for (const warning of config.warnings) log.warn(warning)
+  if (process.getuid?.() === 0) log[config.contract.sandbox.mode === 'off' ? 'warn' : 'info'](RUNS_AS_ROOT)
   const { startProcessNode } = await loadNode()
   for (;;) {
     const starting = startProcessNode(config, log, strayErrors)

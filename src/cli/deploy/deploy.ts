@@ -34,7 +34,7 @@ import {
 } from '../../programs/manifest.js'
 import { hasLeftRoot } from '../../system/credentials.js'
 import { refuseNewerFormat } from '../../system/directory-lock.js'
-import { refuseAsRoot } from '../../system/directory-owner.js'
+import { asOwnerOf } from '../../system/directory-owner.js'
 import { CliError, usageError } from '../errors.js'
 import { type ApprovalOptions, describePending, nameProgram, submitApproval, waitMsOf } from '../operator/approvals.js'
 import { LONG_TASK_TIMEOUT_MS, untilSignal } from '../operator/long-task.js'
@@ -50,7 +50,7 @@ import { withPortRule } from '../project/adapters/port-rule.js'
 import { findUndecided, formatDenial, type GrantOptions } from '../project/grants.js'
 import { type PrepareOptions, type Program, prepareProgram } from '../project/prepare.js'
 import type { CommandOptions } from '../project/start-command.js'
-import { buildAsOwner } from '../service/sudo.js'
+import { buildAsOwner } from '../sudo/build.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
 import { completePrefix, readPrefix } from '../terminal/prefix.js'
 import { inWorkFolder } from '../work-folder.js'
@@ -159,11 +159,11 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
       await warnOfLongBudget(dir, target.program)
       // Deploying the program in force withdraws an approval, which no check may prevent.
       for (const each of target.hash === inForce ? [] : dirs) {
-        refuseDestructive(target.faulty ?? (await findStoredFaults(each, target.hash)), each)
+        refuseDestructive(target.faulty ?? (await asOwnerOf(each, () => findStoredFaults(each, target.hash))), each)
         await requireDecision(each, target.program, options)
       }
       for (const each of options.dryRun ? [] : dirs) {
-        await target.store?.(each)
+        await asOwnerOf(each, async () => target.store?.(each))
         signal.throwIfAborted()
       }
       const isTried = options.dryRun && options.try !== false
@@ -288,9 +288,7 @@ async function prepare(
   const { networkId, fullNetworkId = networkId } = await adminRequest(to.dir, '/v1/id')
   if (fullNetworkId === null) throw new CliError('the node is still starting: try again')
   const target = { network: fullNetworkId, recoveries: await readRecoveries(to.dir) }
-  const built = hasLeftRoot()
-    ? await buildAsOwner(path, options.workDir, (workDir) => build(path, { ...options, target, workDir }))
-    : await build(path, { ...options, target })
+  const built = await buildAsOwner(path, options.workDir, (workDir) => build(path, { ...options, target, workDir }))
   const homeless = await withHomeRule(built.manifest, options.replaces, to.dir)
   if (homeless !== null) printNote(KEEPS_NO_HOME)
   const listed = await withDisposableRule(homeless ?? built.manifest, options.replaces, to.dir)
@@ -302,7 +300,6 @@ async function prepare(
   if (holdsFirstData(whole.files)) printNote(HOLDS_FIRST_DATA)
   const manifest = fitToWire(whole, to.wireVersion)
   const store = async (dir: string) => {
-    await refuseAsRoot(dir)
     await refuseNewerFormat(dir)
     await new ProgramStore(dir).add(manifest, (root) => copyFiles(manifest.files, sourceOf, root))
   }

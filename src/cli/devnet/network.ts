@@ -24,7 +24,6 @@ import {
 import { createKeyPair } from '../../crypto/index.js'
 import { WIRE } from '../../model/wire.js'
 import { acquireNodeLock, refuseNewerFormat } from '../../system/directory-lock.js'
-import { refuseAsRoot } from '../../system/directory-owner.js'
 import { CliError, usageError } from '../errors.js'
 import { peerIdOf } from '../operator/identity.js'
 import type { AdapterFlags } from '../project/adapters/choice.js'
@@ -268,10 +267,7 @@ async function redeploy(dir: string, plan: PortPlan, named: string): Promise<Net
 
 async function reopenNetwork(options: NetworkOptions, record: NetworkRecord): Promise<Network> {
   const { dir, contract: named } = options
-  for (const path of listNodeDirs(dir, record.nodes)) {
-    await refuseAsRoot(path)
-    await refuseNewerFormat(path)
-  }
+  for (const path of listNodeDirs(dir, record.nodes)) await refuseNewerFormat(path)
   if (options.nodes !== undefined && options.nodes !== record.nodes) {
     throw new CliError(
       `${dir} holds a network of ${formatCount(record.nodes, 'node')}, not ${options.nodes}: choose another --dir`

@@ -6,7 +6,6 @@ import { formatCount } from '../../base/format.js'
 import { messageOf } from '../../base/thrown.js'
 import { CONFIG_KEYS, isContractDir } from '../../config/index.js'
 import { acquireNodeLock, refuseNewerFormat } from '../../system/directory-lock.js'
-import { refuseAsRoot } from '../../system/directory-owner.js'
 import { type Contract, contractOf } from '../devnet/contract.js'
 import { type Network, openNetwork } from '../devnet/network.js'
 import { DEFAULT_NODES, findFreePorts, findTakenPort, requireFreePorts } from '../devnet/ports.js'
@@ -26,7 +25,6 @@ export interface DevNetworkOptions extends ExecTimeoutOption {
 
 async function requireStopped(dir: string): Promise<void> {
   if (!(await isContractDir(dir))) return
-  await refuseAsRoot(dir)
   await refuseNewerFormat(dir)
   const lock = await acquireNodeLock(dir, 'command').catch((error: unknown) => {
     throw new CliError(`does \`hp-p2p dev\` run here already? ${messageOf(error)}`)

@@ -8,6 +8,7 @@ import { usageError } from '../errors.js'
 
 export const ACCOUNT = 'hp-p2p'
 export const NODES = '/var/lib/hp-p2p'
+const BACKUPS = '/var/lib/hp-p2p-backups'
 export const UNITS = '/etc/systemd/system'
 /** ProtectHome= and PrivateTmp= hide these from the service. */
 const HIDDEN = ['/home', '/root', '/run/user', '/tmp', '/var/tmp']
@@ -33,7 +34,7 @@ export function serviceOf(dir: string): Service {
   return {
     name,
     dir: join(NODES, name),
-    backups: `/var/lib/hp-p2p-backups/${name}`,
+    backups: join(BACKUPS, name),
     unit: `hp-p2p@${name}.service`,
     backupUnit: `hp-p2p-backup@${name}.service`,
     timer: `hp-p2p-backup@${name}.timer`
@@ -41,6 +42,7 @@ export function serviceOf(dir: string): Service {
 }
 
 export const isServiceDir = (dir: string): boolean => dirname(resolve(dir)) === NODES
+export const isServiceBackup = (file: string): boolean => isWithin(resolve(file), BACKUPS)
 
 /** Lists the directories of the nodes that start with the machine. Every user may read this, and only root change it. */
 export function listServiceDirs(): string[] {

@@ -3,6 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { stat } from 'node:fs/promises'
 import { pipeline } from 'node:stream/promises'
+import { errorCodeOf } from '../../base/thrown.js'
 import { asUser, becomeUser, ROOT, type User } from '../../system/credentials.js'
 import { CliError } from '../errors.js'
 
@@ -60,10 +61,17 @@ export async function findAccount(key: string | number): Promise<Account | null>
   }
 }
 
+/** A user may have no account, as in a container, and a system may have no `getent`. */
+export async function accountOf(uid: number): Promise<Account> {
+  const account = await findAccount(uid).catch((error: unknown) => {
+    if (errorCodeOf(error) !== 'ENOENT') throw error
+  })
+  return account ?? { uid, gid: uid === 0 ? 0 : NO_GROUP, home: '/nonexistent' }
+}
+
 /** A file's group may be root's, so the group comes from its owner's account. */
 export async function findOwner(path: string): Promise<Account> {
-  const { uid } = await stat(path)
-  return (await findAccount(uid)) ?? { uid, gid: NO_GROUP, home: '/nonexistent' }
+  return await accountOf((await stat(path)).uid)
 }
 
 export interface OwnedFolder {

@@ -88,7 +88,7 @@ const LISTED = Object.entries(COMMAND_GROUPS).flatMap(([heading, summaries]) =>
 )
 
 /** The words of a command after `hp-p2p`, such as `unl add`. */
-const pathOf = (command: Command): string =>
+export const pathOf = (command: Command): string =>
   command.parent?.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name()
 
 const entryOf = (command: Command) => LISTED.find(({ name }) => name === pathOf(command))

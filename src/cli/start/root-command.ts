@@ -5,6 +5,8 @@ import { DEFAULT_DIR_HELP, DefaultDirCommand } from '../default-dir.js'
 import { printable } from '../terminal/output.js'
 import { hideSecrets } from '../terminal/pasted.js'
 
+const leaveRoot = async (command: Command) => (await import('../sudo/leave-root.js')).leaveRoot(command)
+
 /** `hp-p2p` without its commands, which inherit these settings. */
 export function createRootCommand(): Command {
   return (
@@ -15,6 +17,7 @@ export function createRootCommand(): Command {
       .exitOverride()
       // An option belongs to the command that it stands behind: `peers` has commands and options of its own.
       .enablePositionalOptions()
+      .hook('preAction', (_, command) => (process.getuid?.() === 0 ? leaveRoot(command) : undefined))
       .addHelpText(
         'after',
         `\n${DEFAULT_DIR_HELP}\nExit codes: 0 done, 1 failed, 2 wrong usage, 3 node not reachable.\n\nExample:\n  hp-p2p init hello && hp-p2p dev hello`

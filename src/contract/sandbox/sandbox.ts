@@ -164,7 +164,8 @@ export class Sandbox {
       return
     }
     if (mode === 'on') throw new ContractError('sandbox-missing', `the sandbox cannot be used: ${this.#reason}`)
-    log.warn(`The contract runs without a sandbox, with all rights of this node: ${this.#reason}`)
+    const rights = process.getuid?.() === 0 ? 'all rights of this node, which runs as root' : 'all rights of this node'
+    log.warn(`The contract runs without a sandbox, with ${rights}: ${this.#reason}`)
   }
 
   #layout(start: SandboxStart): Layout {

@@ -1,11 +1,10 @@
 import { spawn, spawnSync } from 'node:child_process'
-import { chmod, chown, lstat, mkdir, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises'
+import { chmod, chown, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { acquireNodeLock } from '../../../src/system/directory-lock.js'
 import { needs, TRUE } from '../../helpers/needs.js'
-import { BIN, type CliResult, callCli, finishCli, runCli } from '../../unit/cli/run-cli.js'
+import { BIN, type CliResult, callCli, finishCli } from '../../unit/cli/run-cli.js'
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
 
@@ -34,40 +33,6 @@ beforeEach(async () => {
 
 afterEach(async () => {
   await rm(base, { recursive: true, force: true })
-})
-
-describe('root, on the stopped node of another user', needs('root, to become another user', isRoot), () => {
-  it.each(['run', 'doctor', 'ledger ls', 'ledger verify', 'id', 'rekey', 'forget-votes'])(
-    '%s leaves nothing that this user could not open, and names him',
-    async (command) => {
-      await mkdir(join(dir, 'hist', 'ledgers'))
-      await chown(join(dir, 'hist', 'ledgers'), SERVICE, SERVICE)
-      // As a release of another layout leaves it: what is missing is not made by root either.
-      await rm(join(dir, 'log'), { recursive: true })
-      const { code, out, err } = await runCli([...command.split(' '), dir])
-      expect(code).toBe(command === 'doctor' ? 1 : 3)
-      expect(out + err).toContain(`${dir} belongs to user ${SERVICE}: \`sudo -u '#${SERVICE}' hp-p2p ...\``)
-      for (const path of await listAll()) expect([path, (await lstat(path)).uid]).toEqual([path, SERVICE])
-    }
-  )
-
-  it('devnet leaves a network of this user as it is', async () => {
-    const net = join(base, 'net')
-    const record = { nodes: 1, basePort: 20_000, contract: 'own', description: '', sample: [] }
-    await mkdir(net)
-    await rename(dir, join(net, 'node1'))
-    await writeFile(join(net, 'devnet.json'), JSON.stringify(record))
-    dir = join(net, 'node1')
-    const { code, err } = await runCli(['devnet', '--dir', net, '--base-port', '20010'])
-    expect([code, err]).toEqual([3, expect.stringContaining(`${dir} belongs to user ${SERVICE}: `)])
-    for (const path of await listAll()) expect([path, (await lstat(path)).uid]).toEqual([path, SERVICE])
-  })
-
-  it('what root has run before is root\u2019s, as in a container whose directory is another\u2019s', async () => {
-    await writeFile(join(dir, 'hist', 'journal'), '')
-    expect(await runCli(['ledger', 'ls', dir])).toMatchObject({ code: 1, err: expect.stringMatching(/no ledgers yet/) })
-    await (await acquireNodeLock(dir)).release()
-  })
 })
 
 describe(

@@ -101,7 +101,8 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
 
   it('takes commands under sudo, and builds as the owner of the project', async () => {
     await refuses('hp-p2p status', 'put `sudo` before the command')
-    await refuses('sudo hp-p2p status node', `a service in ${DIR}`)
+    await north.run('sudo hp-p2p status node')
+    await refuses('sudo hp-p2p rekey node', `a service in ${DIR}: name that path`)
     await refuses('sudo hp-p2p run', 'systemctl start hp-p2p@node')
     await north.run('sudo hp-p2p peers; sudo hp-p2p logs; sudo hp-p2p query --files')
     await north.run('sed -i s/first/second/ app/bin/server.cjs; rm app/builder; sudo usermod -aG staff olga')

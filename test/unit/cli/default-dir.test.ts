@@ -31,6 +31,7 @@ beforeEach(() => {
   base = mkdtempSync(join(tmpdir(), 'hp-default-'))
   vi.stubEnv('HP_P2P_DIR', '')
   vi.spyOn(process, 'cwd').mockReturnValue(base)
+  vi.spyOn(process, 'getuid').mockReturnValue(1000)
   makeNode('one')
 })
 
@@ -45,6 +46,18 @@ it.each([
   ['status other', 'other'],
   ['peers', 'one'],
   ['peers ban 3f1a9c --seconds 5', 'one 3f1a9c'],
+  ['peers name KEY paris', 'one KEY paris'],
+  ['peers name KEY one', 'one KEY one'],
+  ['peers name KEY', 'one KEY '],
+  ['peers name one KEY', 'one KEY '],
+  ['peers name ./gone KEY', './gone KEY '],
+  ['peers name other KEY paris', 'other KEY paris'],
+  ['deploy previous', 'one previous'],
+  ['deploy --list', 'one'],
+  ['deploy --list other', 'other'],
+  ['query', 'one '],
+  ['query -', 'one -'],
+  ['query - --keys', '- '],
   ['ledger show latest', 'latest one'],
   ['unl remove KEY --wait', 'one KEY'],
   ['config set roundtime 500', 'one roundtime 500']

@@ -1,0 +1,69 @@
+/** Gives a process of root another user's identity, with the environment that this user's programs expect. */
+import { accessSync, constants, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { messageOf } from '../../base/thrown.js'
+import { asUser, becomeUser, currentUser } from '../../system/credentials.js'
+import { CliError, EXIT } from '../errors.js'
+import type { Account } from '../service/tools.js'
+
+/** These name folders of root's. With pam_tmpdir, even the temporary one is such a folder. */
+const FOLDERS = /^(TMPDIR|TMP|TEMP|XDG_\w+_HOME|XDG_RUNTIME_DIR)$/
+
+export function mayAccess(path: string, mode: number): boolean {
+  try {
+    accessSync(path, mode)
+    return true
+  } catch {
+    return false
+  }
+}
+
+/** Compilers and package managers need a home, and a user of a container or a mounted folder often has none. */
+function makeHome(): string {
+  const home = mkdtempSync(join(tmpdir(), 'hp-home-'))
+  const { uid } = currentUser()
+  process.once('exit', () => {
+    // Only its owner may delete what builds have left there.
+    if (process.getuid?.() !== uid) return
+    try {
+      rmSync(home, { recursive: true, force: true })
+    } catch {
+      // Go's cache is read-only. The exit code must stay the command's own.
+    }
+  })
+  return home
+}
+
+function fitEnvironment({ home }: Account): void {
+  for (const [name, value = ''] of Object.entries(process.env))
+    if (FOLDERS.test(name) && !mayAccess(value, constants.W_OK)) delete process.env[name]
+  for (const name of ['USER', 'LOGNAME']) delete process.env[name]
+  process.env.HOME = home
+}
+
+/** Goes on as that user. Root stays the saved user, for the files that the operator names. */
+export function become(account: Account, { builds = false } = {}): void {
+  try {
+    becomeUser(account)
+  } catch (error) {
+    const remedy = `\`sudo -u '#${account.uid}' hp-p2p ...\``
+    throw new CliError(`root cannot go on as user ${account.uid} (${messageOf(error)}): ${remedy}`, EXIT.notReachable)
+  }
+  fitEnvironment(account)
+  if (builds && !mayAccess(account.home, constants.W_OK)) process.env.HOME = makeHome()
+}
+
+/** Runs `work` as that user, and returns to the present one. */
+export async function asAccount<T>(account: Account, work: () => Promise<T>): Promise<T> {
+  const before = { ...process.env }
+  try {
+    return await asUser(account, () => {
+      fitEnvironment(account)
+      return work()
+    })
+  } finally {
+    for (const name of Object.keys(process.env)) if (!(name in before)) delete process.env[name]
+    Object.assign(process.env, before)
+  }
+}

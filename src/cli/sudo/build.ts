@@ -1,0 +1,52 @@
+/** Under root, a program is read and built as its owner, who need not be the owner of the node that gets it. */
+import { constants } from 'node:fs'
+import { mkdtemp } from 'node:fs/promises'
+import { join } from 'node:path'
+import { copyFiles } from '../../programs/files.js'
+import { asUser, currentUser, hasLeftRoot, ROOT } from '../../system/credentials.js'
+import { withWalk } from '../../system/path-walk.js'
+import type { Program } from '../project/prepare.js'
+import { type Account, accountOf, copyBetweenUsers } from '../service/tools.js'
+import { inWorkFolder } from '../work-folder.js'
+import { asAccount, mayAccess } from './become.js'
+import { findProgramOwner, warnOfStranger } from './owners.js'
+
+/** Returns null if the command acts as that owner already, or was not started by root. */
+async function findOtherOwner(path: string, ifAbsent = currentUser().uid): Promise<Account | null> {
+  if (!hasLeftRoot() && process.getuid?.() !== 0) return null
+  const owner = await asUser(ROOT, () => withWalk(async (walk) => findProgramOwner(walk, path)))
+  if (owner.found !== 'absent') warnOfStranger(owner, path)
+  const uid = owner.found === 'absent' ? ifAbsent : owner.uid
+  return uid === currentUser().uid ? null : await accountOf(uid)
+}
+
+/** Runs `look` as the owner of the program at `path`. For a name such as `python3`, it looks as root. */
+export async function lookAsOwner<T>(path: string | undefined, look: () => Promise<T>): Promise<T> {
+  const owner = path === undefined ? null : await findOtherOwner(path, 0)
+  return await (owner === null ? look() : asAccount(owner, look))
+}
+
+/**
+ * Builds a program as the owner of `path`, and copies the result into `workDir`. A build runs whatever that owner has
+ * put there, so it gets no more rights than that owner has.
+ */
+export async function buildAsOwner<Built extends Program>(
+  path: string,
+  workDir: string,
+  build: (workDir: string) => Promise<Built>
+): Promise<Built> {
+  const owner = await findOtherOwner(path)
+  if (owner === null) return await build(workDir)
+  const copy = { path: await mkdtemp(join(workDir, 'program-')), owner: currentUser() }
+  return await asAccount(owner, () =>
+    inWorkFolder('build', async (folder) => {
+      if (!mayAccess(owner.home, constants.W_OK)) process.env.HOME = await mkdtemp(join(folder, 'home-'))
+      const program = await build(folder)
+      await inWorkFolder('built', async (built) => {
+        await copyFiles(program.manifest.files, program.sourceOf, built)
+        await copyBetweenUsers({ path: built, owner }, copy)
+      })
+      return { ...program, sourceOf: (file: string) => join(copy.path, file) }
+    })
+  )
+}
