@@ -1,0 +1,86 @@
+/** What root does on a machine with other users. test/long/root.test.ts runs the whole oracle. */
+import { execFileSync } from 'node:child_process'
+import * as fs from 'node:fs'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { judge, LINES, listCommands } from '../../helpers/root-oracle.js'
+import { ACCOUNT, giveTo, NEEDS_USERS, NODES, OPERATOR, SharedMachine, STRANGER } from '../../helpers/shared-machine.js'
+
+vi.setConfig({ testTimeout: 90_000, hookTimeout: 90_000 })
+
+it('the oracle has a command line for every command', async () => {
+  expect((await listCommands()).sort()).toEqual(Object.keys(LINES).sort())
+})
+
+const ownersOf = (path: string): number[] => [
+  ...new Set(execFileSync('find', [path, '-printf', '%U ']).toString().trim().split(' ').map(Number))
+]
+
+describe('root', NEEDS_USERS, () => {
+  let machine: SharedMachine
+  const sudo = (line: string, cwd = 'operator') => machine.run(line.split(' '), { isSudo: true, cwd: machine.at(cwd) })
+  beforeAll(async () => {
+    machine = new SharedMachine()
+    await machine.makeOriginal()
+  })
+  afterAll(() => machine.remove())
+
+  it.each([
+    ['a running node, under sudo', STRANGER],
+    ['a link that root has made, under a service’s name', ACCOUNT]
+  ] as const)('starts another user’s program only as that user: %s', async (scene, uid) => {
+    const { faults, starts } = await judge(machine, scene, 'replay')
+    expect(faults).toEqual([])
+    expect(starts.filter((each) => each !== uid)).toEqual([])
+  })
+
+  it('writes into another user’s node as that user', async () => {
+    expect(await judge(machine, 'a stopped node', 'peers name')).toMatchObject({ code: 0, faults: [] })
+  })
+
+  it('chooses no stranger’s node by default, and takes a service by its name', async () => {
+    await machine.copyNode('tmp/shop', STRANGER)
+    expect(await sudo('replay', 'tmp')).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("another user's (shop)")
+    })
+    const service = await machine.copyNode('lib/hp-p2p/shop', ACCOUNT)
+    machine.enableService('shop')
+    const { out } = await sudo('forget-votes shop --json', 'tmp')
+    expect([JSON.parse(out).dir, ownersOf(service)]).toEqual([`${NODES}/shop`, [ACCOUNT]])
+  })
+
+  it('restores a nightly backup for the caller, and names the next step', async () => {
+    const folder = machine.folder('lib/hp-p2p-backups/shop', ACCOUNT, 0o700)
+    fs.copyFileSync(machine.at('node.hpb'), `${folder}/night.hpb`)
+    giveTo(ACCOUNT, folder)
+    const { out, err } = await sudo('restore /var/lib/hp-p2p-backups/shop/night.hpb shop')
+    expect(out, err).toContain('Next: `sudo hp-p2p service install shop`')
+    expect([fs.readdirSync(machine.at('operator')), ownersOf(machine.at('operator'))]).toEqual([['shop'], [OPERATOR]])
+  })
+
+  it('restores into no place that a stranger has taken first', async () => {
+    const taken = machine.folder('tmp/taken', STRANGER, 0o755)
+    const { code } = await sudo(`restore ${machine.at('node.hpb')} ${taken}`)
+    expect([code, fs.readdirSync(taken)]).toEqual([1, []])
+  })
+
+  it('gives a backup to the caller, and follows no stranger’s link with it', async () => {
+    const dir = await machine.copyNode('stranger/node', STRANGER)
+    expect((await sudo(`backup ${dir} mine.hpb`)).code).toBe(0)
+    expect(ownersOf(machine.at('operator/mine.hpb'))).toEqual([OPERATOR])
+    fs.symlinkSync(machine.at('vault'), machine.at('stranger/backups'))
+    giveTo(STRANGER, machine.at('stranger/backups'))
+    expect((await sudo(`backup ${dir} backups/planted`, 'stranger')).err).toContain(`a link that user ${STRANGER} can`)
+    expect(fs.readdirSync(machine.at('vault'))).toEqual(['node'])
+  })
+
+  it('runs its own node in another user’s folder, as in a container, and warns', async () => {
+    const dir = await machine.copyNode('stranger/roots', 0)
+    fs.chownSync(dir, STRANGER, STRANGER)
+    machine.takeStarts()
+    const { out, err } = await (await machine.startNode(dir))()
+    expect(machine.takeStarts()).toEqual([0])
+    expect(out + err).toContain('The node and its contract run as root')
+    expect(err).toContain(`which user ${STRANGER} can change`)
+  })
+})
