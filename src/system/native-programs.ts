@@ -1,4 +1,6 @@
 import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { PACKAGE_DIR } from '../base/package.js'
 
 const ARCHITECTURES: readonly string[] = ['x64', 'arm64']
 
@@ -8,6 +10,5 @@ const ARCHITECTURES: readonly string[] = ['x64', 'arm64']
  */
 export function readNativeProgram(name: 'launcher' | 'tracer'): Buffer | null {
   if (process.platform !== 'linux' || !ARCHITECTURES.includes(process.arch)) return null
-  // This path holds in src/system, in dist/system and in the bundles beside it.
-  return readFileSync(new URL(`../native/prebuilt/${name}-linux-${process.arch}`, import.meta.url))
+  return readFileSync(join(PACKAGE_DIR, `dist/native/prebuilt/${name}-linux-${process.arch}`))
 }
