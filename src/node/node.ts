@@ -34,6 +34,7 @@ import type { NodeView } from '../operator/node-view.js'
 import { OwnNonVotingReasons } from '../operator/own-non-voting-reasons.js'
 import { checkProposalSafety } from '../operator/quorum-guard.js'
 import { requestsPerLedger } from '../programs/budget.js'
+import { checkStateBeforeFirstStart } from '../programs/first-start.js'
 import { CloseTimes } from '../replication/close-times.js'
 import { Differences } from '../replication/differences/differences.js'
 import { openDisk } from '../replication/disk.js'
@@ -120,6 +121,7 @@ async function assemble(
   const signer = new Signer(configured.keys)
 
   // Disk
+  await checkStateBeforeFirstStart(configured, log)
   const disk = await openDisk(configured, log, lifecycle)
   const config = withHistoryInForce(configured, disk.ledgers, log)
   const { networkId, genesis, ledgers, chain, state, runner, knownFrom } = disk

@@ -29,11 +29,13 @@ import {
 export interface ListingOptions {
   /** Says why the file or folder at this real path may not be published, or returns null. */
   checkPublishable(real: string): string | null
+  /** Says why the content of this file may not be published, or returns null. */
+  checkContent?(real: string): Promise<string | null>
   /** Is called for an entry that cannot belong to a program. The listing continues without it, unless this throws. */
   onProblem(words: string): void
   /** The hidden entries of bin/ that are taken. The default is what the folder itself lists. */
   included?: readonly string[] | undefined
-  /** Only the problems and limits are of interest: no file is read, and none is listed. */
+  /** Only the problems and limits are of interest: no file is hashed, and none is listed. */
   skipsContent?: boolean
   signal?: AbortSignal | undefined
 }
@@ -96,12 +98,13 @@ class Lister {
     else if (found !== null) await this.#addSingleFile(found)
     for (const entry of this.#waiting) await this.#addLink(entry)
     const files: ContractFile[] = []
-    await forEachFile(this.options.skipsContent ? [] : [...this.#files], async ([path, place]) => {
+    await forEachFile([...this.#files], async ([path, place]) => {
       this.options.signal?.throwIfAborted()
-      await describeFile(path, place).then(
-        (file) => files.push(file),
-        (error: unknown) => this.#reportUnreadable(place, error)
-      )
+      const unreadable = (error: unknown) => this.#reportUnreadable(place, error)
+      const refusal = this.options.checkContent ? await this.options.checkContent(place).catch(unreadable) : null
+      if (typeof refusal === 'string') this.options.onProblem(`${place} ${refusal}`)
+      if (refusal !== null || this.options.skipsContent) return
+      await describeFile(path, place).then((file) => files.push(file), unreadable)
     })
     const links = withoutDanglingLinks(this.#links, new Set(files.map(({ path }) => path)))
     return {

@@ -2,7 +2,7 @@
  * Reads a program's manifest and files for the peers that request them. Peers choose the paths, so this file is what
  * keeps them from reading anything else: each path is resolved through its links, and refused if it lies outside the
  * program's root or among the node's private files. For the original program, which is whatever the operator put into
- * bin/, likely secrets are refused too.
+ * bin/, likely secrets are refused too, and so is a file that holds a node's secret key.
  */
 
 import fs from 'node:fs'
@@ -14,6 +14,7 @@ import { readPart } from './files.js'
 import { hasSecretName, isLeftOut, readIncluded } from './left-out.js'
 import { listProgram } from './listing.js'
 import { type ContractManifest, checkPath, PIECE_BYTES, type ProgramCommand } from './manifest.js'
+import { findSecretKey, HOLDS_NODE_KEY, isNodeKey } from './secret-keys.js'
 
 type PublishCheck = (real: string) => string | null
 
@@ -37,7 +38,9 @@ async function openOriginal(config: NodeConfig) {
   const included = await readIncluded(contractPaths(root).bin)
   const checkSecret = (path: string) => (hasSecretName(path) || isLeftOut(path, included) ? 'may hold secrets' : null)
   const checkPublishable: PublishCheck = (real) => checkPrivate(real) ?? checkSecret(relative(realRoot, real))
-  return { root, included, checkPublishable }
+  const checkContent = async (real: string) =>
+    isNodeKey(await findSecretKey(real, [config.keys.secretKey])) ? HOLDS_NODE_KEY : null
+  return { root, included, checkPublishable, checkContent }
 }
 
 /**
@@ -56,14 +59,19 @@ export async function readManifest(
   return { ...command, binary: config.contract.nameOnPath ?? command.binary, files }
 }
 
-/** Reports and throws as `readManifest` does, without reading any content. */
+/** Reports and throws as `readManifest` does, without hashing any content. */
 export async function checkOriginal(config: NodeConfig, onWithheld: (words: string) => void): Promise<void> {
   await listOriginal(config, onWithheld, true)
 }
 
 async function listOriginal(config: NodeConfig, onProblem: (words: string) => void, skipsContent: boolean) {
-  const { root, checkPublishable } = await openOriginal(config)
-  const listing = await listProgram(contractPaths(root).bin, { checkPublishable, onProblem, skipsContent })
+  const { root, checkPublishable, checkContent } = await openOriginal(config)
+  const listing = await listProgram(contractPaths(root).bin, {
+    checkPublishable,
+    checkContent,
+    onProblem,
+    skipsContent
+  })
   for (const path of listing.leftOut) onProblem(`${path} is hidden, or no ordinary file`)
   return listing
 }
@@ -79,11 +87,11 @@ export function commandOf(config: NodeConfig): ProgramCommand {
 
 /** Reads from files of the original program, as `readPieceBelow` does. */
 export async function readPiece(config: NodeConfig, paths: string[], offset: number): Promise<Uint8Array> {
-  const { root, included, checkPublishable } = await openOriginal(config)
+  const { root, included, checkPublishable, checkContent } = await openOriginal(config)
   // A hidden name may be a link to a file whose own name tells nothing.
   const hidden = paths.find((path) => isLeftOut(path, included))
   if (hidden !== undefined) throw new NodeError(`there is no file ${hidden}`)
-  return await readJoined(root, paths, offset, checkPublishable)
+  return await readJoined(root, paths, offset, checkPublishable, checkContent)
 }
 
 /**
@@ -99,7 +107,8 @@ async function readJoined(
   root: string,
   paths: string[],
   offset: number,
-  checkPublishable: PublishCheck
+  checkPublishable: PublishCheck,
+  checkContent?: (real: string) => Promise<string | null>
 ): Promise<Uint8Array> {
   const parts: Buffer[] = []
   let room = PIECE_BYTES
@@ -108,7 +117,8 @@ async function readJoined(
     const real = await realpath(join(root, path)).catch(() => null)
     const found = real === null || checkPublishable(real) !== null ? null : fs.statSync(real)
     // Opening a named pipe would otherwise block until it has a writer.
-    if (real === null || found?.isFile() !== true) throw new NodeError(`there is no file ${path}`)
+    if (real === null || found?.isFile() !== true || (await checkContent?.(real)))
+      throw new NodeError(`there is no file ${path}`)
     const length = Math.min(room, found.size - offset)
     if (length <= 0) continue
     parts.push(await readPart(real, offset, length))

@@ -11,9 +11,11 @@ import { join, resolve } from 'node:path'
 import { statOrNull } from '../../base/files.js'
 import { messageOf } from '../../base/thrown.js'
 import { contractPaths, DEFAULT_HP_PORT, parseConfigText } from '../../config/index.js'
+import { listFilesBelow } from '../../programs/secret-keys.js'
 import { CliError, usageError } from '../errors.js'
 import { wholeNumber } from '../options.js'
 import { nameOfFile } from '../project/contract-json.js'
+import { refuseNodeKeys } from '../project/node-keys.js'
 import { printable } from '../terminal/output.js'
 import type { Contract } from './contract.js'
 import { type Override, translateOverride } from './override.js'
@@ -73,6 +75,8 @@ export async function readDevkitFolder(
   const { binary, binargs } = keys as Pick<Seed, 'binary' | 'binargs'>
   checkScript(folder, binary, binargs)
   const leftOut = [OVERRIDE, DISPARATE].map((name) => join(folder, name))
+  const isShared = (place: string) => !leftOut.some((own) => `${place}/`.startsWith(`${own}/`))
+  await refuseNodeKeys((await listFilesBelow(folder)).filter(isShared))
   return {
     name: nameOfFile(resolve(named)),
     description: folder,

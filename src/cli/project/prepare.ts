@@ -39,9 +39,10 @@ import { buildProject, EXAMPLES, MissingToolError } from './build.js'
 import { CONTRACT_JSON, type ContractJson, nameOfFile, readContractJson } from './contract-json.js'
 import { type BuildTarget, buildForNetwork, refuseDevelopmentBuild } from './deploy-build.js'
 import { refuseFetched } from './fetched.js'
-import { type FirstState, listFirstState, writeFirstState } from './first-state.js'
+import { type FirstState, listFirstState, placeOf, writeFirstState } from './first-state.js'
 import { findFirstStateFaults, holdsStoreLibrary } from './first-state-faults.js'
 import { findIncluded, withIncludedFile } from './include.js'
+import { refuseNodeKeys } from './node-keys.js'
 import { adviseOnOldPage, withPage } from './public-folder.js'
 import {
   applyOptions,
@@ -84,6 +85,8 @@ export interface PrepareOptions extends CommandOptions {
   replaces?: ProgramCommand
   /** For `new` and `deploy`, which run a project's `deploybuild` if it has one. */
   target?: BuildTarget
+  /** For a deploy: the secret keys of its nodes, which are then recognised in more forms than a copy of hp.cfg. */
+  secretKeys?: Uint8Array[]
   /** For a single file: its command, which the caller has checked. */
   command?: ProgramCommand
   /** Lets the example that contract.json names stand in, if the build's tool is missing. */
@@ -98,6 +101,18 @@ export interface PrepareOptions extends CommandOptions {
 
 /** Builds, lists and checks a program. Whatever would keep a node from taking it is refused here, with an error in words. */
 export async function prepareProgram(named: string, options: PrepareOptions): Promise<Program> {
+  const program = await prepareNamed(named, options)
+  const { manifest, sourceOf, firstState, notes } = program
+  const code = manifest.files.filter(({ link }) => link === undefined).map(({ path }) => sourceOf(path))
+  const data = firstState === null ? [] : [...firstState.taken].map((path) => placeOf(firstState, path))
+  const ofUsers = await refuseNodeKeys([...new Set(code), ...data], options.secretKeys)
+  // The keys in published packages belong to their tests.
+  const risky = ofUsers.filter((place) => !place.includes('/node_modules/'))
+  if (risky.length > 0) notes.push(`every peer can fetch the secret key in ${listSome(risky)}, and sign as its user`)
+  return program
+}
+
+async function prepareNamed(named: string, options: PrepareOptions): Promise<Program> {
   const path = resolve(named)
   await refuseFetched(path)
   if (options.target !== undefined) await refuseDevelopmentBuild(path)

@@ -13,6 +13,7 @@ import { describeFile, readPart } from '../../programs/files.js'
 import { isLeftOut } from '../../programs/left-out.js'
 import { CONTRACT_FILES_MAX } from '../../programs/manifest.js'
 import { PAGE_FOLDER } from '../../programs/page.js'
+import { findSecretKey, isNodeKey } from '../../programs/secret-keys.js'
 import type { PageFile } from '../../users/http/types.js'
 
 /** A caller can ask for names that no file has: too long, with a zero byte, or with bytes that the file system refuses. */
@@ -51,6 +52,8 @@ export class PageFiles {
     const found = locate(bin, names)
     if (found?.info.isFile() !== true) return found?.info.isDirectory() ? 'folder' : null
     const { place, info } = found
+    // An operator may have put a backup into bin/ by hand, or have deployed one with an older release.
+    if (isNodeKey(await findSecretKey(place))) return null
     const stamp = stampOf(info)
     const read = async (offset: number, length: number) => {
       try {

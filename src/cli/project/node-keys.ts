@@ -1,0 +1,24 @@
+/** Keeps the secret keys of nodes out of a program and a first state, which every peer can fetch. */
+import { findSecretKeys, HOLDS_NODE_KEY, isNodeKey } from '../../programs/secret-keys.js'
+import { CliError } from '../errors.js'
+
+/**
+ * Throws CliError if one of these files holds a node's key. Returns those that hold a user's, which a program may need.
+ *
+ * @param known the secret keys of the nodes that the command works on
+ */
+export async function refuseNodeKeys(places: string[], known?: Uint8Array[]): Promise<string[]> {
+  const found = await findSecretKeys(places, known)
+  const [first, ...more] = found.filter(({ owner }) => isNodeKey(owner))
+  if (first === undefined) return found.map(({ place }) => place)
+  const others =
+    more.length === 0
+      ? ''
+      : `, and so ${more.length === 1 ? 'does' : 'do'} ${more
+          .slice(0, 7)
+          .map(({ place }) => place)
+          .join(', ')}`
+  throw new CliError(
+    `${first.place} ${HOLDS_NODE_KEY}${others}. Every peer could fetch that, and vote as the node: keep backups and copies of hp.cfg outside the program and its data`
+  )
+}

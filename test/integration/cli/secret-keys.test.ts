@@ -1,0 +1,125 @@
+// A node's secret key must reach no program and no state, under any name and by any way.
+import { execFileSync } from 'node:child_process'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
+import { pino } from 'pino'
+import { expect, it } from 'vitest'
+import { prepareProgram } from '../../../src/cli/project/prepare.js'
+import { contractPaths, createContractDir, keyFieldsOf, loadConfig } from '../../../src/config/index.js'
+import { createKeyPair } from '../../../src/crypto/index.js'
+import { checkStateBeforeFirstStart } from '../../../src/programs/first-start.js'
+import { PIECE_BYTES } from '../../../src/programs/manifest.js'
+import { readManifest, readPiece } from '../../../src/programs/published.js'
+import { findSecretKey } from '../../../src/programs/secret-keys.js'
+import { PageFiles } from '../../../src/services/http/page-files.js'
+import { callCli } from '../../helpers/call-cli.js'
+import { makeTempDir } from '../../helpers/cluster.js'
+import { type Tree, writeTree } from '../../helpers/trees.js'
+
+async function makeNode() {
+  const dir = join(await makeTempDir(), 'node')
+  await createContractDir(dir, { binary: 'bin/run' })
+  writeTree(dir, { 'bin/run': '#!/bin/sh\n' })
+  return { dir, config: await loadConfig(dir), text: readFileSync(contractPaths(dir).config, 'utf8') }
+}
+
+const { config, text } = await makeNode()
+const { secretKey } = config.keys
+const seed = Buffer.from(secretKey.subarray(0, 32))
+const userKey = JSON.stringify(keyFieldsOf(createKeyPair()))
+
+async function fileOf(content: string | Buffer): Promise<string> {
+  const place = join(await makeTempDir(), 'file')
+  writeFileSync(place, content)
+  return place
+}
+
+async function projectOf(tree: Tree, json: object = {}): Promise<string> {
+  const basics = { 'contract.json': JSON.stringify({ binary: 'bin/run', ...json }), 'bin/run': '#!/bin/sh\n' }
+  return writeTree(await makeTempDir(), { ...basics, ...tree })
+}
+
+it('hp.cfg is recognised however it is saved or packed', async () => {
+  const wide = Buffer.from(text, 'utf16le')
+  const script = 'import sys, zipfile as z\nwith z.ZipFile(sys.stdout.buffer, "w", 8) as f: f.write(sys.argv[1])'
+  const forms = {
+    compact: JSON.stringify(JSON.parse(text)),
+    'as a string in a bundle': `const settings = ${JSON.stringify(text)}`,
+    'as an object in a bundle': text.replace(/"(\w+)":/g, '$1:'),
+    'of HotPocket': text.replace('"seckey": "', '"private_key": "ed'),
+    'UTF-16': wide,
+    'UTF-16, big-endian': Buffer.from(wide).swap16(),
+    'across two pieces': Buffer.concat([Buffer.alloc(PIECE_BYTES - text.indexOf('seckey') - 70), Buffer.from(text)]),
+    'tar with gzip': execFileSync('tar', ['czf', '-', '-C', config.dir, '.']),
+    zip: execFileSync('python3', ['-c', script, contractPaths(config.dir).config])
+  }
+  for (const [form, content] of Object.entries(forms))
+    expect(await findSecretKey(await fileOf(content)), form).toBe('node')
+})
+
+it('a known key is recognised by itself, and what only looks like a key is not', async () => {
+  for (const content of [seed, `KEY=${seed.toString('hex')}`, Buffer.from(secretKey).toString('base64')]) {
+    const place = await fileOf(content)
+    expect([await findSecretKey(place), await findSecretKey(place, [secretKey])]).toEqual([null, 'known'])
+  }
+  const cut = gzipSync('cut short '.repeat(99)).subarray(0, 20)
+  const harmless = [
+    text.replace(seed.toString('hex'), 'ab'.repeat(32)),
+    cut,
+    Buffer.from('1f8b0102', 'hex'),
+    'PK\x03\x04',
+    ''
+  ]
+  for (const content of harmless) expect(await findSecretKey(await fileOf(content), [secretKey])).toBeNull()
+})
+
+it.each<[string, Tree, object]>([
+  ['bin/lib/settings.old', {}, {}],
+  ['public/node.dat', {}, {}],
+  ['state/copy/cfg/hp.cfg', {}, {}],
+  ['notes/saved', { 'bin/notes': '-> ../notes' }, {}],
+  ['bin/data/saved', {}, { adapter: 'stdio', data: ['bin/data/'] }]
+])('`new` refuses a project that has it in %s', async (path, tree, json) => {
+  const project = await projectOf({ [path]: text, ...tree }, json)
+  const dir = join(await makeTempDir(), 'node')
+  const { code, stderr } = await callCli(['new', dir, '--binary', project])
+  expect([code, stderr, existsSync(dir)]).toEqual([
+    1,
+    expect.stringContaining(`${path} holds a node's secret key`),
+    false
+  ])
+})
+
+it('`new` refuses it as an argument of the program, and in a folder for HotPocket', async () => {
+  const folder = writeTree(await makeTempDir(), { 'index.js': '', run: '#!/bin/sh\n', saved: text })
+  for (const words of [
+    ['--binary', join(folder, 'run'), '--binargs', join(folder, 'saved')],
+    ['--hotpocket', folder]
+  ])
+    expect((await callCli(['new', join(await makeTempDir(), 'node'), ...words])).stderr).toContain('saved holds a node')
+})
+
+it("a user's key is taken, with a note", async () => {
+  const { notes } = await prepareProgram(await projectOf({ 'bin/bot.json': userKey }), { workDir: await makeTempDir() })
+  expect(notes).toEqual([expect.stringMatching(/secret key in .*bot.json/)])
+})
+
+it('a node withholds a key that was put into its directory by hand', async () => {
+  const own = await makeNode()
+  writeTree(own.dir, { 'bin/hp-public/saved': own.text, 'bin/hp-public/page': userKey, 'state/other': text })
+  const withheld: string[] = []
+  const { files } = await readManifest(own.config, (words) => withheld.push(words))
+  expect(files.map(({ path }) => path)).toEqual(['bin/hp-public/page', 'bin/run'])
+  expect(withheld).toEqual([expect.stringContaining('saved holds a node')])
+  await expect(readPiece(own.config, ['bin/hp-public/saved'], 0)).rejects.toThrow('there is no file')
+  const find = (name: string) => new PageFiles().find(join(own.dir, 'bin'), [name])
+  expect([await find('saved'), await find('page')]).toEqual([null, expect.objectContaining({ bytes: userKey.length })])
+
+  const logged: string[] = []
+  const log = pino({}, { write: (line) => logged.push(line) })
+  await checkStateBeforeFirstStart(own.config, log)
+  expect(logged).toEqual([expect.stringContaining('state/other holds a node')])
+  writeTree(own.dir, { 'state/own': own.text })
+  await expect(checkStateBeforeFirstStart(own.config, log)).rejects.toThrow("state/own holds this node's secret key")
+})
