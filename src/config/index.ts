@@ -27,6 +27,7 @@ export { contractPaths } from './paths.js'
 export { checkPorts, tryPort } from './ports.js'
 export {
   DEFAULT_GRANTS,
+  describeGrantCost,
   findUnmetNeeds,
   formatNeeds,
   type Grants,
@@ -34,6 +35,7 @@ export {
   isNeed,
   keyOfSetting,
   NEED_KEYS,
+  NETWORK_ENDS_READS,
   parseSettings,
   SETTING_KEYS,
   SETTINGS_MAX,

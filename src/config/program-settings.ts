@@ -131,6 +131,14 @@ export function formatNeeds(needs: readonly string[], grants: Grants): string {
     .join(', ')
 }
 
+export const NETWORK_ENDS_READS =
+  'a contract with network access serves no reads until hp.cfg has "reads": "on"; set that if the contract obeys "readonly", as the libraries do'
+
+/** Says what granting these needs turns off, as a sentence to append to the advice. Is empty if that is nothing. */
+export function describeGrantCost(needs: readonly string[]): string {
+  return needs.includes('sandboxnetwork=host') ? `. Note that ${NETWORK_ENDS_READS}` : ''
+}
+
 function readSettings(value: unknown): string[] {
   if (!Array.isArray(value) || value.length > SETTINGS_MAX || value.some((item) => typeof item !== 'string'))
     throw new WrongValue(`must be an array of texts such as "sandboxnetwork=host"; it is ${showValue(value)}`)

@@ -10,11 +10,18 @@ import { AdminError, type DeploymentsView, type ProgramView } from '../admin/ind
 import { NodeError } from '../base/node-error.js'
 import { shellWord } from '../base/shell-word.js'
 import { errorCodeOf, messageOf } from '../base/thrown.js'
-import { contractPaths, findOriginalRoot, findUnmetNeeds, formatNeeds, grantsOf } from '../config/index.js'
+import {
+  contractPaths,
+  describeGrantCost,
+  findOriginalRoot,
+  findUnmetNeeds,
+  formatNeeds,
+  grantsOf
+} from '../config/index.js'
 import { ORIGINAL_PROGRAM } from '../consensus/approvals.js'
 import { resolveBinary } from '../contract/binary.js'
 import { CONTRACT_PATH } from '../contract/process/command.js'
-import { readDeployments } from '../governance/deploy/history.js'
+import { readDeployments, traceRollbacks } from '../governance/deploy/history.js'
 import type { Hash } from '../model/index.js'
 import { WIRE, wireOf } from '../model/wire.js'
 import { checkBudget } from '../programs/budget.js'
@@ -92,15 +99,18 @@ export function describeUnmetNeeds({ programs, config: { contract } }: NodeView)
   const grants = grantsOf(contract)
   const unmet = findUnmetNeeds(programs.settingsOr(contract.settings), grants)
   if (unmet.length === 0) return null
-  return `the program asks for more than this node grants, and may fail here: to grant it, set ${formatNeeds(unmet, grants)} in hp.cfg and restart the node`
+  return `the program asks for more than this node grants, and may fail here: to grant it, set ${formatNeeds(unmet, grants)} in hp.cfg and restart the node${describeGrantCost(unmet)}`
 }
 
 /** Says how a failing program is replaced. An edit of bin/ reaches one node, and a start undoes it in a deployed program. */
-export function adviseOnProgram({ chain: { agreed }, config }: NodeView): string {
+export async function adviseOnProgram({ chain: { agreed }, config, ledgers }: NodeView): Promise<string> {
   if (agreed.interface === 'hotpocket')
     return 'the program lies in the agreed state, and only it can replace itself: send it a corrected version, if it accepts updates'
   const deploy = `hp-p2p deploy ${shellWord(config.dir)}`
-  if (agreed.program !== undefined) return `deploy a corrected program, or go back with \`${deploy} previous\``
+  // A hash means the same to every operator, however late each of them follows the advice.
+  const { before } = traceRollbacks(await readDeployments(ledgers))
+  if (before !== undefined)
+    return `deploy a corrected program, or go back with \`${deploy} ${before === ORIGINAL_PROGRAM ? 'original' : before}\``
   if (agreed.unl.length > 1) return `fix the program, and put it on all nodes with \`${deploy} <program>\``
   return `fix the program in bin/, or replace it with \`${deploy} <program>\``
 }

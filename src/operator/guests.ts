@@ -7,6 +7,7 @@ import { AdminError, type GuestRow } from '../admin/index.js'
 import { checkKey } from '../crypto/index.js'
 import { OBSERVERS_MAX } from '../governance/join/guest-lists.js'
 import type { PublicKey } from '../model/index.js'
+import { CLOSING_ADVICE } from '../programs/exposure.js'
 import type { NodeView } from './node-view.js'
 
 export function viewGuests({ guests, invitations, network, publicKey }: NodeView): GuestRow[] {
@@ -58,7 +59,7 @@ export async function expelGuest(node: NodeView, publicKey: PublicKey): Promise<
 /** Returns why the node can still connect, or null if it cannot. */
 function checkShutOut({ config, chain, guests }: NodeView, key: PublicKey): string | null {
   if (chain.isValidator(key)) return 'it is a validator: `hp-p2p unl remove` it'
-  if (!config.network.restrict) return 'this node admits everybody: set "restrict": true in hp.cfg on all nodes'
+  if (!config.network.restrict) return `this node admits everybody: ${CLOSING_ADVICE}`
   if (config.network.observers.includes(key)) return 'hp.cfg lists it in "observers": take it out, and restart the node'
   const hosts = guests.lists.list().flatMap((guest) => (guest.key === key ? guest.host : []))
   return hosts.length === 0 ? null : `it is the guest of validator ${hosts.join(', ')}, whose operator must expel it`

@@ -3,7 +3,8 @@
  * stored in ledgers, and any node that can connect may fetch those.
  */
 
-export const CLOSING_ADVICE = 'set "restrict": true in hp.cfg on all nodes (SECURITY.md, "A closed network")'
+export const CLOSING_ADVICE =
+  'set "restrict": true in hp.cfg on all nodes, which shuts out every observer that no validator has admitted (SECURITY.md, "A closed network")'
 
 /** Says what strangers can take from a web server whose network is open. Returns null for any other program. */
 export function describeExposure(settings: readonly string[] | undefined, cause: string): string | null {

@@ -80,7 +80,7 @@ describe('the programs of a running network', { timeout: 600_000 }, () => {
     expect((await callCli(['deploy', dir, project, ...WAIT])).code).toBe(0)
     const examine = async () => (await runDoctor()).checks.find(({ name }) => name === 'contract')
     await cluster.waitUntil('the doctor’s finding', async () => (await examine())?.state === 'problem', 180_000)
-    expect((await examine())?.advice).toContain(`hp-p2p deploy ${dir} previous`)
+    expect((await examine())?.advice).toMatch(new RegExp(`hp-p2p deploy ${dir} [0-9a-f]{64}`))
   })
 
   it('do not count as deployed while their first execution hangs', async () => {

@@ -13,10 +13,10 @@ import { stat } from 'node:fs/promises'
 import { AdminError, adminPost, adminRequest, type Deployment, type ProgramView } from '../../admin/index.js'
 import { statOrNull } from '../../base/files.js'
 import { errorCodeOf } from '../../base/thrown.js'
-import { formatNeeds, readRecoveries } from '../../config/index.js'
+import { describeGrantCost, formatNeeds, loadConfig, readRecoveries } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import { findStoredFaults } from '../../governance/deploy/fault-watch.js'
-import { findLastDeploy, hasRun, isUndone, withoutUndone } from '../../governance/deploy/history.js'
+import { findLastDeploy, hasRun, isUndone, traceRollbacks, withoutUndone } from '../../governance/deploy/history.js'
 import { ProgramStore } from '../../governance/deploy/store.js'
 import type { Hash } from '../../model/index.js'
 import { WIRE } from '../../model/wire.js'
@@ -137,12 +137,13 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
   const known = findHash(named, deployments) ?? (await completeHash(dir, named, deployments, options))
   if (known !== null && (options.binary ?? options.binargs ?? options.adapter) !== undefined)
     throw usageError('a hash covers the command too: --binary, --binargs and --adapter go only with a file or folder')
+  const secretKeys = known === null ? await readSecretKeys(dirs) : []
   const destination = { dir, inForce: { hash: inForce, files: current.files }, wireVersion }
   const { hash, faulty, trial } = await untilSignal((signal) =>
     inWorkFolder('deploy', async (workDir) => {
       const target =
         known === null
-          ? await prepare(named, { ...options, replaces: current, workDir, signal }, destination)
+          ? await prepare(named, { ...options, replaces: current, secretKeys, workDir, signal }, destination)
           : { hash: known, program: await (options.dryRun ? fetchProgram : describeProgram)(dir, known, signal) }
       const view = await show(target, inForce, current, options)
       if (options.dryRun && !options.json)
@@ -151,6 +152,11 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
       if (isUndone(last) && last.hash === target.hash)
         printNote(
           `this program was undone at ledger ${last.seq + 1}, and \`hp-p2p status\` says why: a quorum's approvals try it again`
+        )
+      const leftAt = traceRollbacks(deployments).abandoned.get(target.hash)
+      if (leftAt !== undefined)
+        printNote(
+          `warning: the network went back from this program at ledger ${leftAt}, and deploying it undoes that rollback. To withdraw an approval of it, deploy ${nameProgram(inForce)}`
         )
       const signedOnly = (await adminRequest(dir, '/v1/config')).agreed.signedOnly === true
       if (target.wantsSignedOnly && !signedOnly) printNote(TAKES_UNSIGNED)
@@ -210,7 +216,7 @@ async function requireDecision(dir: string, { settings }: ProgramView, options: 
   const { grants = {} } = await adminRequest(dir, '/v1/programs')
   const open = findUndecided(settings, grants, options)
   if (open.length === 0) return
-  const words = `the program asks for ${open.join(', ')}, which ${dir} does not grant: set ${formatNeeds(open, grants)} in its cfg/hp.cfg and restart the node, or approve the program without that by \`${formatDenial(open)}\``
+  const words = `the program asks for ${open.join(', ')}, which ${dir} does not grant: set ${formatNeeds(open, grants)} in its cfg/hp.cfg and restart the node, or approve the program without that by \`${formatDenial(open)}\`${describeGrantCost(open)}`
   if (!options.dryRun) throw new CliError(words)
   printNote(printable(words))
 }
@@ -233,7 +239,19 @@ function findHash(named: string, deployments: Deployment[]): Hash | null {
   }
   const previous = withoutUndone(deployments).at(-2)
   if (previous === undefined) throw new CliError('there is no previous program: this network has run only its original')
-  return previous.hash
+  // An operator who comes late finds that the others have gone back already. The program before that is the bad one.
+  const leftAt = traceRollbacks(deployments).abandoned.get(previous.hash)
+  if (leftAt === undefined) return previous.hash
+  printNote(
+    `the network has gone back already, at ledger ${leftAt}, so the program in force stays. To undo that rollback, name the abandoned program: ${previous.hash}`
+  )
+  return (deployments.at(-1) as Deployment).hash
+}
+
+/** A node whose hp.cfg has become invalid since its start must still be able to approve a program. */
+async function readSecretKeys(dirs: string[]): Promise<Uint8Array[]> {
+  const configs = await Promise.all(dirs.map((dir) => loadConfig(dir, { checkFiles: false }).catch(() => null)))
+  return configs.flatMap((config) => (config === null ? [] : [config.keys.secretKey]))
 }
 
 /** What a deploy knows of the node that it asks. */

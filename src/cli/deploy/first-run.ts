@@ -6,7 +6,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { adminRequest, type Deployment, type LedgerView } from '../../admin/index.js'
 import { shellWord } from '../../base/shell-word.js'
-import { withoutUndone } from '../../governance/deploy/history.js'
+import { traceRollbacks } from '../../governance/deploy/history.js'
 import { CliError } from '../errors.js'
 import { nameProgram } from '../operator/approvals.js'
 import { refuseUndone } from './undone.js'
@@ -56,9 +56,9 @@ export async function awaitTrial(dirs: string[], { hash, seq }: Deployment, time
 export async function awaitFirstRun(dirs: string[], timeoutMs: number): Promise<void> {
   const { deployments } = await adminRequest(dirs[0] as string, '/v1/programs')
   const { seq } = deployments.at(-1) as Deployment
-  const before = withoutUndone(deployments).at(-2)
+  const { before } = traceRollbacks(deployments)
   const command = `hp-p2p deploy ${dirs.map(shellWord).join(' ')}`
-  const back = before === undefined ? '' : `: \`${command} ${nameProgram(before.hash)}\` goes back`
+  const back = before === undefined ? '' : `: \`${command} ${nameProgram(before)}\` goes back`
   const endMs = Date.now() + timeoutMs
   const failure = (words: string) => new CliError(`the program is in force, and ${words}${back}`)
   for (const dir of dirs) {

@@ -13,6 +13,7 @@ import {
   isNeed,
   keyOfSetting,
   NEED_KEYS,
+  NETWORK_ENDS_READS,
   parseSettings
 } from '../../config/index.js'
 import { CliError } from '../errors.js'
@@ -23,9 +24,6 @@ export interface GrantOptions {
   grant?: string[]
   deny?: string[]
 }
-
-const READS_NOTE =
-  'note: a contract with network access serves no reads until hp.cfg has "reads": "on"; set that if the contract obeys "readonly", as the libraries do'
 
 /** The keys of hp.cfg for a node on the author's own machine. */
 export function grantAll(settings: string[] | undefined): Record<string, unknown> {
@@ -88,6 +86,6 @@ export function decideOnNeeds(settings: string[] | undefined, options: GrantOpti
   if (both !== undefined) throw new CliError(`${both} is both granted and denied: leave out one`)
   const denied = findUnmetNeeds(settings, { ...DEFAULT_GRANTS, ...granted } as Grants)
   if (denied.length > 0) printNote(printable(`note: the program runs without ${denied.join(', ')}, and may fail here`))
-  if (granted.sandboxnetwork === 'host') printNote(READS_NOTE)
+  if (granted.sandboxnetwork === 'host') printNote(`note: ${NETWORK_ENDS_READS}`)
   return granted
 }

@@ -44,6 +44,26 @@ export function withoutUndone(deployments: Deployment[]): Deployment[] {
 }
 
 /**
+ * Follows the deploys that stayed. One that names an earlier program of the line goes back to it, and abandons those in
+ * between. Any other extends the line.
+ */
+export function traceRollbacks(deployments: Deployment[]): {
+  /** The program to go back to from the one in force. It is never one that the operators have abandoned. */
+  before: Hash | undefined
+  /** The ledger of the rollback from each program that has not been deployed again. */
+  abandoned: Map<Hash, number>
+} {
+  const line: Hash[] = []
+  const abandoned = new Map<Hash, number>()
+  for (const { hash, seq } of withoutUndone(deployments)) {
+    abandoned.delete(hash)
+    if (!line.includes(hash)) line.push(hash)
+    for (const left of line.splice(line.indexOf(hash) + 1)) abandoned.set(left, seq)
+  }
+  return { before: line.at(-2), abandoned }
+}
+
+/**
  * Selects the programs to keep: those that ran the ledgers from `firstSeq` on, and the latest ones. Undone deploys do
  * not count among the latest, so they cannot displace a program that worked.
  */

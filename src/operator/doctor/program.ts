@@ -5,6 +5,7 @@
 
 import type { DoctorCheck } from '../../admin/index.js'
 import { messageOf } from '../../base/thrown.js'
+import { NETWORK_ENDS_READS } from '../../config/index.js'
 import { findProgram } from '../../governance/deploy/store.js'
 import type { FaultReport } from '../../programs/known-faults.js'
 import { findOtherNodejs } from '../../programs/other-nodejs.js'
@@ -27,10 +28,18 @@ async function examineInterpreter({ config, chain }: NodeView): Promise<DoctorCh
   return [check('interpreter', 'note', `the program runs on ${other}, and not on the node's Node.js`)]
 }
 
+/** A grant of the network ends reads, which an operator who has only followed advice does not expect. */
+function examineReads({ config: { reads, contract }, chain }: NodeView): DoctorCheck[] {
+  const isEnded = (reads?.mode ?? 'auto') === 'auto' && contract.sandbox.network === 'host'
+  if (!isEnded || chain.agreed.interface === 'hotpocket') return []
+  return [check('reads', 'note', 'this node serves no reads', NETWORK_ENDS_READS)]
+}
+
 /** Finds what the program lacks here, and what would keep a new node from getting it. `quick` does not look at bin/. */
 export async function examineProgram(node: NodeView, quick: boolean): Promise<DoctorCheck[]> {
   const unmet = describeUnmetNeeds(node)
   const checks = unmet === null ? [] : [check('program', 'warning', unmet)]
+  checks.push(...examineReads(node))
   for (const { found, remedy } of node.executor.lastExecution?.faults ?? [])
     checks.push(check('program', 'warning', found, remedy))
   const { faults } = node.programs

@@ -61,7 +61,7 @@ export function examineHistory(isOwnFull: boolean, peers: Keeper[], history: His
     const advice =
       historyMs < DAY_MS
         ? 'ask its operator whether so short a `history` is meant'
-        : `if the operators have agreed on that, and this node is no archive, set "history": "${limit}" in hp.cfg`
+        : `if the operators have agreed on that, and this node is no archive, set "history": "${limit}" in hp.cfg, which deletes its older ledgers for good`
     return [check('history', 'warning', found, advice)]
   }
   if (others.length === 0 || others.some(({ fullHistory }) => fullHistory === null)) return []

@@ -57,7 +57,7 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
       ...examineStrayErrors(node.strayErrors),
       ...(status.backup ? [examineBackups(status.backup)] : []),
       examineState(node),
-      examineContract(node, status),
+      await examineContract(node, status),
       ...examineResults(status, dir),
       ...(await examineProgram(node, quick)),
       ...(quick
@@ -162,13 +162,13 @@ function examineResults({ lastDifference }: NodeStatus, dir: string): DoctorChec
   return [check('results', 'warning', found, advice)]
 }
 
-function examineContract(node: NodeView, { lastExecution }: NodeStatus): DoctorCheck {
+async function examineContract(node: NodeView, { lastExecution }: NodeStatus): Promise<DoctorCheck> {
   const { executor, config, programs } = node
   if (programs.problem !== null) return check('contract', 'problem', programs.problem)
   const failures = executor.failures.streak
   if (failures !== null) {
     const found = describeFailures(failures, contractPaths(config.dir).log)
-    return check('contract', 'problem', found, describeUnmetNeeds(node) ?? adviseOnProgram(node))
+    return check('contract', 'problem', found, describeUnmetNeeds(node) ?? (await adviseOnProgram(node)))
   }
   if (lastExecution === null) return check('contract', 'note', 'it has not run since the node started')
   const { seq, status, agreement = 'agreed' } = lastExecution

@@ -12,7 +12,7 @@ import { AdminError, type AdminSource, type ApprovalResult, type PendingChangeVi
 import { BoundedMap } from '../../base/collections/index.js'
 import { tryParseJson } from '../../base/json.js'
 import { PACKAGE_DIR } from '../../base/package.js'
-import { findUnmetNeeds, formatNeeds } from '../../config/index.js'
+import { describeGrantCost, findUnmetNeeds, formatNeeds } from '../../config/index.js'
 import { ORIGINAL_PROGRAM } from '../../consensus/approvals.js'
 import type { DeployReview, DeployReviews, DryRun } from '../../console/index.js'
 import type { Hash, PublicKey } from '../../model/index.js'
@@ -169,6 +169,6 @@ export class Reviews implements DeployReviews {
     const { grants = {} } = await this.#admin.deployments()
     const unmet = findUnmetNeeds(settings, grants)
     if (unmet.length === 0) return null
-    return `the program asks for more than this node grants: set ${formatNeeds(unmet, grants)} in hp.cfg and restart the node, or use \`hp-p2p deploy --deny\``
+    return `the program asks for more than this node grants: set ${formatNeeds(unmet, grants)} in hp.cfg and restart the node, or use \`hp-p2p deploy --deny\`${describeGrantCost(unmet)}`
   }
 }

@@ -1,0 +1,106 @@
+// An operator does what the commands advise, also twice, and gets what they have predicted. The tests share one node.
+import { lstatSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { adminRequest, type DoctorReport } from '../../src/admin/index.js'
+import { callCli } from '../helpers/call-cli.js'
+import { Cluster } from '../helpers/cluster.js'
+import { skipFor } from '../helpers/needs.js'
+import { findSandboxLack } from '../helpers/sandbox-lack.js'
+import { writeTree } from '../helpers/trees.js'
+
+const sandboxLack = await findSandboxLack()
+const cluster = await Cluster.start({ contract: 'echo.sh', nodes: 1, config: { minroundtime: 100, roundtime: 500 } })
+const node = cluster.node(0)
+const { dir } = node
+const configFile = join(dir, 'cfg/hp.cfg')
+
+const projectOf = (name: string, script: string, json: object = {}) =>
+  writeTree(join(cluster.dir, name), {
+    'contract.json': JSON.stringify({ binary: 'bin/run', ...json }),
+    'bin/run': `#!/bin/sh\n${script}\n`
+  })
+const deploy = (...words: string[]) => callCli(['deploy', dir, ...words, '--wait', '120'])
+const listDeployed = async () => (await adminRequest(dir, '/v1/programs')).deployments.map(({ hash }) => hash)
+async function examine(name: string) {
+  const { checks }: DoctorReport = JSON.parse((await callCli(['doctor', dir, '--json'])).stdout)
+  return checks.find((check) => check.name === name)
+}
+
+const good = projectOf('good', 'mkdir -p own && { [ -e own/key ] || echo $$ > own/key; } && echo good > state/good')
+
+describe('an operator', { timeout: 240_000 }, () => {
+  it('who goes back twice does not bring back the failing program', async () => {
+    expect(await deploy(good)).toMatchObject({ code: 0 })
+    expect(await deploy(projectOf('bad', '[ ! -e state/ran ] && touch state/ran'))).toMatchObject({ code: 0 })
+    const [, goodHash, badHash] = await listDeployed()
+    const advice = await cluster.waitUntil('the advice', async () => (await examine('contract'))?.advice, 120_000)
+    const [, ...words] = /go back with `(.*?)`/.exec(advice)?.[1]?.split(' ') ?? []
+    expect(words).toEqual(['deploy', dir, goodHash])
+    expect(await callCli([...words, '--wait', '120'])).toMatchObject({ code: 0 })
+    const after = await listDeployed()
+    expect(after.at(-1)).toBe(goodHash)
+    expect(await callCli(words)).toMatchObject({ code: 0, stdout: expect.stringContaining('in force already') })
+    expect(await deploy('previous')).toMatchObject({ code: 0, stderr: expect.stringContaining('gone back already') })
+    expect(await listDeployed()).toEqual(after)
+    const late = await callCli(['deploy', dir, badHash as string, '--dry-run', '--no-try'])
+    expect(late.stderr).toContain('undoes that rollback')
+  })
+
+  it('cannot deploy a backup, or the key alone', async () => {
+    const project = writeTree(projectOf('leaking', ''), { 'public/index.html': '' })
+    const leak = join(project, 'public/notes')
+    const refusal = { code: 1, stderr: expect.stringContaining("public/notes holds a node's secret key") }
+    expect(await callCli(['backup', dir, leak])).toMatchObject({ code: 0 })
+    expect(await deploy(project)).toMatchObject(refusal)
+    writeFileSync(leak, JSON.parse(readFileSync(configFile, 'utf8')).seckey)
+    expect(await deploy(project)).toMatchObject(refusal)
+  })
+
+  it('is told that the advised grant ends reads, and how they go on', skipFor(sandboxLack), async () => {
+    const read = async () => await (await fetch(`${node.userUrl.replace('ws', 'http')}/v1/read?message=x`)).text()
+    const follow = async (setting: string | undefined) => {
+      await node.stop()
+      writeFileSync(
+        configFile,
+        JSON.stringify({ ...JSON.parse(readFileSync(configFile, 'utf8')), ...JSON.parse(`{${setting}}`) })
+      )
+      await cluster.startAll()
+    }
+    expect(await read()).not.toContain('serves no reads')
+    const { stderr } = await deploy(projectOf('online', '', { sandboxnetwork: 'host' }))
+    const [, grant, remedy] = /set (".*?) in its.*serves no reads until hp.cfg has (".*?");/.exec(stderr) ?? []
+    await follow(grant)
+    expect(await read()).toContain('serves no reads')
+    expect((await examine('reads'))?.advice).toContain(remedy)
+    await follow(remedy)
+    expect(await read()).not.toContain('serves no reads')
+    expect(await examine('reads')).toBeUndefined()
+  })
+
+  // A file that a later release adds to a node's directory fails this test, until a backup holds it or it is listed here.
+  it("gets every file of the node's directory back from a backup, unless there is a reason against it", async () => {
+    const notCompared = [
+      // A restore writes these anew, and verifies them against the ledgers.
+      /^hist\/(ledgers|state)\//,
+      // The backup has the original program as bin/, and the first start installs the program in force.
+      /^(bin\/|hist\/programs\/(original\/|deployed$))/,
+      // These would be wrong after a restore, because they describe later votes, answers and backups.
+      /^hist\/(journal[^/]*|delivered|last-backup)$/,
+      // The node can do without these, or makes them again.
+      /^(log\/|hist\/(peers\/|checkpoints\/|node\.pid$|format$))/
+    ]
+    const filesOf = (root: string) =>
+      readdirSync(root, { recursive: true, encoding: 'utf8' })
+        .filter((path) => lstatSync(join(root, path)).isFile() && !notCompared.some((form) => form.test(path)))
+        .sort()
+        .map((path) => [path, readFileSync(join(root, path), 'latin1')])
+    const [backup, restored] = [join(cluster.dir, 'backup'), join(cluster.dir, 'restored')]
+    writeTree(dir, { 'cfg/tlskey.pem': 'the key of a certificate' })
+    expect(await callCli(['backup', dir, backup])).toMatchObject({ code: 0 })
+    await node.stop()
+    expect(await callCli(['restore', backup, restored])).toMatchObject({ code: 0 })
+    expect(filesOf(restored)).toEqual(filesOf(dir))
+    expect(filesOf(restored).map(([path]) => path)).toContain('own/key')
+  })
+})
