@@ -24,7 +24,7 @@ export {
 export { findInPath, type LoadOptions, loadConfig } from './load.js'
 export { nearestWord } from './nearest.js'
 export { contractPaths } from './paths.js'
-export { checkPorts, tryPort } from './ports.js'
+export { checkPorts, listPorts, tryPort } from './ports.js'
 export {
   DEFAULT_GRANTS,
   describeGrantCost,

@@ -40,8 +40,8 @@ async function resolveBinary(written: string, dir: string): Promise<string> {
   return (await findInPath(written)) ?? path
 }
 
-export async function findInPath(name: string): Promise<string | null> {
-  for (const folder of (process.env.PATH ?? '').split(delimiter)) {
+export async function findInPath(name: string, searchPath = process.env.PATH ?? ''): Promise<string | null> {
+  for (const folder of searchPath.split(delimiter)) {
     if (!isAbsolute(folder)) continue
     const path = join(folder, name)
     if (isExecutable(path)) return path

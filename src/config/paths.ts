@@ -34,6 +34,8 @@ export function contractPaths(dir: string) {
     backups: at('hist', 'backups'),
     /** Says when the last backup succeeded, and whether one has failed since. */
     lastBackup: at('hist', 'last-backup'),
+    /** The unit of the nightly backup writes this file when it fails. */
+    failedBackup: at('hist', 'failed-backup'),
     /** The last execution in format 1. The first start moves it into the ledger store. */
     lastRun: at('hist', 'last-run')
   }

@@ -40,8 +40,8 @@ function reportPort(key: string, host: string, port: number, code: string, repor
   } else report('port-denied', key, `${at} cannot be bound (${code})`)
 }
 
-/** Throws `ConfigError` if a configured port is taken. A later bind can still fail. */
-export async function checkPorts(config: NodeConfig): Promise<void> {
+/** Lists the ports that a node opens, each with its key of hp.cfg. */
+export function listPorts(config: NodeConfig): { key: string; host: string; port: number }[] {
   const ports: [string, string, number | null][] = [
     ['peerport', config.network.host, config.network.wsPort],
     ['tcpport', config.network.host, config.network.tcpPort],
@@ -49,9 +49,13 @@ export async function checkPorts(config: NodeConfig): Promise<void> {
     ['hpport', config.users.host, config.users.hpPort ?? null]
   ]
   if (config.admin !== undefined) ports.push(['adminport', config.admin.host, config.admin.port])
+  return ports.flatMap(([key, host, port]) => (port === null ? [] : [{ key, host, port }]))
+}
+
+/** Throws `ConfigError` if a configured port is taken. A later bind can still fail. */
+export async function checkPorts(config: NodeConfig): Promise<void> {
   const problems = new ConfigProblems()
-  for (const [key, host, port] of ports) {
-    if (port === null) continue
+  for (const { key, host, port } of listPorts(config)) {
     const code = await tryPort(host, port)
     if (code !== null) reportPort(key, host, port, code, problems.report)
   }

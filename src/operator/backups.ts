@@ -3,6 +3,7 @@ import type { AdminSource, BackupResult, BackupStatus, DoctorCheck } from '../ad
 import { DAY_MS, describeSpan } from '../base/duration.js'
 import { formatCount } from '../base/format.js'
 import { contractPaths } from '../config/index.js'
+import { ownServiceName } from '../system/own-service.js'
 import { check } from './doctor/check.js'
 
 const LOCAL_BACKUPS = 3
@@ -18,12 +19,20 @@ export function backUpLocally(
   return admin.backup({ path: contractPaths(dir).backups, keep: LOCAL_BACKUPS }, signal)
 }
 
+function adviseOnBackups(hasOne: boolean): string {
+  const service = ownServiceName()
+  if (service === undefined) return 'run `hp-p2p backup` each night, or let `hp-p2p service install` set that up'
+  const unit = `hp-p2p-backup@${service}`
+  const timer = hasOne ? `check the timer with \`systemctl status ${unit}.timer\`` : 'the timer makes one each night'
+  return `${timer}; \`sudo systemctl start ${unit}\` makes one now`
+}
+
 export function examineBackups({ last, failure }: BackupStatus): DoctorCheck {
   const ago = (atMs: number) => `${describeSpan(Math.max(0, Date.now() - atMs))} ago`
   const found = last === null ? 'none is recorded' : `the last one succeeded ${ago(last.atMs)}, at ledger ${last.seq}`
   if (failure !== null) return check('backup', 'warning', `${found}; one failed ${ago(failure.atMs)}`, failure.reason)
   if (last === null || Date.now() - last.atMs > OLD_MS)
-    return check('backup', 'note', found, 'run `hp-p2p backup` each night, unless `service install` has set that up')
+    return check('backup', 'note', found, adviseOnBackups(last !== null))
   if (last.roomFor === undefined) return check('backup', 'ok', found)
   const room = `${found}, but its disk has room for only ${formatCount(last.roomFor, 'backup')}`
   return check('backup', 'warning', room, 'give the backups a larger disk')

@@ -8,6 +8,7 @@ import { WIRE, wireOf } from '../model/wire.js'
 import type { Chain } from '../replication/driver/chain.js'
 import type { ProposalSource } from '../replication/inputs/proposal-source.js'
 import type { UserInputs } from '../replication/inputs/user-inputs.js'
+import { ownServiceName } from '../system/own-service.js'
 import type { HttpService } from '../users/http/types.js'
 import {
   type CallService,
@@ -83,6 +84,7 @@ export class Gateway {
       http: config.users.isHttpOff ? undefined : http,
       origins: config.users.origins,
       proxies: config.users.proxies,
+      serviceName: ownServiceName(),
       ...(tls === null ? {} : { tls: await readCertificate(tls) }),
       networkId,
       nodeKey: config.keys.publicKey,

@@ -18,6 +18,7 @@ import { type Arrival, ConnectionRates } from './connection-rates.js'
 import type { Caller } from './http/exchange.js'
 import type { HttpFront } from './http/front.js'
 import { IDLE_MS } from './http/idle.js'
+import { isMisdirected, MISDIRECTED } from './http/misdirected.js'
 import type { Origins } from './http/origins.js'
 import { hasOneHost, ONE_HOST } from './http/target.js'
 import { nameOf, type Port } from './port.js'
@@ -28,6 +29,7 @@ export interface ListenerOptions {
   limits: UserLimits
   proxies?: readonly string[] | undefined
   origins: Origins
+  serviceName?: string | undefined
   /** Serves the plain HTTP requests of one port. */
   http?: { port: Port; front: HttpFront } | undefined
   log: Logger
@@ -215,6 +217,8 @@ export class Listener {
     const ignore = (): void => {}
     socket.on('error', ignore)
     if (!hasOneHost(request)) return void this.#refuse(socket, '400 Bad Request', ONE_HOST)
+    if (isMisdirected(request, this.#options.serviceName))
+      return void this.#refuse(socket, '421 Misdirected Request', MISDIRECTED)
     if (!this.#options.origins.allowsWebSocket(request.headers.origin))
       return void this.#refuse(socket, '403 Forbidden', "this page's origin is not among the node's puborigins")
     if (this.#options.isFlooded()) {

@@ -24,6 +24,8 @@ export interface UserServerOptions {
   hotPocket?: HotPocketPort
   /** The addresses and networks of the proxies that may name their clients. */
   proxies?: readonly string[] | undefined
+  /** The name of the node's service. Requests that a proxy has meant for another service are refused. */
+  serviceName?: string | undefined
   /** The origins of the web pages that may use the ports. */
   origins?: readonly string[] | undefined
   /** What `port` serves beside WebSockets. */

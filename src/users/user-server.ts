@@ -77,7 +77,7 @@ export class UserServer {
     const protocolOf = (at: Port) =>
       at === this.#port || hotPocket === undefined ? this.#protocol : hotPocket.protocol
     const origins = new Origins(options)
-    const common = { limits: this.#limits, origins, log: this.#log, now: this.#now }
+    const common = { limits: this.#limits, origins, serviceName: options.serviceName, log: this.#log, now: this.#now }
     this.#http =
       options.http &&
       new HttpFront({

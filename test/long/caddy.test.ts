@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { copyFile, mkdir, readdir, readFile, rename, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { beforeAll, describe, expect, it } from 'vitest'
+import { beforeAll, describe, expect, it, vi } from 'vitest'
 import { PACKAGE_DIR } from '../../src/base/package.js'
 import { formatSite } from '../../src/cli/service/caddy.js'
 import { CloseCode } from '../../src/users/index.js'
@@ -61,7 +61,8 @@ describe('a node as `service install` leaves it', NEEDS_LINUX, () => {
     await writeFile(join(bin, 'contract.mjs'), CONTRACT)
     await copyFile(join(PACKAGE_DIR, 'dist/sdk/contract.js'), join(bin, 'hp-contract.mjs'))
     await writeFile(join(bin, 'command'), 'exec node bin/contract.mjs\n')
-    await cluster.startAll()
+    vi.stubEnv('HP_P2P_SERVICE', 'mynode')
+    await cluster.startAll().finally(() => vi.unstubAllEnvs())
   })
 
   it(
@@ -69,7 +70,11 @@ describe('a node as `service install` leaves it', NEEDS_LINUX, () => {
     needs('caddy', spawnSync('caddy', ['version']).status === 0),
     async () => {
       const host = `localhost:${await findFreePort()}`
-      const site = formatSite(host, { host: '::', port: Number(new URL(cluster.node(0).userUrl).port), tls: null })
+      const site = formatSite(host, 'mynode', {
+        host: '::',
+        port: Number(new URL(cluster.node(0).userUrl).port),
+        tls: null
+      })
       // Caddy then signs its own certificate, changes nothing on this machine, and listens on that port of the loopback alone.
       const options = [
         'admin off',

@@ -1,6 +1,7 @@
 /** `hp-p2p console` gets a one-time login link to the operator's web page from a running node, and opens it. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import { rm, writeFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
@@ -35,6 +36,19 @@ async function openBrowser(dir: string, url: URL): Promise<void> {
   await once(browser, 'spawn')
 }
 
+/** Docker, Podman and Kubernetes each leave their own mark. */
+const isInContainer = (): boolean =>
+  ['/.dockerenv', '/run/.containerenv'].some(existsSync) || process.env.KUBERNETES_SERVICE_HOST !== undefined
+
+/** @param host null in a container, whose host name is of no use outside */
+export function adviseOnTunnel(url: URL, host: string | null): string {
+  const port = url.port || 80
+  const tunnel = `From another machine, first run there: ssh -N -L ${port}:${url.hostname}:${port}`
+  if (host !== null) return `${tunnel} ${host}`
+  const publish = `run the node with \`--adminport 0.0.0.0:${port}\`, and publish that port on the host's loopback`
+  return `This is a container. For the link to work on its host, ${publish}.\n${tunnel} <the container's host>`
+}
+
 async function runConsole(dir: string, options: { port?: number; open: boolean; json?: boolean }): Promise<void> {
   await requireContractDir(dir)
   const link = await adminPost(dir, '/v1/console', { port: options.port }).catch((error: unknown) => {
@@ -43,10 +57,9 @@ async function runConsole(dir: string, options: { port?: number; open: boolean; 
   })
   if (options.json) return printValue(link)
   const url = new URL(link.url)
-  const port = url.port || 80
   printLine(link.url)
   printNote(`This link signs one browser tab in as the operator, within ${link.validS / 60} minutes.`)
-  printNote(`From another machine, first run there: ssh -N -L ${port}:${url.hostname}:${port} ${hostname()}`)
+  printNote(adviseOnTunnel(url, isInContainer() ? null : hostname()))
   if (options.open)
     await openBrowser(dir, url).catch(() => printNote('No browser could be started: open the link yourself.'))
 }

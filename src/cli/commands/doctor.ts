@@ -36,6 +36,7 @@ export async function runDoctor(dir: string, options: JsonOption): Promise<void>
     const { examineDirectory } = await import('../../operator/doctor/stopped.js')
     return await examineDirectory(dir)
   })
+  report.checks.push(...(await (await import('../service/site-check.js')).examineSite(dir)))
   if (options.json) printValue(report)
   else printLine(formatReport(report))
   const problems = report.checks.filter(({ state }) => state === 'problem')

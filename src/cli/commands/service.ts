@@ -5,7 +5,8 @@ import type { PlanOptions } from '../service/plan.js'
 
 const ABOUT = `
 It moves the stopped node to /var/lib/hp-p2p, under the account hp-p2p, and ends with \`doctor\`.
-Repeat it after an update or an interruption: that restarts the node, and keeps its domain.
+Repeat it after an update, an edit of hp.cfg or an interruption.
+That restarts the node, and keeps its domain and its Node.js.
 
 Example:
   sudo hp-p2p service install ./node1 --domain north.orders.example
@@ -20,6 +21,7 @@ export function addServiceCommands(program: Command): void {
     .command('install <dir>')
     .description('Make a node a service that starts with the machine, and is backed up each night.')
     .option('--domain <name>', 'serve users at https://<name>, through Caddy')
+    .option('--node <path>', 'run the service on this Node.js, such as /opt/node24/bin/node')
     .option('--dry-run', 'print the steps, and change nothing')
     .addHelpText('after', ABOUT)
     .action(async (dir: string, options: InstallOptions) =>

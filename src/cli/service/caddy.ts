@@ -8,18 +8,27 @@ import { domainToASCII } from 'node:url'
 import { ifThere, makeDirs } from '../../base/files.js'
 import { messageOf } from '../../base/thrown.js'
 import type { NodeConfig } from '../../config/index.js'
+import { SERVICE_HEADER } from '../../users/http/misdirected.js'
 import { CliError, usageError } from '../errors.js'
+import {
+  adaptCaddyfile,
+  CADDYFILE,
+  examineCaddy,
+  isCaddyRunning,
+  OTHER_PROXY,
+  planReload,
+  requireWebPorts
+} from './caddy-server.js'
 import { examineFile, readOwnFile, writeOwnFile } from './own-files.js'
 import type { Service } from './places.js'
 import type { Step } from './plan.js'
 import { runTool } from './tools.js'
 
-const CADDYFILE = '/etc/caddy/Caddyfile'
 const SITES = '/etc/caddy/hp-p2p'
 /** A pattern may match nothing, so the line can stay after the last site is gone. */
 const IMPORT = `import ${SITES}/*.caddy`
 
-type Listener = Pick<NodeConfig['users'], 'host' | 'port' | 'tls'>
+export type Listener = Pick<NodeConfig['users'], 'host' | 'port' | 'tls'>
 
 export const sitePathOf = ({ name }: Service): string => `${SITES}/${name}.caddy`
 
@@ -44,40 +53,48 @@ const upstreamOf = (host: string): string => (['0.0.0.0', '::'].includes(host) ?
 /** The address from which Caddy's connections reach the node. */
 export const proxyAddressOf = ({ host }: Listener): string => (host.startsWith('127.') ? '127.0.0.1' : upstreamOf(host))
 
-export function formatSite(domain: string, { host, port, tls }: Listener): string {
+export function formatSite(domain: string, serviceName: string, { host, port, tls }: Listener): string {
   if (port === null) throw new CliError(`${domain} needs a port for users: set "pubport" in hp.cfg`)
   if (tls !== null)
     throw new CliError(`Caddy gets the certificate of ${domain}: take "pubcert" and "pubkeyfile" out of hp.cfg`)
   const ip = upstreamOf(host)
-  return `${domain} {\n\treverse_proxy ${isIPv6(ip) ? `[${ip}]` : ip}:${port}\n}\n`
+  const upstream = `${isIPv6(ip) ? `[${ip}]` : ip}:${port}`
+  return `${domain} {\n\treverse_proxy ${upstream} {\n\t\theader_up ${SERVICE_HEADER} ${serviceName}\n\t}\n}\n`
 }
 
 export async function planSite(service: Service, domain: string, listener: Listener): Promise<Step> {
   const path = sitePathOf(service)
-  const site = formatSite(domain, listener)
+  const site = formatSite(domain, service.name, listener)
   const before = await readOwnFile(path, 'delete it, or keep it and leave out --domain')
   const caddyfile = await ifThere(readFile(CADDYFILE, 'utf8'))
   if (caddyfile === null) throw new CliError(`${CADDYFILE} is missing: install Caddy from your system's packages`)
   const isImported = caddyfile.split('\n').some((line) => line.replace(/#.*/, '').trim() === IMPORT)
+  const settings = await examineCaddy()
+  if (before === null) await requireWebPorts(caddyfile, settings)
+  const reload = planReload(settings)
   const run = async () => {
     const { length } = await readFile(CADDYFILE)
+    const wasRunning = await isCaddyRunning()
     await makeDirs(SITES)
     try {
       await writeOwnFile(path, site)
       if (!isImported) await appendFile(CADDYFILE, `\n${IMPORT}\n`, { flush: true })
-      await runTool('systemctl', 'reload-or-restart', 'caddy')
+      // A restart with a wrong file would stop Caddy.
+      if (settings !== null) await adaptCaddyfile()
+      await reload.run()
     } catch (error) {
       // systemctl does not say what is wrong with a file.
-      const cause = await runTool('caddy', 'adapt', '--config', CADDYFILE).then(() => messageOf(error), messageOf)
+      const cause = await adaptCaddyfile().then(() => messageOf(error), messageOf)
       // A refused site would take the machine's other sites down at Caddy's next start.
       await (before === null ? rm(path, { force: true }) : writeOwnFile(path, before))
       if (!isImported) await truncate(CADDYFILE, length)
+      if (wasRunning && !(await isCaddyRunning())) await runTool('systemctl', 'start', 'caddy').catch(() => {})
       throw new CliError(
-        `the node runs, but Caddy refuses ${domain}, and keeps its former settings. Check that ${CADDYFILE} has no site of that name, and that no other server has the ports 80 and 443; then repeat this command (${cause})`
+        `the node runs, but Caddy refuses ${domain}, and keeps its former settings. Check that ${CADDYFILE} has no site of that name, and repeat this command. If another server has the port 80 or 443, ${OTHER_PROXY} (${cause})`
       )
     }
     await runTool('systemctl', 'enable', 'caddy')
   }
   const addition = isImported ? '' : `, add a line to ${CADDYFILE} that imports it`
-  return { says: `serve https://${domain}: write ${path}${addition}, and reload Caddy`, run }
+  return { says: `serve https://${domain}: write ${path}${addition}, and ${reload.says}`, run }
 }

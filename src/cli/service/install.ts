@@ -26,18 +26,21 @@ import { findDomain, planSite, proxyAddressOf, readDomain } from './caddy.js'
 import { isHalfMoved, moveNode, readPublicKey } from './move.js'
 import { ACCOUNT, NODES, type Service, serviceOf } from './places.js'
 import { carryOut, type PlanOptions, runSteps, type Step } from './plan.js'
-import {
-  requireMovable,
-  requirePackages,
-  requireUnprivilegedPorts,
-  requireVisiblePaths,
-  useServicePath
-} from './requirements.js'
+import { requireMovable, requirePackages, requireUnprivilegedPorts, requireVisiblePaths } from './requirements.js'
+import { planSearchPath } from './search-path.js'
+import { refuseSharedPorts } from './shared-ports.js'
 import { findAccount, findOwner, type OwnedFolder, runTool } from './tools.js'
 import { enableUnits, planUnits, showUnit, startNode } from './units.js'
 
 export interface InstallOptions extends PlanOptions {
   domain?: string
+  node?: string
+}
+
+/** What the operator has chosen anew. Null keeps what an earlier installation has. */
+interface Choices {
+  domain: string | null
+  node: string | null
 }
 
 const readSettings = async (dir: string) => parseConfigText((await readConfigText(dir)).text)
@@ -141,20 +144,21 @@ function planProxySetting({ dir }: Service, { users }: NodeConfig): Step[] {
   return [{ says: `add ${address} to "pubproxies" in hp.cfg`, run: async () => asUser(await requireAccount(), write) }]
 }
 
-async function plan(given: string, service: Service, newDomain: string | null): Promise<Step[]> {
-  const searchPath = await useServicePath()
+async function plan(given: string, service: Service, choices: Choices): Promise<Step[]> {
+  const [searchPath, opening] = await planSearchPath(service, choices.node)
   const node = await findNode(given, service)
   if (await isHalfMoved(node.path)) {
     if (node.path === service.dir)
       throw new CliError(`the move to ${service.dir} was interrupted: repeat the command with the node's former path`)
     // The other steps depend on hp.cfg, which is back only after the move.
-    const run = async () => runSteps(await plan(service.dir, service, newDomain))
+    const run = async () => runSteps(await plan(service.dir, service, choices))
     return [planMove(node, service, 'finish moving'), { says: `install ${service.dir}`, run }]
   }
   const isRunning = await checkRunning(node.path, service)
   await refuseNewerFormat(node.path)
   const [config, placing] = await (node.path === service.dir ? planTakeover(node) : planArrival(node, service))
-  const domain = newDomain ?? (await findDomain(service))
+  await refuseSharedPorts(config, service)
+  const domain = choices.domain ?? (await findDomain(service))
   await requirePackages({
     tar: 'tar',
     ...(config.contract.sandbox.mode !== 'off' && { bwrap: 'bubblewrap' }),
@@ -166,6 +170,7 @@ async function plan(given: string, service: Service, newDomain: string | null): 
     await checkPorts(config)
   }
   return [
+    ...opening,
     ...(await planAccount()),
     ...placing,
     ...(domain === null ? [] : planProxySetting(service, config)),
@@ -187,9 +192,10 @@ export async function installService(given: string, options: InstallOptions): Pr
   const domain = options.domain === undefined ? null : readDomain(options.domain)
   // The working directory may be the one that moves.
   const dir = resolve(given)
+  const node = options.node === undefined ? null : resolve(options.node)
   await carryOut(() => {
     process.chdir('/')
-    return plan(dir, service, domain)
+    return plan(dir, service, { domain, node })
   }, options)
   if (options.dryRun) return
   printLine(`\nThe node runs as a service, in ${service.dir}. Give commands with sudo, as in \`sudo hp-p2p status\`.`)

@@ -7,9 +7,11 @@ import { warnOfStandstill } from '../commands/stop.js'
 import { CliError } from '../errors.js'
 import { printLine, printNote } from '../terminal/output.js'
 import { findDomain, sitePathOf } from './caddy.js'
+import { examineCaddy, isCaddyRunning, planReload } from './caddy-server.js'
 import { examineFile } from './own-files.js'
 import { NODES, type Service, serviceOf, UNITS } from './places.js'
 import { carryOut, type PlanOptions, type Step } from './plan.js'
+import { findOwnNode } from './search-path.js'
 import { findOwner, runTool } from './tools.js'
 import { showUnit, unitsOf } from './units.js'
 
@@ -26,8 +28,7 @@ async function plan(service: Service): Promise<Step[]> {
     if (kind === 'foreign') printNote(`note: ${path} stays, because somebody else has written or edited it`)
     if (kind !== 'own') continue
     steps.push({ says: `delete ${path}`, run: () => rm(path) })
-    if (path === site && (await showUnit('caddy', 'ActiveState')) === 'active')
-      steps.push({ says: 'reload Caddy', run: () => runTool('systemctl', 'reload', 'caddy') })
+    if (path === site && (await isCaddyRunning())) steps.push(planReload(await examineCaddy()))
   }
   if (steps.length === 0 && !(await exists(service.dir)))
     throw new CliError(`there is no service named ${service.name}: \`systemctl list-units 'hp-p2p@*'\` lists them`)
@@ -43,6 +44,8 @@ export async function removeService(dir: string, options: PlanOptions): Promise<
     // Only the site records the domain.
     const domain = await findDomain(service)
     if (domain !== null) again += ` --domain ${domain}`
+    const node = await findOwnNode(service)
+    if (node !== null) again += ` --node ${node}`
     return await plan(service)
   }, options)
   if (options.dryRun) return

@@ -1,47 +1,17 @@
 /** What must hold before a node can run under the unit. These checks come before the first change of the machine. */
 
-import { lstat, readFile, realpath, stat } from 'node:fs/promises'
+import { lstat, readFile, realpath } from 'node:fs/promises'
 import { dirname, isAbsolute, join } from 'node:path'
 import { ifThere } from '../../base/files.js'
 import { isWithin } from '../../base/is-within.js'
-import { PACKAGE_DIR } from '../../base/package.js'
 import { shellWord } from '../../base/shell-word.js'
 import { contractPaths, findInPath, type NodeConfig } from '../../config/index.js'
 import { requireSpare } from '../../system/disk-reserve.js'
 import { CliError } from '../errors.js'
 import { isHidden, NODES, type Service } from './places.js'
-import { runTool, SYSTEM_PATH } from './tools.js'
+import { runTool } from './tools.js'
 
 const INSTALLERS = ['apt-get install', 'dnf install', 'zypper install', 'pacman -S']
-
-async function requireOpenToAll(path: string, remedy: string): Promise<void> {
-  if (isHidden(path)) throw new CliError(`a service sees no home or temporary folder, and so not ${path}: ${remedy}`)
-  for (let part = path; part !== '/'; part = dirname(part)) {
-    if (((await stat(part)).mode & 0o001) === 0)
-      throw new CliError(`${part} is closed to the service's account: after \`umask 022\`, ${remedy}`)
-  }
-}
-
-/** Returns a PATH on which the unit finds this very Node.js and this very hp-p2p, and makes it this process's own. */
-export async function useServicePath(): Promise<string> {
-  const installNode = 'install Node.js for all users, as under /usr'
-  const installPackage = 'install hp-p2p from its tarball, with `sudo npm install --global`'
-  const programs = [
-    ['node', process.execPath, process.execPath, installNode],
-    ['hp-p2p', process.argv[1] ?? '', join(PACKAGE_DIR, 'dist/cli/bin.cjs'), installPackage]
-  ] as const
-  const leadsTo = async (name: string, file: string) => (await realpath((await findInPath(name)) ?? '/')) === file
-  process.env.PATH = SYSTEM_PATH
-  for (const [name, started, file, remedy] of programs) {
-    await requireOpenToAll(file, remedy)
-    // Other characters have a meaning in a unit or in a PATH.
-    const isUsable = /^[\w/.+@-]+$/.test(started) && !isHidden(started)
-    if (isUsable && !(await leadsTo(name, file))) process.env.PATH = `${dirname(started)}:${process.env.PATH}`
-  }
-  for (const [name, , file, remedy] of programs)
-    if (!(await leadsTo(name, file))) throw new CliError(`a service would not find ${file} as \`${name}\`: ${remedy}`)
-  return process.env.PATH
-}
 
 /** @param packages the name of each package, by the program that it brings */
 export async function requirePackages(packages: Record<string, string>): Promise<void> {

@@ -11,7 +11,7 @@ import { PACKAGE_DIR } from '../../base/package.js'
 import { asUser, type User } from '../../system/credentials.js'
 import { CliError } from '../errors.js'
 import { printableLines, printNote } from '../terminal/output.js'
-import { readOwnFile, writeOwnFile } from './own-files.js'
+import { examineFile, readOwnFile, writeOwnFile } from './own-files.js'
 import { type Service, UNITS } from './places.js'
 import type { Step } from './plan.js'
 import { runTool } from './tools.js'
@@ -25,6 +25,12 @@ export const unitsOf = ({ unit, backupUnit, timer }: Service): string[] => [unit
 
 export const showUnit = (unit: string, property: string): Promise<string> =>
   runTool('systemctl', 'show', '--value', `--property=${property}`, unit)
+
+/** Returns the PATH that an earlier installation has given the service. */
+export async function readSearchPath({ unit }: Service): Promise<string | null> {
+  const file = await examineFile(join(UNITS, unit))
+  return file.kind === 'own' ? (/^Environment=PATH=(.*)$/m.exec(file.text)?.[1] ?? null) : null
+}
 
 export async function planUnits(service: Service, searchPath: string): Promise<Step[]> {
   const steps: Step[] = []

@@ -129,7 +129,16 @@ export function buildLayout(options: LayoutOptions): Layout {
   const shown = ['/proc', ...given.filter((_, index) => SHOWS.has(given[index - 2] ?? ''))]
   const bin = join(dir, 'bin')
   const sight = { shown, dir: dirAt, isReadOnly, binTarget: isMountable(bin) ? null : host.realPathOf(bin) }
-  return { args: [...given, ...closed, '--chdir', options.workDir ?? dir], sight, host }
+  return { args: [...resolveLinks([...given, ...closed]), '--chdir', options.workDir ?? dir], sight, host }
+}
+
+/** Spells each place below one of LINKS as a place in /tmp, because bwrap 0.8 cannot mount through an absolute symlink. */
+function resolveLinks(args: string[]): string[] {
+  return args.map((word, index) => {
+    const isPlace = SHOWS.has(args[index - 2] ?? '') || ['--tmpfs', '--remount-ro'].includes(args[index - 1] ?? '')
+    const link = isPlace ? LINKS.find((each) => word.startsWith(`${each}/`)) : undefined
+    return link === undefined ? word : `/tmp${word.slice(link.length)}`
+  })
 }
 
 /** Lists the places other than `usual` at which the folders of `readable` show `path`. */
@@ -171,8 +180,7 @@ function placeInside(path: string, dir: string, host: HostFiles): string | null 
   const realDir = host.realPathOf(dir) ?? dir
   // The parents of the contract directory are empty in the sandbox anyway.
   if (real === null || isWithin(realDir, real)) return null
-  if (isWithin(real, realDir)) return join(dir, relative(realDir, real))
-  return LINKS.some((link) => isWithin(real, link)) ? null : real
+  return isWithin(real, realDir) ? join(dir, relative(realDir, real)) : real
 }
 
 /** Mount points cannot be renamed or removed from inside. */

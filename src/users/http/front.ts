@@ -12,6 +12,7 @@ import type { UserLimits } from '../../config/user-limits.js'
 import { HttpError, stopping } from './errors.js'
 import { type Caller, Exchange, type ExchangeContext, within } from './exchange.js'
 import { IdleSockets } from './idle.js'
+import { isMisdirected, MISDIRECTED } from './misdirected.js'
 import type { Origins } from './origins.js'
 import { prepareExchange, route, sendError } from './router.js'
 import { HttpShares, type SharedRates, Tally, tooManyNew } from './shares.js'
@@ -24,6 +25,7 @@ const FAULT_LOG_MS = 60_000
 export interface HttpFrontOptions {
   service: HttpService
   origins: Origins
+  serviceName?: string | undefined
   limits: UserLimits
   rates: SharedRates
   /** How many connections the WebSockets take. */
@@ -183,6 +185,7 @@ export class HttpFront {
     }
     exchange.ending.throwIfAborted()
     this.#context.shares.countCall(exchange.address)
+    if (isMisdirected(exchange.request, this.#options.serviceName)) throw new HttpError(421, 'misdirected', MISDIRECTED)
     this.#options.origins.check(exchange.request.headers)
     if (!/^(100-continue)?$/i.test(exchange.header('expect') ?? ''))
       throw new HttpError(417, 'bad_request', 'the node knows only "Expect: 100-continue": leave the header out')

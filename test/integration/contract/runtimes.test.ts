@@ -13,6 +13,7 @@ import { dirname, join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { applyPatch } from '../../../src/contract/hotpocket/patch.js'
 import { explainHidden } from '../../../src/contract/sandbox/hidden.js'
+import { buildLayout } from '../../../src/contract/sandbox/layout.js'
 import { findPrograms } from '../../../src/contract/sandbox/programs.js'
 import { findRuntimes } from '../../../src/contract/sandbox/runtimes.js'
 import { NEEDS_PYTHON, skipFor } from '../../helpers/needs.js'
@@ -78,6 +79,18 @@ describe('runtimes in the sandbox', IN_SANDBOX, () => {
       await run('/bin/sh', { dir, args: [join(root, 'tool/bin/tool')], sandbox: { paths: [join(root, 'tool')] } })
     ).toBe('a')
     expect(existsSync(join(dir, 'state/b'))).toBe(true)
+
+    const sight = { sandbox: { paths: [join(root, 'tool')] }, secretPaths: [join(root, 'tool/lib/a')] }
+    expect(await shell(`cat ${root}/tool/lib/a >&6; printf hidden >&6`, sight)).toBe('hidden')
+  })
+
+  it('are mounted through no symlink, which bubblewrap 0.8 cannot follow', () => {
+    const dir = mkdtempSync('/var/tmp/hp-runtime-')
+    onCleanup(() => rmSync(dir, { recursive: true }))
+    const paths = { dir, readable: ['/dev/shm/tool'], secretPaths: [], programs: [], programLinks: [] }
+    const words = buildLayout({ ...paths, binary: '/bin/sh', system: [], tmpBytes: null }).args.join(' ')
+    expect(words).toContain(`bind ${dir} ${dir.replace('/var', '')} `)
+    expect(words).toContain(' /dev/shm/tool /tmp/tool ')
   })
 
   it('include the packages of a virtual environment, but not its secrets', NEEDS_PYTHON, async () => {

@@ -78,6 +78,17 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     expect(await listKeys()).toBe('/home/olga/node/cfg/hp.cfg')
   })
 
+  it('moves no node if another web server has the ports of Caddy', async () => {
+    const server = `node -e "require('net').createServer().listen(443)"`
+    await north.run(`sudo systemd-run --unit=web ${server}`)
+    await waitUntil('that server', async () => (await north.run('ss -Hltn sport 443')) !== '')
+    await refuses(INSTALL, 'Caddy needs port 443')
+    await north.run('sudo systemctl stop caddy')
+    await refuses(INSTALL, 'a sample for nginx')
+    await north.run('sudo systemctl stop web; sudo systemctl start caddy')
+    expect(await listKeys()).toBe('/home/olga/node/cfg/hp.cfg')
+  })
+
   it('takes no node that still runs', async () => {
     await north.run('hp-p2p run node > run.log 2>&1 &')
     await waitForSync(north, 'node')
@@ -89,6 +100,8 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     const printed = await north.run(`umask 077; ${INSTALL}`)
     expect(printed).toMatch(/^ok +sandbox +bubblewrap/m)
     expect(printed).not.toContain('agreed world')
+    expect(printed).toMatch(/^ok +domain/m)
+    expect(printed).toContain('the timer makes one each night')
     expect(await north.run(`cat /proc/${await mainPid()}/status`)).toMatch(
       /CapBnd:\t0+\n.*NoNewPrivs:\t1\nSeccomp:\t2/s
     )
@@ -119,6 +132,7 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     await refuses('sudo hp-p2p replay --keep kept', 'cannot write to /home/olga')
     await refuses('sudo hp-p2p replay --state app', 'cannot read /home/olga/app')
     await north.run('sudo hp-p2p replay --keep /tmp/kept')
+    expect(await north.run('sudo hp-p2p replay --keep /var/tmp/kept')).not.toContain('without a sandbox')
     expect(await north.run('sudo find /tmp/kept ! -user hp-p2p')).toBe('')
   })
 
@@ -172,6 +186,60 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     await refuses('sudo hp-p2p service install node --domain www.orders.example', 'ambiguous site definition')
     expect(await look()).toBe(before)
     await expectNextCount()
+  })
+
+  it("serves a new domain although Caddy's admin API is off", async () => {
+    await north.run("sudo sed -i.old '1a admin off' /etc/caddy/Caddyfile; sudo systemctl restart caddy")
+    await north.run(`sudo hp-p2p service remove node; ${INSTALL}`)
+    await expectNextCount()
+    await refuses('sudo hp-p2p service install node --domain www.orders.example', 'ambiguous site definition')
+    await expectNextCount()
+    await north.run('sudo mv /etc/caddy/Caddyfile{.old,}; sudo systemctl restart caddy')
+  })
+
+  it('keeps its Node.js in an update, until the operator chooses another', async () => {
+    const findNode = async () => north.run(`sudo readlink /proc/${await mainPid()}/exe`)
+    await north.run('sudo install -D /usr/local/bin/node /opt/next/bin/node')
+    const changed = await north.run('sudo env PATH="/opt/next/bin:$PATH" hp-p2p service install node')
+    expect(changed).toContain('changes its Node.js, from /usr/local/bin/node to /opt/next/bin/node')
+    await north.run('sudo hp-p2p service install node')
+    expect(await findNode()).toBe('/opt/next/bin/node')
+    await north.run(/`(sudo .*)` starts it again/.exec(await north.run('sudo hp-p2p service remove'))?.[1] ?? 'false')
+    expect(await findNode()).toBe('/opt/next/bin/node')
+    await refuses(`${INSTALL} --node /opt/next`, '--node takes the path of a program')
+    await north.run(`${INSTALL} --node /usr/local/bin/node`)
+    expect(await findNode()).toBe('/usr/local/bin/node')
+  })
+
+  it('shows a backup that could not start, and mends an update under a strict umask', async () => {
+    await north.run(`umask 077; ${INSTALL_PACKAGE}`)
+    await refuses('sudo systemctl start hp-p2p-backup@node', 'failed')
+    expect(await north.run('sudo hp-p2p status')).toContain('the nightly backup did not start')
+    await north.run('umask 077; sudo hp-p2p service install node; sudo systemctl start hp-p2p-backup@node')
+    expect(await north.run('sudo hp-p2p doctor')).toMatch(/^ok +backup/m)
+    await expectNextCount()
+  })
+
+  it("never leads one network's domain to another", async () => {
+    const setPorts = (name: string, ports: string) =>
+      north.run(`sudo sed -i -E '${ports}' /var/lib/hp-p2p/${name}/cfg/hp.cfg`)
+    await north.run('hp-p2p new shop --binary app --closed; sudo systemctl stop hp-p2p@node')
+    await refuses('sudo hp-p2p service install shop', 'change "peerport": 22860 and "pubport": 8080')
+    await north.run("sed -i 's/: 8080/: 8090/; s/: 22860/: 22861/' shop/cfg/hp.cfg; sudo hp-p2p service install shop")
+
+    // The services swap their ports, and Caddy is not told.
+    await setPorts('shop', 's/: 8090/: 8080/')
+    await setPorts('node', 's/: 8080/: 8090/')
+    await north.run('sudo systemctl restart hp-p2p@shop hp-p2p@node')
+    for (const dir of [DIR, '/var/lib/hp-p2p/shop']) await waitForSync(north, dir)
+    const curl = 'curl -ks -d x https://north.orders.example/'
+    expect(JSON.parse(await north.run(curl))).toMatchObject({ error: 'misdirected', effect: 'refused' })
+    await refuses(`sudo hp-p2p doctor ${DIR}`, 'to 127.0.0.1:8080, but hp.cfg names 127.0.0.1:8090')
+    await north.run('sudo hp-p2p service install node')
+    await expectNextCount()
+
+    await north.run('sudo hp-p2p service remove shop; sudo rm -r /var/lib/hp-p2p/shop')
+    await setPorts('node', 's/: 8090/: 8080/')
   })
 
   it('shows the log of a node that does not start, and can be repeated', async () => {

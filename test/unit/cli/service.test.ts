@@ -3,10 +3,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { withTempDir } from '../../../src/base/files.js'
+import { adviseOnTunnel } from '../../../src/cli/commands/console.js'
 import { formatSite, readDomain } from '../../../src/cli/service/caddy.js'
+import { listNewPorts, planReload } from '../../../src/cli/service/caddy-server.js'
 import { readOwnFile, writeOwnFile } from '../../../src/cli/service/own-files.js'
 import { serviceOf } from '../../../src/cli/service/places.js'
 import { requireVisiblePaths } from '../../../src/cli/service/requirements.js'
+import { findSharedPorts } from '../../../src/cli/service/shared-ports.js'
+import { compareSite } from '../../../src/cli/service/site-check.js'
+import type { NodeConfig } from '../../../src/config/index.js'
 
 it('takes a domain as people type it, and nothing that means more to Caddy', () => {
   for (const given of ['a.example', 'A.Example.', ' https://a.example/\r']) expect(readDomain(given)).toBe('a.example')
@@ -35,10 +40,45 @@ it('names a service after its directory, unless that would need escaping', () =>
 })
 
 it('sends Caddy to where the node listens', () => {
-  const site = (host: string, port: number | null) => formatSite('a.example', { host, port, tls: null })
-  expect(site('::', 8080)).toContain(' 127.0.0.1:8080\n')
-  expect(site('fd00::1', 8090)).toContain(' [fd00::1]:8090\n')
+  const site = (host: string, port: number | null) => formatSite('a.example', 'shop', { host, port, tls: null })
+  expect(site('::', 8080)).toContain(' 127.0.0.1:8080 {\n\t\theader_up HP-Service shop\n')
+  expect(site('fd00::1', 8090)).toContain(' [fd00::1]:8090 ')
   expect(() => site('::', null)).toThrow('pubport')
+})
+
+it('finds a site that no longer leads to its node', () => {
+  const users = { host: '::', port: 8080, tls: null }
+  const site = formatSite('a.example', 'shop', users)
+  const compare = (text: string, port: number | null) => compareSite(text, serviceOf('shop'), { ...users, port })
+  expect(compare(site, 8080).state).toBe('ok')
+  expect(compare(site, 8090)).toMatchObject({ state: 'problem', advice: expect.stringContaining('service install') })
+  expect(compare(site, null)).toMatchObject({ state: 'problem', advice: expect.stringContaining('pubport') })
+  expect(compare('a.example {\n\treverse_proxy 127.0.0.1:8080\n}\n', 8080).state).toBe('note')
+})
+
+it('finds the ports that two services share, under any key', () => {
+  const node = (host: string, wsPort: number, port: number | null) =>
+    ({ network: { host, wsPort, tcpPort: null }, users: { host, port } }) as NodeConfig
+  expect(findSharedPorts(node('::', 1, 2), node('10.0.0.1', 2, 1))).toEqual(['"peerport": 1', '"pubport": 2'])
+  expect(findSharedPorts(node('10.0.0.1', 1, null), node('0.0.0.0', 1, null))).toEqual(['"peerport": 1'])
+  expect(findSharedPorts(node('10.0.0.1', 1, 2), node('10.0.0.2', 1, 2))).toEqual([])
+  expect(findSharedPorts(node('fd00::1', 1, 2), node('0.0.0.0', 1, 2))).toEqual([])
+})
+
+it("follows the operator's settings of Caddy", () => {
+  const serving = (...listen: string[]) => ({ apps: { http: { servers: { srv0: { listen } } } } })
+  expect(listNewPorts(serving(':80'), false)).toEqual([80, 443])
+  expect(listNewPorts(serving(':80'), true)).toEqual([443])
+  expect(listNewPorts(serving(':443'), true)).toEqual([])
+  expect(listNewPorts({ apps: { http: { http_port: 81, https_port: 444 } } }, true)).toEqual([81, 444])
+  expect(planReload({ admin: { disabled: true } }).says).toMatch(/^restart/)
+  expect(planReload(null).says).toMatch(/^reload/)
+})
+
+it("the console's tunnel leads to a container's host, whose port must be published", () => {
+  const url = new URL('http://127.0.0.1:9860/')
+  expect(adviseOnTunnel(url, 'north')).toMatch(/^From .* ssh -N -L 9860:127.0.0.1:9860 north$/)
+  expect(adviseOnTunnel(url, null)).toMatch(/--adminport 0.0.0.0:9860.*:9860 <the container's host>$/s)
 })
 
 it('tells its own files from edited, linked and foreign ones', () =>

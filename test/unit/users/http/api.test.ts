@@ -7,7 +7,7 @@ import { BEHIND_JOBS } from '../../../../src/model/jobs.js'
 import { ReadError } from '../../../../src/users/index.js'
 import type { Outcome, Submission } from '../../../../src/users/requests/types.js'
 import { NETWORK_ID, RawUser } from '../helpers.js'
-import { faultOf, NOW_MS, signedAsk, startHttp } from './helpers.js'
+import { faultOf, head, NOW_MS, signedAsk, startHttp } from './helpers.js'
 
 const ADD = { body: 'add 5' }
 const withKey = (key: unknown, body = 'add 5') => ({ body, headers: { 'Idempotency-Key': String(key) } })
@@ -296,4 +296,15 @@ describe('web pages', () => {
     await RawUser.join(url, undefined, { origin: 'https://app.example' })
     await expect(RawUser.join(url, undefined, { origin: 'https://other.example' })).rejects.toThrow('closed')
   })
+})
+
+it.each(['node', undefined])('the service %s refuses what a proxy has meant for another', async (serviceName) => {
+  const { ask, open, node } = await startHttp({ serviceName })
+  const meantFor = (name: string) => ask('/v1/request', { ...ADD, headers: { 'HP-Service': name } })
+  expect(faultOf(await meantFor('shop'))).toBe('421 misdirected refused')
+  const upgrade = head('GET /', 'Connection: Upgrade', 'Upgrade: websocket', 'HP-Service: shop')
+  expect(await open(upgrade).hear(/\r\n\r\n.+\n/)).toMatch(/^HTTP\/1.1 421 .*service install/s)
+  expect(node.submitted).toEqual([])
+  expect((await meantFor('node')).status).toBe(serviceName === 'node' ? 200 : 421)
+  expect((await ask('/v1/request', ADD)).status).toBe(200)
 })

@@ -98,11 +98,13 @@ it('the description lists exactly the errors of the server, with their statuses 
   expect(described.sort()).toEqual([...served].sort())
 })
 
-it('the routes name the status of each error, except those for a wrong path, method, range or expectation', () => {
+it('the routes name the status of each error, except those for a wrong path, method, range, expectation or node', () => {
   const named = operations
     .flatMap(({ responses }) => Object.keys(responses).map(Number))
     .filter((status) => status >= 400)
-  expect(new Set([...named, 404, 405, 416, 417])).toEqual(new Set(components['x-errors'].map(({ status }) => status)))
+  expect(new Set([...named, 404, 405, 416, 417, 421])).toEqual(
+    new Set(components['x-errors'].map(({ status }) => status))
+  )
 })
 
 it('the description has exactly the headers that the routes read', () => {

@@ -1,0 +1,38 @@
+/** The line of `doctor` that says whether a service's domain leads to its node. */
+import type { DoctorCheck } from '../../admin/index.js'
+import { messageOf } from '../../base/thrown.js'
+import { loadConfig } from '../../config/index.js'
+import { check } from '../../operator/doctor/check.js'
+import { formatSite, type Listener, sitePathOf } from './caddy.js'
+import { examineFile } from './own-files.js'
+import { isServiceDir, type Service, serviceOf } from './places.js'
+
+const findUpstream = (site: string): string | undefined => /reverse_proxy (\S+)/.exec(site)?.[1]
+
+/** Compares a site with the one that `service install` would write now. */
+export function compareSite(site: string, { name, dir }: Service, users: Listener): DoctorCheck {
+  const domain = site.slice(0, site.indexOf(' '))
+  const leads = `Caddy sends https://${domain} to ${findUpstream(site)}`
+  const advice = `run \`sudo hp-p2p service install ${dir}\``
+  try {
+    const wanted = formatSite(domain, name, users)
+    if (site === wanted) return check('domain', 'ok', leads)
+    if (findUpstream(site) !== findUpstream(wanted))
+      return check('domain', 'problem', `${leads}, but hp.cfg names ${findUpstream(wanted)}`, advice)
+    return check('domain', 'note', `${leads}, by the site of another release`, advice)
+  } catch (error) {
+    return check('domain', 'problem', `${leads}, where the node does not serve it`, messageOf(error))
+  }
+}
+
+export async function examineSite(dir: string): Promise<DoctorCheck[]> {
+  if (!isServiceDir(dir)) return []
+  try {
+    const service = serviceOf(dir)
+    const site = await examineFile(sitePathOf(service))
+    if (site.kind !== 'own') return []
+    return [compareSite(site.text, service, (await loadConfig(dir, { checkFiles: false })).users)]
+  } catch (error) {
+    return [check('domain', 'note', `not checked: ${messageOf(error)}`)]
+  }
+}
