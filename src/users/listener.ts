@@ -116,6 +116,7 @@ export class Listener {
             if (port !== http?.port) return upgrade()
             http.front.handOver(socket, /websocket/i.test(request.headers.upgrade ?? '') ? upgrade : decline)
           },
+          clientError: port === http?.port ? (error, socket) => http.front.refuseMalformed(error, socket) : undefined,
           request:
             port === http?.port
               ? (request, response) =>

@@ -36,6 +36,8 @@ export interface PortEvents {
   upgrade(request: IncomingMessage, socket: Socket, head: Buffer, decline: () => void): void
   /** Without it, the port serves only WebSockets. It must bound the time of a body itself. */
   request?: RequestListener | undefined
+  /** Receives what Node.js cannot parse, and must destroy the socket. Without it, Node.js answers with a bare status. */
+  clientError?: ((error: Error, socket: Socket) => void) | undefined
   /** How long a connection may wait for its next request, ms. */
   idleMs: number
 }
@@ -108,6 +110,7 @@ export class Port {
       http.keepAliveTimeout = events.idleMs
       extendTimeouts(http, readLag)
       if (events.request !== undefined) answerHalfClosed(http)
+      if (events.clientError !== undefined) http.on('clientError', events.clientError)
       http.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
         clearTimeout(this.#deadlines.get(nameOf(socket)))
         events.upgrade(request, socket, head, () => declineUpgrade(http, request, socket, head))
@@ -153,6 +156,8 @@ export class Port {
     const http = {
       // A paused socket would otherwise go on reading small messages until its buffer is full. TLS ignores this.
       highWaterMark: 1,
+      // Node.js would refuse a request without a host, and give no reason.
+      requireHostHeader: false,
       maxHeaderSize: HEADER_BYTES,
       headersTimeout: this.#handshakeMs,
       requestTimeout: serve === undefined ? this.#handshakeMs : 0,

@@ -16,6 +16,8 @@ const INFLATED = { bytes: 4 * 1024 * 1024, ratio: 100, bytesPerLedger: 16 * 1024
 /** See protocols/files.md. */
 const UPLOAD_STEP = /^\xffhp-upload\/1 ([0-9a-f]{8})[0-9a-f]{24} (begin|piece|end|cancel) (\d{1,15})\n/
 const HTTP_START = /^([A-Z][A-Z_-]* \/\S* HTTP\/1\.[01]|HTTP \d{3})\r?\n/
+/** The fields of a form, in the characters that browsers and curl leave unescaped. */
+const FORM = /^[\w.*~%+[\]-]+=[\w.*~%+[\]&=-]*\r?\n?$/
 /** Decoded, these would look like the end of a line or a string. */
 const STRUCTURAL = /[\p{Cc}"\\]/gu
 
@@ -76,6 +78,14 @@ function decodeForm(text: string): string {
   const fields = text.split('&', LIMITS.fields)
   const rest = text.slice(fields.join('&').length)
   return listFields(fields.map((field) => decodePercent(field.replaceAll('+', ' ')))) + rest
+}
+
+/** A form that is posted to the node's API arrives without its type. Without an escape, `a=1+2` may mean what it says. */
+const isForm = (start: string): boolean => FORM.test(start) && /%[0-9a-f]{2}/i.test(start)
+
+/** Reads any text as if a form had sent it. That is only a guess, which suits a search. */
+export function unescapeForm(text: string): string {
+  return inStart(text, (start) => decodePercent(start.replaceAll('+', ' ')))
 }
 
 function decodeMultipart(body: Buffer, boundary: string): string | null {
@@ -143,7 +153,8 @@ export function decodeMessage(bytes: Buffer, budget = createInflateBudget()): st
   const step = UPLOAD_STEP.exec(start)
   try {
     if (step !== null) return decodeUpload(step, bytes)
-    return HTTP_START.test(start) ? decodeHttp(start, bytes, budget) : decodePlain(bytes)
+    if (HTTP_START.test(start)) return decodeHttp(start, bytes, budget)
+    return isForm(start) && isText(bytes) ? inStart(bytes.toString(), decodeForm) : decodePlain(bytes)
   } catch {
     return null
   }

@@ -4,7 +4,7 @@ import { EMPTY_OUTPUTS_ROOT } from '../../codec/index.js'
 import { isoTime } from '../../ledger/views.js'
 import type { Ledger, LedgerHeader, UserOutput } from '../../model/index.js'
 import { hasEffect } from '../../model/retry.js'
-import { createInflateBudget, decodeMessage, type InflateBudget, isText } from './decoding.js'
+import { createInflateBudget, decodeMessage, type InflateBudget, isText, unescapeForm } from './decoding.js'
 import { assignLines } from './logged-lines.js'
 import { type Interface, type Pair, pairRequests } from './pairs.js'
 
@@ -99,7 +99,8 @@ export function* rowsOf(
     if (filter.failed && !answer.hasError && common !== 'failed' && common !== 'retried') continue
     const call = readText(pair.message, budget)
     const own = ownOf(pair)
-    if (!(isAllFound || answer.isFound || has(call) || has({ text: pair.user }) || own.some(has))) continue
+    const isFound = isAllFound || answer.isFound || has(call) || has({ text: pair.user }) || own.some(has)
+    if (!isFound && !(/[%+]/.test(call.text) && has({ text: unescapeForm(call.text) }))) continue
     const listed = own.slice(-LINES.listed)
     const others = shared.slice(Math.max(0, shared.length - (LINES.listed - listed.length)))
     yield {

@@ -104,6 +104,11 @@ export class Exchange implements Caller {
     return this.#heldBytes
   }
 
+  /** True once the whole response has left. */
+  get isAnswered(): boolean {
+    return this.#response.writableFinished
+  }
+
   /** Null until the response has begun. */
   get status(): number | null {
     return this.#response.headersSent ? this.#response.statusCode : null

@@ -12,6 +12,7 @@ import type { UserLimits } from '../../config/user-limits.js'
 import { HttpError, stopping } from './errors.js'
 import { type Caller, Exchange, type ExchangeContext, within } from './exchange.js'
 import { IdleSockets } from './idle.js'
+import { explainMalformed, formatRefusal } from './malformed.js'
 import { isMisdirected, MISDIRECTED } from './misdirected.js'
 import type { Origins } from './origins.js'
 import { prepareExchange, route, sendError } from './router.js'
@@ -121,6 +122,18 @@ export class HttpFront {
       pipeline.forget()
       next()
     })
+  }
+
+  /** Closes a connection on which Node.js has met an error, and says why unless a response has begun. */
+  refuseMalformed(error: Error, socket: Socket): void {
+    const open = [...(this.#pipelines.get(socket)?.exchanges ?? [])].filter(({ isAnswered }) => !isAnswered)
+    const refusal = explainMalformed(
+      error,
+      open.some(({ request }) => request.complete)
+    )
+    if (refusal !== null && socket.writable && open.every(({ status }) => status === null))
+      socket.write(formatRefusal(refusal))
+    socket.destroy()
   }
 
   /** Closes a connection if a new WebSocket needs its place: an idle one, or else one of the address that has most. */

@@ -16,7 +16,7 @@ export const INERT_HEADERS = {
 
 /** Any origin may call the API. It uses no cookies, so a page cannot borrow the credentials of its visitor. */
 const CORS_HEADERS = { 'Access-Control-Allow-Origin': '*', 'Access-Control-Expose-Headers': '*' }
-const API_HEADERS = Object.entries({ ...INERT_HEADERS, ...CORS_HEADERS })
+export const API_HEADERS = Object.entries({ ...INERT_HEADERS, ...CORS_HEADERS })
 const PREFLIGHT_HEADERS = { 'Access-Control-Allow-Headers': '*', 'Access-Control-Max-Age': 7200 }
 const NO_PAGE = `the program has no web page; this port speaks WebSocket, and has the HTTP routes that ${API_PREFIX}openapi.json lists\n`
 
@@ -24,7 +24,8 @@ const NO_PAGE = `the program has no web page; this port speaks WebSocket, and ha
 export function prepareExchange(exchange: Exchange): void {
   Object.assign(exchange, parseTarget(exchange.request.url ?? ''))
   if (exchange.path.startsWith(API_PREFIX)) for (const [name, value] of API_HEADERS) exchange.setHeader(name, value)
-  if (!hasOneHost(exchange.request)) throw badRequest(ONE_HOST)
+  const { httpVersion, headers } = exchange.request
+  if (!hasOneHost(exchange.request) || (httpVersion === '1.1' && headers.host === undefined)) throw badRequest(ONE_HOST)
 }
 
 /** Hands an exchange to its route, or else to the fallbacks. Rejects with an HttpError. */

@@ -21,7 +21,7 @@ const CACHE_BUSTER = /^(_\w*|[\d.]+|[rtv]|ts|cb|rnd|rand|random|timestamp|(no_?|
 
 export const ONE_HOST = 'a request must have one Host header, with one host in it'
 
-/** With two, a proxy could act on one and the node on the other (RFC 9112, 3.2). Node.js itself refuses a missing one. */
+/** With two, a proxy could act on one and the node on the other (RFC 9112, 3.2). */
 export function hasOneHost({ headersDistinct: { host = [] } }: IncomingMessage): boolean {
   return host.length <= 1 && HOST.test(host[0] ?? '')
 }

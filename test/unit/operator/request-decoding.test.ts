@@ -61,3 +61,11 @@ it('leaves alone what is damaged, or would grow too much', () => {
   expect(post(Buffer.from('--b\r\n\r\ncut'), ['content-type', 'multipart/form-data; boundary=b'])).toBeUndefined()
   expect(decodeMessage(Buffer.of(6, 0, 0, 0, 99, 0))).toBeNull()
 })
+
+it('shows the fields of a form that is posted to the API, and takes no other text for one', () => {
+  const decode = (text: string) => decodeMessage(Buffer.from(text))
+  expect(decode(String(new URLSearchParams({ mail: 'ada@example.org', name: TYPED })))).toBe(
+    `mail=ada@example.org\nname=${TYPED}`
+  )
+  for (const text of ['a=1+2', 'set rate=5%25', 'rate=5%']) expect(decode(text)).toBe(text)
+})

@@ -120,6 +120,14 @@ describe('the list of requests', () => {
     }
   })
 
+  it('finds what a form has posted to the API', () => {
+    const find = (sent: string, text: string) => list([[ADA, sent]], [], { filter: { text } }).length
+    expect(find('mail=ada%40example.org', 'ada@example.org')).toBe(1)
+    expect(find('name=Ada+Lovelace', 'ada lovelace')).toBe(1)
+    expect(find('greet M%C3%BCller 100%', 'müller 100%')).toBe(1)
+    expect(find('name=Ada+Lovelace', 'ada byron')).toBe(0)
+  })
+
   it('gives a logged error to its request alone, and marks all other lines as shared', () => {
     const head = (user: string) =>
       `2026-01-01T00:00:00.000Z ${describeRequest(user, '1', 'x', false)} failed in ledger ${HASH}:\n`

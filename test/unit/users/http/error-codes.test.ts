@@ -98,11 +98,11 @@ it('the description lists exactly the errors of the server, with their statuses 
   expect(described.sort()).toEqual([...served].sort())
 })
 
-it('the routes name the status of each error, except those for a wrong path, method, range, expectation or node', () => {
+it('the routes name the status of each error, except those for a wrong path, method, range, expectation, node or head', () => {
   const named = operations
     .flatMap(({ responses }) => Object.keys(responses).map(Number))
     .filter((status) => status >= 400)
-  expect(new Set([...named, 404, 405, 416, 417, 421])).toEqual(
+  expect(new Set([...named, 404, 405, 416, 417, 421, 431])).toEqual(
     new Set(components['x-errors'].map(({ status }) => status))
   )
 })
