@@ -55,9 +55,8 @@ await build({
   platform: 'node',
   format: 'esm',
   target: 'node20',
-  // Stack traces then name the lines of src/.
+  // Stack traces then name the lines of src/, and a debugger shows them as they were deployed.
   sourcemap: true,
-  sourcesContent: false,
   // Bundled CommonJS packages need a `require` for the modules of Node.js.
   banner: {
     js: "import { createRequire as requireAt } from 'node:module'; const require = requireAt(import.meta.url);"

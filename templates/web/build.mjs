@@ -65,9 +65,8 @@ const { outputFiles } = await build({
   platform: 'node',
   format: 'esm',
   target: 'node20',
-  // Stack traces then name the lines of src/.
+  // Stack traces then name the lines of src/, and a debugger shows them as they were deployed.
   sourcemap: true,
-  sourcesContent: false,
   banner: {
     js: [
       // Bundled CommonJS packages need a `require` for the modules of Node.js.

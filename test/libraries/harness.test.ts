@@ -108,6 +108,36 @@ describe('the test harness for Node.js', () => {
     await expect(network.advanceToJob('nightly')).rejects.toThrow(/the job nightly has failed.*no function/)
   })
 
+  it('moves the clock past the pause of a job', async () => {
+    // Only a real network pauses a function. Its schedule has the format of `ledger.state`.
+    const folder = await makeTempDir()
+    const other = await startNetwork(CONTRACT, { state: { 'paused/remind': 31 * 86_400 } })
+    await other.inspect(() => cpSync('state/kv.tree', join(folder, 'hp-jobs'), { recursive: true }))
+    const sample = await readSample('docs/jobs.md', 'Schedule a job')
+    const network = await startNetwork(write('bin/paused.mjs', sample), { time: 0, folder })
+    await network.user('north').request('bill 7')
+    await network.advanceToJob('remind/7')
+    expect([network.time, network.events]).toEqual([31 * 86_400, [{ topic: 'overdue', value: '7' }]])
+  })
+
+  it("gives a file's content", async () => {
+    const source = `import { randomBytes } from 'node:crypto'
+      import { FileAnswer, serve } from './hp-contract.mjs'
+      serve(({ text, file }, { files }) => {
+        if (text === 'lookalike') return { name: 'a', type: 'text/plain', size: 1 }
+        return file?.id ?? (text === 'random' ? new FileAnswer(randomBytes(1_100_000)) : files.get(text))
+      }, { mayUpload: () => true })`
+    const alice = (await startNetwork(write('bin/files.mjs', source))).user('alice')
+    const content = Buffer.alloc(1_300_000, 'a\n\\\x1e\xff', 'latin1')
+    const file = await alice.download(await alice.upload(new File([content], 'Ü.json', { type: 'application/json' })))
+    expect([file.name, file.type]).toEqual(['Ü.json', 'application/json'])
+    expect(content.equals(Buffer.from(await file.arrayBuffer()))).toBe(true)
+    expect((await alice.download(await alice.upload(new Blob([])))).size).toBe(0)
+    await expect(alice.download('lookalike')).rejects.toThrow('no file')
+    await expect(alice.download('random')).rejects.toThrow('has changed')
+    await expect(alice.download('0'.repeat(32))).rejects.toMatchObject({ code: 'contract_error' })
+  })
+
   it('finds a job that is not deterministic, runs all missed jobs before a request, and refuses unknown keys', async () => {
     const source = `import { serve } from './hp-contract.mjs'
 serve((request, ledger) => request.text === 'count' ? ledger.state.get('runs') : ledger.schedule(...request.json()), { jobs: {
@@ -215,7 +245,7 @@ serve((request, ledger) => request.text === 'count' ? ledger.state.get('runs') :
 
 it('the test harness for Python passes its tests', needsLanguage('python'), () => {
   const { status, stderr } = spawnSync('python3', ['-B', '-m', 'unittest', 'bin/test_harness.py'], { cwd: project })
-  expect(String(stderr)).toMatch(/Ran 11 tests.*OK/s)
+  expect(String(stderr)).toMatch(/Ran 13 tests.*OK/s)
   expect(status).toBe(0)
 })
 

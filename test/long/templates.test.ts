@@ -98,6 +98,9 @@ describe('a project from the packed package', { timeout: 600_000 }, () => {
       const [dev, ...commands] = (await read('README.md')).match(/(?<=^ {4}).+/gm) ?? []
       expect([dev, commands.length]).toEqual(['hp-p2p dev', 2])
       for (const command of commands) await shell(command, project)
+      // A debugger under `replay` has only the deployed bin/.
+      if (language === 'typescript')
+        expect(JSON.parse(await read('bin/contract.mjs.map')).sourcesContent).toContain(await read('src/contract.ts'))
 
       const { binary, binargs } = JSON.parse(await read('contract.json'))
       const argv = [binary, ...binargs].map((word: string) => (word.startsWith('bin/') ? join(project, word) : word))

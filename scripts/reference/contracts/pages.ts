@@ -67,7 +67,7 @@ const LIBRARIES: Record<string, Library> = {
         }),
         describeCheckedPython(
           'dist/sdk/hp_testing.py',
-          { 'Test a contract': ['Network', 'User', 'Validator', 'Refused', 'LedgerFailed'] },
+          { 'Test a contract': ['Network', 'User', 'Validator', 'File', 'Refused', 'LedgerFailed'] },
           ['Network']
         )
       ].join('\n')

@@ -6,7 +6,8 @@
 This file has no dependencies and may be copied (MIT licence). docs/testing.md of hp-p2p is the manual.
 """
 
+from .download import File
 from .messages import LedgerFailed, Refused
 from .network import Network
 
-__all__ = ["LedgerFailed", "Network", "Refused"]
+__all__ = ["File", "LedgerFailed", "Network", "Refused"]

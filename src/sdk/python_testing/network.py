@@ -16,6 +16,7 @@ from pathlib import Path
 
 from python_client.ed25519 import _make_signer
 
+from .download import File, _download
 from .folders import _in_folders, _read_files
 from .messages import LedgerFailed, Refused, _bytes_of, _parse_answers, _value_or_refusal
 from .program import _Program
@@ -54,6 +55,15 @@ class User:
         raw = self._network._program.parts["raw"]
         output = self._network._read(self.key, _bytes_of(message) + (b"" if raw else b"\n"), {})
         return _value_or_refusal(next((answer for _, answer in _parse_answers(output, raw)), None))
+
+    def download(self, message: object) -> File:
+        """Runs the message as a read that answers with a file, and returns that with its content.
+
+        Raises `Refused` as `read` does, and `ValueError` for any other answer.
+        """
+        if self._network._program.parts["raw"]:
+            raise ValueError("a contract with the option raw gives no files: use read")
+        return _download(_bytes_of(message), lambda data: self._network._read(self.key, data, {}))
 
     def upload(self, content: bytes, message: object = "", *, name: str = "file", type: str = "") -> object:
         """Uploads a file with the message, as the client library does. Returns the handler's answer, or raises `Refused`."""
@@ -160,19 +170,26 @@ class Network:
         return first is not None and first.due <= self.time
 
     def advance_to_job(self, name: str) -> None:
-        """Advances to the next run of the job with this name. Earlier jobs run first. Raises `KeyError` if it is not scheduled."""
+        """Advances to the next run of the job with this name. Earlier jobs run first, and a pause of its function passes.
+
+        Raises `KeyError` if it is not scheduled.
+        """
 
         def find_due() -> int | None:
             with _in_folders(self._program.bin, self._state, 1):
                 entry = self._program.library._Jobs(self.time, True).entry_of(name)
             return entry[2] if entry else None
 
+        def find_end_of_pause() -> int:
+            with _in_folders(self._program.bin, self._state, 1):
+                return self._program.library._Jobs(self.time, True)._store().get(f"paused/{name.partition('/')[0]}") or 0
+
         due = find_due()
         if due is None:
             raise KeyError(f"no job {name} is scheduled")
         # One ledger runs only so many jobs, and more may be due before this one.
         for _ in range(_JOB_LEDGERS_MAX):
-            self.advance(max(0, due - self.time))
+            self.advance(max(due, find_end_of_pause(), self.time) - self.time)
             if find_due() != due:
                 return
         raise LedgerFailed(f"the job {name} is still due after {_JOB_LEDGERS_MAX} ledgers: does each one schedule it again?")

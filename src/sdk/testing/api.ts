@@ -34,7 +34,7 @@ export interface TestNetwork {
   user(name: string): TestUser
   /** Moves the clock forward, and runs a ledger without requests, or as many as the due jobs need. Rejects if a job fails or is not deterministic, or if `onLedger` throws anything but a `Refusal`. */
   advance(seconds?: number): Promise<void>
-  /** Advances to the next run of the job with this name. Earlier jobs run first. Rejects if it is not scheduled. */
+  /** Advances to the next run of the job with this name. Earlier jobs run first, and a pause of its function passes. Rejects if it is not scheduled. */
   advanceToJob(name: string): Promise<void>
   /** Calls `look` with a ledger that cannot write, and returns its result. Use it to check the state. */
   inspect<Value>(look: (ledger: Ledger) => Value): Promise<Awaited<Value>>
@@ -60,6 +60,8 @@ export interface TestUser {
   request<Answer = unknown>(message: unknown): Promise<Answer>
   /** Runs the message as a read, and returns the answer. */
   read<Answer = unknown>(message: unknown): Promise<Answer>
+  /** Runs the message as a read that answers with a file, and returns that with its content. Rejects for any other answer. */
+  download(message: unknown): Promise<File>
   /** Uploads a `File` or `Blob` with the message, as the client library does, and returns the handler's answer. */
   upload<Answer = unknown>(file: Blob & { name?: string }, message?: unknown): Promise<Answer>
 }

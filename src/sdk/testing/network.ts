@@ -15,6 +15,7 @@ import { EVENTS } from '../node/outputs.js'
 import type { Line } from '../node/party.js'
 import { UPLOAD_MARK } from '../node/uploads.js'
 import type { TestNetwork, TestOptions, TestUser, TestValidator } from './api.js'
+import { downloadFile } from './download.js'
 import { type Files, inFolders, inTurn, readFiles } from './folders.js'
 import { formerKeyOf, keyPairOf } from './keys.js'
 import { type Answer, bytesOfMessage, frameRequest, parseAnswers, parseEvents, valueOrRefusal } from './messages.js'
@@ -131,6 +132,10 @@ export class SimulatedNetwork implements TestNetwork {
         const output = await this.#read(key, bytesOfMessage(message) + (isRaw ? '' : '\n'))
         return valueOrRefusal(parseAnswers(output, isRaw)[0]) as Value
       },
+      download: async (message) => {
+        if (this.#program.parts.raw === true) throw new Error('a contract with the option raw gives no files: use read')
+        return await downloadFile(bytesOfMessage(message), (input) => this.#read(key, input))
+      },
       upload: async <Value>(file: Blob, message: unknown = '') => (await this.#upload(key, file, message)) as Value
     }
     // It is not enumerable, so that `{ ...user }` works for every user.
@@ -175,13 +180,16 @@ export class SimulatedNetwork implements TestNetwork {
   }
 
   async advanceToJob(name: string): Promise<void> {
-    const findDue = () =>
-      inTurn(() => inFolders(this.#program, this.#state, 1, async () => new Jobs(this.time, true).dueOf(name)))
+    const ask = <Value>(look: (jobs: Jobs) => Value) =>
+      inTurn(() => inFolders(this.#program, this.#state, 1, async () => look(new Jobs(this.time, true))))
+    const findDue = () => ask((jobs) => jobs.dueOf(name))
     const due = await findDue()
     if (due === undefined) throw new Error(`no job ${name} is scheduled`)
     // One ledger runs only so many jobs, and more may be due before this one.
     for (let count = 0; count < JOB_LEDGERS_MAX; count++) {
-      await this.advance(Math.max(0, due - this.time))
+      // The list has the end of the pause for a job whose function is paused.
+      const next = await ask((jobs) => [...jobs.list()].find((job) => job.name === name)?.due ?? due)
+      await this.advance(Math.max(0, next - this.time))
       if ((await findDue()) !== due) return
     }
     throw new Error(`the job ${name} is still due after ${JOB_LEDGERS_MAX} ledgers: does each one schedule it again?`)

@@ -1,9 +1,10 @@
 /** The caller's side of typed calls, for the page, tests and scripts. It imports only the contract's types, and none of its code. */
 import type { InferInput } from 'valibot'
 import type { Calls } from './contract.js'
+import type { Received } from './received.js'
 
 export type Name = keyof Calls
-export type Answer<N extends Name> = Awaited<ReturnType<Calls[N]['run']>>
+export type Answer<N extends Name> = Received<Awaited<ReturnType<Calls[N]['run']>>>
 type Input<N extends Name> = InferInput<Calls[N]['schema']>
 /** A call whose schema allows `undefined` needs no argument. */
 export type Arguments<N extends Name> = undefined extends Input<N> ? [input?: Input<N>] : [input: Input<N>]
