@@ -2,8 +2,8 @@
 import type { AdminSource, BackupResult, BackupStatus, DoctorCheck } from '../admin/index.js'
 import { DAY_MS, describeSpan } from '../base/duration.js'
 import { formatCount } from '../base/format.js'
+import { ownServiceName } from '../base/own-service.js'
 import { contractPaths } from '../config/index.js'
-import { ownServiceName } from '../system/own-service.js'
 import { check } from './doctor/check.js'
 
 const LOCAL_BACKUPS = 3

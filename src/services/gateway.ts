@@ -1,6 +1,7 @@
 /** Starts the users' server with the node's settings, and joins it to the queue of inputs that wait for a ledger. */
 
 import type { Logger } from 'pino'
+import { ownServiceName } from '../base/own-service.js'
 import type { NodeConfig } from '../config/index.js'
 import { DEFAULT_USER_LIMITS } from '../config/user-limits.js'
 import type { Hash } from '../model/index.js'
@@ -8,7 +9,6 @@ import { WIRE, wireOf } from '../model/wire.js'
 import type { Chain } from '../replication/driver/chain.js'
 import type { ProposalSource } from '../replication/inputs/proposal-source.js'
 import type { UserInputs } from '../replication/inputs/user-inputs.js'
-import { ownServiceName } from '../system/own-service.js'
 import type { HttpService } from '../users/http/types.js'
 import {
   type CallService,
