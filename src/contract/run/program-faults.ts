@@ -17,8 +17,11 @@ const ON_LEDGER = /^(onLedger|on_ledger|OnLedger) is undone: (.{0,300})/m
 const OLD_ON_LEDGER = new RegExp(`(?:^|\\n)(onLedger|on_ledger|OnLedger): ${UNEXPECTED}\\n$`)
 const JOB = /^job [\w./:-]{1,200} has failed(?:, as have others)?, and is tried again every (?:minute|ten minutes)$/m
 const CAUSE = /^the cause: (it [a-z ]{1,60})$/m
-const EDITED = /^migration (\d{1,9}) has changed since it ran\b/m
+/** Only the libraries up to release 0.7 add the last words, which are untrue of a step that has moved. */
+const EDITED = /^migration (\d{1,9}) has changed since it ran\b(, and does not run again)?/m
 const UNLISTED = /^migration (\d{1,9}) has run, but this program does not list it\b/m
+const RUNS_MOVED = ". This program's library runs an old step again if it has moved to the end"
+const RENEW = ', and renew the library with `hp-p2p init . --libraries`'
 const HASH_DIGITS = 16
 
 /** @param printed the end of an execution's standard error */
@@ -49,12 +52,12 @@ export function findProgramFaults(printed: string, ledger: Hash): ProgramFault[]
       remedy:
         'correct the program, or let it unschedule the job; `hp-p2p query --jobs` lists all jobs, and a node keeps errors in log/contract.stderr.log'
     })
-  const [, edited] = EDITED.exec(reported) ?? []
+  const [, edited, isOldLibrary] = EDITED.exec(reported) ?? []
   if (edited !== undefined)
     faults.push({
       kind: 'migration',
-      found: `migration ${edited} has changed since it ran, and does not run again`,
-      remedy: 'restore that step, and add the change as a new one at the end (see "Migrations" in docs/data.md)'
+      found: `migration ${edited} has changed since it ran, or another step has taken its place, and what stands there now is skipped${isOldLibrary ? RUNS_MOVED : ''}`,
+      remedy: `list the steps that have run first, as they were, and new ones after them${isOldLibrary ? RENEW : ''} (see "Migrations" in docs/data.md)`
     })
   const [, unlisted] = UNLISTED.exec(reported) ?? []
   if (unlisted !== undefined)

@@ -23,7 +23,7 @@ import { FileStore } from './files.js'
 import { encode, type Message, splitMessages } from './framing.js'
 import { Jobs } from './jobs.js'
 import { type BudgetFacts, marks } from './marks.js'
-import { checkMigrations } from './migration-sums.js'
+import { checkMigrations, findMovedMigration } from './migration-sums.js'
 import { Outputs, SHARE } from './outputs.js'
 import { type Line, Party } from './party.js'
 import { requestOf } from './request.js'
@@ -102,7 +102,7 @@ const DB = {
   }
 }
 
-/** A migration has failed. Only the message is printed, because the step's own error is already in the log. */
+/** A migration has failed, or must not run. Only the message is printed, because the step's own error is already in the log. */
 export class MigrationFailure extends Error {}
 
 /** One ledger or read. */
@@ -236,6 +236,8 @@ export class Execution {
     const done = cache.migrations
     if (done >= migrations.length) return true
     if (this.#readOnly) return false
+    const moved = findMovedMigration(migrations, done)
+    if (moved !== null) throw new MigrationFailure(moved)
     await this.#transaction.migrate(async () => {
       for (const [index, step] of migrations.entries()) {
         if (index < done) continue

@@ -1,50 +1,171 @@
 /**
- * Notices a migration that was edited or removed after it ran. The state keeps a checksum of each step that has run.
+ * Keeps a migration that has run from running again, and notices one that was edited or removed.
  *
- * The checksums are agreed state, so they depend on nothing but the program's text. A difference never fails a ledger,
- * because an edit may be harmless. A step that ran under an older library gets the checksum that it has now.
+ * A count decides which steps are new, so a merge that puts a new step before an old one makes the old one look new. The
+ * state therefore describes each step that has run: by a checksum of its text, and a function also by a fingerprint, which
+ * outlasts a bundler's renaming (step-outline.ts). protocols/key-value.md has the formats.
+ *
+ * - A step has moved if a new step is more like it than the one in its place. So a step may be listed twice.
+ * - Only a moved step fails the ledger. An edit may be harmless, and gets a warning.
+ * - Both files are agreed state, so they depend on nothing but the program's text.
+ * - Older libraries keep only the checksums. A fingerprint counts only beside the checksum with which it was written.
+ * - A step that ran under a library without checksums gets the one that it has now.
  */
 import type { ServeOptions } from './api.js'
 import { fs, loadBuiltin } from './builtins.js'
 import { readIfThere } from './state-files.js'
+import { listEarlierTexts, outlineStep } from './step-outline.js'
 
 type Steps = NonNullable<ServeOptions['migrations']>
 
 const SUMS = 'state/migrations.sums'
-/** The library for Python writes this for a step whose source it cannot find. */
+const FINGERPRINTS_FILE = 'state/migrations.fingerprints'
+/** The library for Python writes this for a step whose source it cannot find. It also stands for no fingerprint. */
 const UNKNOWN = '-'
 /** What a formatter may change does not count. */
 const SQL_LAYOUT = /[ \t\r\n]/g
 const CODE_LAYOUT = /[ \t\r\n;,'"]/g
 
-/** A resident program computes each checksum once. */
-const known = new Map<Steps[number], string>()
+/** What the state holds of a step that has run. */
+interface RanStep {
+  sum: string
+  /** The checksum of the outline's text, and then its endings, with commas between them. */
+  fingerprint: string
+}
 
-function sumOf(step: Steps[number]): string {
-  let sum = known.get(step)
-  if (sum === undefined) {
-    const text = String(step).replace(typeof step === 'string' ? SQL_LAYOUT : CODE_LAYOUT, '')
-    sum = loadBuiltin('node:crypto').createHash('sha256').update(text).digest('hex').slice(0, 16)
-    known.set(step, sum)
+const sumOfStepText = (text: string, layout = CODE_LAYOUT): string =>
+  loadBuiltin('node:crypto').createHash('sha256').update(text.replace(layout, '')).digest('hex').slice(0, 16)
+
+class ListedStep {
+  /** A resident program describes each step once. */
+  static readonly #known = new Map<Steps[number], ListedStep>()
+  readonly sum: string
+  readonly #source: string | null
+  #fingerprint: string | undefined
+  #earlierSums: string[] | undefined
+
+  static of(step: Steps[number]): ListedStep {
+    const listed = ListedStep.#known.get(step) ?? new ListedStep(step)
+    ListedStep.#known.set(step, listed)
+    return listed
   }
-  return sum
+
+  constructor(step: Steps[number]) {
+    const text = String(step)
+    this.sum = sumOfStepText(text, typeof step === 'string' ? SQL_LAYOUT : CODE_LAYOUT)
+    // All bound functions have one text.
+    this.#source = typeof step === 'string' ? null : /\[native code]\s*}$/.test(text) ? step.name : text
+  }
+
+  get fingerprint(): string {
+    if (this.#source === null) return UNKNOWN
+    if (this.#fingerprint === undefined) {
+      const { text, endings } = outlineStep(this.#source)
+      this.#fingerprint = [sumOfStepText(text), ...endings].join()
+    }
+    return this.#fingerprint
+  }
+
+  /** Counts the names in which this step differs from one that has run. Any other difference gives Infinity. */
+  distanceTo({ sum, fingerprint }: RanStep): number {
+    if (fingerprint !== UNKNOWN) {
+      const [then, now] = [fingerprint.split(','), this.fingerprint.split(',')]
+      if (then[0] === now[0]) return then.filter((ending, at) => ending !== now[at]).length
+    }
+    if (sum === this.sum) return fingerprint === UNKNOWN ? 0 : Number.MAX_SAFE_INTEGER
+    if (fingerprint !== UNKNOWN || this.#source === null) return Infinity
+    this.#earlierSums ??= listEarlierTexts(this.#source).map((text) => sumOfStepText(text))
+    return this.#earlierSums.includes(sum) ? 1 : Infinity
+  }
+
+  isEditOf(ran: RanStep, listed: ListedStep[]): boolean {
+    if (ran.sum === this.sum || ran.sum === UNKNOWN) return false
+    if (this.distanceTo(ran) === Infinity) return true
+    if (ran.fingerprint === UNKNOWN) return false
+    // An ending that tells two steps apart is the author's, as in `upgrade2` and `upgrade3`. A bundler only adds to it.
+    const now = this.fingerprint.split(',')
+    const alike = listed.map(({ fingerprint }) => fingerprint.split(',')).filter(([text]) => text === now[0])
+    return ran.fingerprint.split(',').some((then, at) => {
+      const ending = now[at] ?? ''
+      return !ending.startsWith(then) && !then.startsWith(ending) && alike.some((other) => other[at] !== ending)
+    })
+  }
+}
+
+function readRanSteps(done: number | undefined): { ran: RanStep[]; sums: string; fingerprints: string } {
+  const sums = readIfThere(SUMS) ?? ''
+  const fingerprints = readIfThere(FINGERPRINTS_FILE) ?? ''
+  const lines = fingerprints.split('\n')
+  const ran = sums
+    .split('\n')
+    .slice(0, -1)
+    .slice(0, done)
+    .map((sum, at) => ({
+      sum,
+      fingerprint: lines[at]?.startsWith(`${sum} `) ? lines[at].slice(sum.length + 1) : UNKNOWN
+    }))
+  return { ran, sums, fingerprints }
+}
+
+/** Returns the numbers of the listed steps in their right order, such as "1-4, 6, 5", or null if an old one is missing. */
+function findOrderOfSteps(ran: RanStep[], listed: ListedStep[]): string | null {
+  const left = [...listed.keys()]
+  const order: number[] = []
+  for (const old of ran) {
+    const distances = left.map((at) => (listed[at] as ListedStep).distanceTo(old))
+    const least = Math.min(...distances)
+    if (least === Infinity) return null
+    order.push(...left.splice(distances.indexOf(least), 1))
+  }
+  const runs: [first: number, last: number][] = []
+  for (const at of [...order, ...left]) {
+    const run = runs.at(-1)
+    if (run?.[1] === at) run[1]++
+    else runs.push([at + 1, at + 1])
+  }
+  return runs.map(([first, last]) => (first === last ? first : `${first}-${last}`)).join(', ')
+}
+
+/** Says why the steps after the first `done` must not run, or returns null. */
+export function findMovedMigration(steps: Steps, done: number): string | null {
+  const { ran } = readRanSteps(done)
+  const listed = steps.map(ListedStep.of)
+  for (const [place, old] of ran.entries()) {
+    const inPlace = (listed[place] as ListedStep).distanceTo(old)
+    const moved = listed.findIndex((step, at) => at >= done && inPlace > 0 && step.distanceTo(old) < inPlace)
+    if (moved < 0) continue
+    const order = ran.length === done ? findOrderOfSteps(ran, listed) : null
+    const remedy =
+      order === null
+        ? 'list the steps that have run first, as they were, and new ones after them'
+        : `new steps belong at the end, so list the present steps in the order ${order}`
+    return `migration ${moved + 1} has already run as migration ${place + 1}, so no step is run: ${remedy}`
+  }
+  return null
 }
 
 /**
- * Records the steps that have no checksum yet, and returns the warnings for the log, where the node looks for them.
- * It is called after the migrations, so that a step can delete the file to accept the edits before it.
+ * Records the steps that are not yet described, and returns the warnings for the log, where the node looks for them.
+ * It is called after the migrations, so that a step can delete the checksums to accept the edits before it.
  *
  * @param done how many steps had run before this ledger; a program without migrations does not read their count
  */
 export function checkMigrations(steps: Steps, done: number | undefined): string[] {
-  const stored = readIfThere(SUMS) ?? ''
-  const recorded = stored.split('\n').slice(0, -1).slice(0, done)
-  const sums = steps.map(sumOf)
-  const text = [...recorded, ...sums.slice(recorded.length)].map((sum) => `${sum}\n`).join('')
-  if (text !== stored) fs.writeFileSync(SUMS, text, 'latin1')
-  const edited = sums.findIndex((sum, index) => ![sum, UNKNOWN, undefined].includes(recorded[index]))
-  const warnings = edited < 0 ? [] : [`migration ${edited + 1} has changed since it ran, and does not run again`]
-  if (recorded.length > steps.length)
+  const { ran, ...stored } = readRanSteps(done)
+  const listed = steps.map(ListedStep.of)
+  const edited = listed.findIndex((step, at) => ran[at] !== undefined && step.isEditOf(ran[at], listed))
+  const warnings = edited < 0 ? [] : [`migration ${edited + 1} has changed since it ran, and is skipped`]
+  if (ran.length > steps.length)
     warnings.push(`migration ${steps.length + 1} has run, but this program does not list it`)
+  for (const [at, step] of listed.entries()) {
+    const old = ran[at] ?? { sum: step.sum, fingerprint: UNKNOWN }
+    if (old.fingerprint === UNKNOWN && step.distanceTo(old) < Infinity) old.fingerprint = step.fingerprint
+    ran[at] = old
+  }
+  const sums = ran.map(({ sum }) => `${sum}\n`).join('')
+  const isNeeded = ran.some(({ fingerprint }) => fingerprint !== UNKNOWN)
+  const fingerprints = isNeeded ? ran.map(({ sum, fingerprint }) => `${sum} ${fingerprint}\n`).join('') : ''
+  if (sums !== stored.sums) fs.writeFileSync(SUMS, sums, 'latin1')
+  if (fingerprints !== stored.fingerprints) fs.writeFileSync(FINGERPRINTS_FILE, fingerprints, 'latin1')
   return warnings
 }

@@ -17,6 +17,7 @@ from .jobs import Job, _Jobs, _Scheduled
 from .limits import Limits, Refusal
 from .lines import _Channel, _DescriptorLine
 from .marks import _Marks
+from .migration_sums import _find_moved_migration
 from .party import PartyLine
 from .cache import _Cache
 from .request import _request_of
@@ -179,6 +180,8 @@ class Ledger:
         done = self._cache.migrations
         if self._read_only or done >= len(migrations):
             return done >= len(migrations)
+        if moved := _find_moved_migration(migrations, done):
+            sys.exit(moved)
 
         def migrate(step: str | Callable[[Ledger], object]) -> object:
             return self.db.executescript(step) if isinstance(step, str) else _refuse_coroutine(step(self))

@@ -1,0 +1,227 @@
+// A migration that has run never runs again. Seeds draw histories of a list of steps, with merges, removals and a
+// bundler's renamings, and the real libraries run them. Each step notes its number, so the data tells what has run.
+import fs from 'node:fs'
+import { join } from 'node:path'
+import { buildSync } from 'esbuild'
+import { describe, expect, it } from 'vitest'
+import { PACKAGE_DIR } from '../../src/base/package.js'
+import { findProgramFaults } from '../../src/contract/run/program-faults.js'
+import { ContractDriver } from '../helpers/library-suite.js'
+import { IS_LONG } from '../helpers/long.js'
+import { needsLanguage } from '../helpers/projects.js'
+import { waitUntil } from '../helpers/wait.js'
+import { makeDir } from '../unit/contract/helpers.js'
+
+type Language = 'node' | 'python'
+
+/** `#` stands for the step's number. */
+const KINDS = {
+  node: [
+    "(ledger) => note(ledger, Number('#'), DAY)",
+    '(ledger) => upgrade#(ledger)',
+    // biome-ignore lint/suspicious/noTemplateCurlyInString: this is the text of a program
+    "function (ledger) { /* it's */ note(ledger, Number(`#${DAY}`.replace(/86400['}]?$/, '')), { DAY }) }",
+    'upgrade#.bind(null)',
+    'upgrade#'
+  ],
+  python: [
+    '"create table if not exists log(n); insert into log values (#)"',
+    'lambda ledger: note(#, ledger)',
+    'upgrade#',
+    'functools.partial(note, #)',
+    'make(#)',
+    'lambda ledger, n=#: note(n, ledger)',
+    'Step(#)',
+    'lambda ledger: os.getpid() and upgrade#(ledger)',
+    'logged(upgrade#)'
+  ]
+}
+const NUMBERS = Array.from({ length: 40 }, (_, at) => at + 1)
+const stepOf = (language: Language, number: number, shift = 0): string =>
+  (KINDS[language][(number + shift) % KINDS[language].length] as string).replaceAll('#', String(number))
+
+const PYTHON = `import functools, os, sys
+from hp_contract import serve
+def note(n, ledger): ledger.db.executescript(f"create table if not exists log(n); insert into log values ({n})")
+def make(n): return lambda ledger: note(n, ledger)
+def logged(step): return lambda ledger: step(ledger)
+class Step:
+    def __init__(self, n): self.n = n
+    def __call__(self, ledger): note(self.n, ledger)
+${NUMBERS.map((n) => `def upgrade${n}(ledger): note(${n}, ledger)`).join('\n')}
+serve(lambda _, ledger: [n for n, in ledger.db.execute("select n from log")], migrations=[
+    STEPS])
+print("end", file=sys.stderr)`
+const NODE = `import { serve } from './hp-contract.mjs'
+import './other.mjs'
+import { DAY } from './days.mjs'
+const note = (ledger, n) => ledger.state.set('log', [...ledger.state.get('log', []), n])
+${NUMBERS.map((n) => `function upgrade${n}(ledger) { note(ledger, Number('${n}')) }`).join('\n')}
+await serve((_, ledger) => ledger.state.get('log'), { migrations: [STEPS] })
+console.error('end')`
+
+interface Build {
+  /** Names that another module uses too, so that the bundler renames those of the steps. */
+  taken?: string[]
+  minify?: boolean
+  isOneLine?: boolean
+}
+
+function openProject(language: Language) {
+  const dir = makeDir()
+  const write = (name: string, text: string) => fs.writeFileSync(join(dir, name), text)
+  fs.mkdirSync(join(dir, 'state'))
+  fs.copyFileSync(join(PACKAGE_DIR, 'dist/sdk/contract.js'), join(dir, 'hp-contract.mjs'))
+  fs.copyFileSync(join(PACKAGE_DIR, 'dist/sdk/hp_contract.py'), join(dir, 'hp_contract.py'))
+  const readState = () =>
+    fs
+      .readdirSync(join(dir, 'state'), { recursive: true, withFileTypes: true })
+      .map((entry) => [entry.name, entry.isFile() && fs.readFileSync(join(entry.parentPath, entry.name), 'latin1')])
+
+  /** Returns the numbers of all steps that have run and the warnings, or the refusal. */
+  async function deploy(steps: string[], { taken = [], minify = false, isOneLine }: Build = {}) {
+    const list = steps.join(isOneLine ? ', ' : ',\n    ')
+    if (language === 'python') write('contract.py', PYTHON.replace('STEPS', list))
+    else {
+      write('days.mjs', 'export const DAY = 86_400 + process.argv.length * 0')
+      write('other.mjs', taken.map((name) => `let ${name} = process.pid; globalThis.x = () => ${name}++`).join('\n'))
+      write(
+        'main.mjs',
+        NODE.replace('STEPS', () => list)
+      )
+      const files = { entryPoints: [join(dir, 'main.mjs')], outfile: join(dir, 'contract.mjs') }
+      buildSync({ ...files, bundle: true, external: ['./hp-contract.mjs'], format: 'esm', minify })
+    }
+    const argv = language === 'node' ? [process.execPath, 'contract.mjs'] : ['python3', '-B', 'contract.py']
+    const contract = new ContractDriver(dir, argv, false)
+    const before = readState()
+    const [log] = await contract.run([0]).catch(() => [null])
+    await waitUntil('the whole log', () => /end\n$|no step is run.*\n|Error/.test(contract.log))
+    if (log !== null) return { log, warned: findProgramFaults(contract.log, 'f'.repeat(64)).map(({ found }) => found) }
+    expect(readState()).toEqual(before)
+    return { refusal: contract.log.trim() }
+  }
+  return { dir, deploy }
+}
+
+async function playHistory(language: Language, seed: number): Promise<void> {
+  let state = seed * 7919
+  const below = (bound: number) => {
+    state = (state * 48_271) % 2_147_483_647
+    return state % bound
+  }
+  const project = openProject(language)
+  const shift = below(9)
+  const deploy = (list: number[]) =>
+    project.deploy(
+      list.map((number) => stepOf(language, number, shift)),
+      { taken: ['DAY', 'ledger', 'note'].filter(() => below(2) === 0), isOneLine: below(2) === 0 }
+    )
+  let ran: number[] = []
+  let list: number[] = []
+  for (let next = 1, round = 0; round < 6; round++) {
+    const anywhere = () => below(list.length)
+    const edits = [
+      () => list.push(next++, next++),
+      () => list.push(list[anywhere()] as number),
+      () => list.splice(anywhere(), 0, next++),
+      () => list.splice(anywhere(), 0, next++, next++),
+      () => list.push(...list.splice(anywhere(), 1), next++),
+      () => list.splice(anywhere(), 1, ...(below(2) === 0 || list.length === 1 ? [next++] : []))
+    ]
+    edits[round === 0 ? 0 : below(edits.length)]?.()
+    const scene = `seed ${seed}: ${list} after ${ran}`
+    const isInOrder = ran.every((number, at) => list[at] === number)
+    const isMoved = ran.some((number, at) => list[at] !== number && list.includes(number, ran.length))
+    let outcome = await deploy(list)
+    expect(outcome.refusal !== undefined, `${scene}: ${outcome.refusal}`).toBe(isMoved)
+    if (outcome.refusal !== undefined) {
+      const order = /in the order (.*)/.exec(outcome.refusal)?.[1]?.split(', ')
+      const places = order?.flatMap((run) => {
+        const [first = 0, last = first] = run.split('-').map(Number)
+        return NUMBERS.slice(first - 1, last)
+      })
+      list = places?.map((place) => list[place - 1] as number) ?? [...ran, ...list.filter((n) => !ran.includes(n))]
+      outcome = await deploy(list)
+    }
+    if (isMoved || isInOrder) expect(outcome.warned, scene).toEqual([])
+    if (isMoved) expect(list.slice(0, ran.length), scene).toEqual(ran)
+    ran = [...ran, ...list.slice(ran.length)]
+    expect(outcome.log, scene).toEqual(ran)
+  }
+}
+
+for (const language of ['node', 'python'] as const) {
+  describe(`a list of migrations in ${language}`, needsLanguage(language), () => {
+    it.each(Array.from({ length: IS_LONG ? 100 : 2 }, (_, at) => at + 1))(
+      'runs no step again, and its advice works, in history %i',
+      (seed) => playHistory(language, seed)
+    )
+
+    it('is refused after a merge, with the checksums of release 0.7', async () => {
+      const { dir, deploy } = openProject(language)
+      fs.writeFileSync(join(dir, 'state/migrations.count'), '1\n')
+      fs.writeFileSync(join(dir, 'state/migrations.sums'), '8d8acb822c5711ae\n')
+      expect(await deploy(['"select 1"', '"select 2"', '"create table é(a)"'])).toEqual({
+        refusal:
+          'migration 3 has already run as migration 1, so no step is run: new steps belong at the end, so list the present steps in the order 3, 1-2'
+      })
+    })
+  })
+}
+
+it('tells apart every kind of step in Python, also within one line', needsLanguage('python'), async () => {
+  const { deploy } = openProject('python')
+  const kinds = [...KINDS.python.keys()]
+  const steps = kinds.map((kind) => stepOf('python', 1 + kind, 8))
+  const others = kinds.map((kind) => stepOf('python', 10 + kind, 8))
+  await deploy(steps, { isOneLine: true })
+  expect((await deploy([...others, ...steps])).refusal).toMatch(/in the order 10-18, 1-9$/)
+})
+
+it('describes steps in Python alike wherever the program lies', needsLanguage('python'), async () => {
+  const describeSteps = async () => {
+    const { dir, deploy } = openProject('python')
+    const paths = ['os.getcwd()', 'os.path.abspath("bin/1/up.sql")', 'os.path.abspath("bin/2/up.sql")']
+    await deploy([stepOf('python', 9), ...paths.map((path) => `functools.partial(lambda *_: 0, ${path})`)])
+    return fs.readFileSync(join(dir, 'state/migrations.fingerprints'), 'utf8').trim().split('\n')
+  }
+  const lines = await describeSteps()
+  expect(new Set(lines).size).toBe(4)
+  expect(await describeSteps()).toEqual(lines)
+})
+
+describe("a bundler's renaming", () => {
+  const [first, second, other] = [stepOf('node', 5), stepOf('node', 2), stepOf('node', 10)]
+  const taken = ['DAY', 'ledger', 'note']
+
+  it.each(['this release', 'release 0.7'])('is no edit, and hides no merge, in a state of %s', async (release) => {
+    const { dir, deploy } = openProject('node')
+    await deploy([first, second])
+    if (release === 'release 0.7') fs.rmSync(join(dir, 'state/migrations.fingerprints'))
+    expect((await deploy([first, other, second], { taken })).refusal).toMatch(/order 1, 3, 2$/)
+    expect(await deploy([first, second, other], { taken })).toEqual({ log: [5, 2, 10], warned: [] })
+  })
+
+  it('may be that of a minifier', async () => {
+    const { deploy } = openProject('node')
+    await deploy([first], { minify: true })
+    expect((await deploy([other, first], { taken, minify: true })).refusal).toMatch(/order 2, 1$/)
+    expect(await deploy([first, other], { taken, minify: true })).toEqual({ log: [5, 10], warned: [] })
+  })
+
+  it('is told from a call of another numbered function', async () => {
+    const { deploy } = openProject('node')
+    const call = (number: number) => `(ledger) => upgrade${number}(ledger)`
+    await deploy([call(2), call(3)])
+    expect((await deploy([call(2), call(4)])).warned).toEqual([expect.stringContaining('migration 2 has changed')])
+    expect((await deploy([call(2), call(4), call(3)], { taken })).refusal).toMatch(/order 1, 3, 2$/)
+  })
+})
+
+it('does not repeat the promise of an older library that a step does not run again', () => {
+  const line = `ledger ${'f'.repeat(16)}: migration 2 has changed since it ran, and does not run again\n`
+  expect(findProgramFaults(line, 'f'.repeat(64))).toMatchObject([
+    { found: expect.stringContaining('runs an old step again'), remedy: expect.stringContaining('--libraries') }
+  ])
+})
