@@ -1,4 +1,4 @@
-/** Lets the process of src/query count the rows, keys and files that a dry run's execution has changed. */
+/** Lets the process of src/query find what a dry run's execution has changed. */
 import { mkdir, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Cell } from '../admin/query.js'
@@ -10,11 +10,17 @@ import type { DirNode, StateStore, TreeNode } from '../state/index.js'
 export type { DataChange }
 
 const contentOf = (node?: TreeNode) => node && `${node.kind} ${node.kind === 'link' ? node.target : node.hash}`
+const isEmptyFolder = (node?: TreeNode) => node?.kind === 'dir' && [...node.children].length === 0
 
-function* listDiffering(old: TreeNode | undefined, now: TreeNode | undefined, path: string): Generator<FileChange> {
+/** The path of an empty folder ends with a slash. A file's mode is listed apart from its content, which a database may explain. */
+function* listDiffering(old: TreeNode | undefined, now: TreeNode | undefined, path = ''): Generator<FileChange> {
+  if (old?.kind === 'file' && now?.kind === 'file' && old.executable !== now.executable)
+    yield { path: `${path} (its mode)`, kind: 'changed' }
   if (contentOf(old) === contentOf(now)) return
   const [was, is] = [old, now].map((node) => node !== undefined && node.kind !== 'dir')
   if (was || is) yield { path, kind: was && is ? 'changed' : was ? 'deleted' : 'added' }
+  if (old?.kind !== now?.kind && (isEmptyFolder(old) || isEmptyFolder(now)))
+    yield { path: `${path}/`, kind: isEmptyFolder(old) ? 'deleted' : 'added' }
   const [before, after] = [old, now].map((node) => new Map<string, TreeNode>(node?.kind === 'dir' ? node.children : []))
   for (const name of new Set([...(before?.keys() ?? []), ...(after?.keys() ?? [])]))
     yield* listDiffering(before?.get(name), after?.get(name), join(path, name))
@@ -27,7 +33,7 @@ export async function countChanges(
   workDir: string,
   signal: AbortSignal
 ): Promise<DataChange[]> {
-  const differing = [...listDiffering(trees.before, trees.after, '')]
+  const differing = [...listDiffering(trees.before, trees.after)]
   if (differing.length === 0) return []
   await state.writeBack()
   for (const [side, files] of Object.entries({ before: state.snapshotDir, after: state.stateDir })) {

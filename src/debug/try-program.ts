@@ -45,7 +45,7 @@ export interface TrialReport {
   lines: string[]
   /** What is wrong with a program that passes all the same. */
   faults?: ProgramFault[]
-  /** What a program that has passed does to the data. Tables and keys that it leaves alone are not listed. */
+  /** What a program that has passed does to the data. What it leaves alone is not listed. */
   changes?: DataChange[]
   /** Why the program ran without a sandbox, or null. */
   unconfined: string | null

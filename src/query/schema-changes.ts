@@ -1,148 +1,208 @@
 /**
- * Lists the indexes, constraints, defaults, triggers and views that the database `before` has, and `after` lacks. A
- * migration that rebuilds a table loses these silently, unless it repeats each of them.
+ * Compares all that defines the databases `before` and `after`: each entry of `sqlite_schema`, the order of triggers and
+ * indexes, the counters of AUTOINCREMENT, and the settings that the file stores.
  *
- * Each such part is reduced to the tokens of its definition. It is kept if the new version has a part with the same
- * tokens, apart from renamed tables and columns. So an index may change its name, or become a constraint of the table.
+ * Nothing here knows what a definition means. Two are equal if their tokens are, apart from the renamings that the
+ * comparison of rows has found and reported. Any others are shown as they are written.
  */
 import type { Database } from '@sqlite.org/sqlite-wasm'
-import { fold } from './sql-names.js'
+import { fold, has } from './sql-names.js'
+import { splitClauses, type Token, textOf, tokenize } from './sql-tokens.js'
 import type { TableChange } from './table-changes.js'
-import type { Counts } from './table-pair.js'
+import { type Counts, SIDES } from './table-pair.js'
 
-/** Either `changed` or `deleted` is 1. */
+/** One of the counts is 1. */
 export interface SchemaChange extends Counts {
-  /** Such as "unique index one_name of person". */
+  /** Such as "index one_name of person". */
   name: string
+  /** The text or value before and after, or the parts of it that differ. */
+  was?: string
+  is?: string
+  /** Set if the old program would work as before. */
+  isHarmless?: true
 }
 
-interface Part {
+interface Definition {
+  type: string
   name: string
   table: string
-  tokens: string[]
-  /** Set if the part says nothing without this column. */
-  column?: string
+  sql: string
 }
 
-const TOKEN =
-  /--[^\n]*|\/\*.*?(?:\*\/|$)|(?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^\]]*\]|[\w$\u0080-\uffff]+|[<>=!|]+|\S/gs
+/** All other fields of a database's header are counters, or follow from the content. */
+const SETTINGS = ['user_version', 'application_id', 'page_size', 'auto_vacuum', 'default_cache_size']
 
-/** Drops comments, and the quotes and case of names. */
-function tokenize(sql: string): string[] {
-  return (sql.match(TOKEN) ?? []).flatMap((token) => {
-    if (/^(--|\/\*)/.test(token)) return []
-    if (token.startsWith("'")) return token
-    return fold(/^["`[]/.test(token) ? token.slice(1, -1).replaceAll('""', '"') : token)
-  })
+function differ(name: string, was: string | undefined, is: string | undefined): SchemaChange {
+  const kind = was === undefined ? 'added' : is === undefined ? 'deleted' : 'changed'
+  return { name, added: 0, changed: 0, deleted: 0, [kind]: 1, ...(was && { was }), ...(is && { is }) }
 }
 
-/** Returns the tokens within the parenthesis that opens at `start`. */
-function enclosed(tokens: string[], start: number): string[] {
-  let end = start + 1
-  for (let depth = 1; depth > 0 && end < tokens.length; end++)
-    depth += Number(tokens[end] === '(') - Number(tokens[end] === ')')
-  return tokens.slice(start + 1, end - 1)
-}
+const nameOf = ({ type, name, table }: Definition): string =>
+  type === 'table' ? `definition of ${name}` : type === 'index' ? `index ${name} of ${table}` : `${type} ${name}`
 
-class Schema {
+class SchemaPair {
+  readonly #old: Definition[]
+  readonly #now: Definition[]
+  readonly #changes: Map<string, TableChange>
+  /** The names of all tables and columns, folded. */
+  readonly #names = new Set<string>()
+
   constructor(
     private readonly db: Database,
-    private readonly side: string
-  ) {}
+    tables: TableChange[]
+  ) {
+    this.#changes = new Map(tables.map((change) => [fold(change.table), change]))
+    this.#old = this.#read('before')
+    this.#now = this.#read('after')
+  }
 
-  /** Virtual tables and their shadow tables have no parts that a migration writes. */
-  *parts(): Generator<Part> {
-    const objects = this.db.selectArrays(
-      `select type, name, tbl_name, sql from ${this.side}.sqlite_schema where type in ('trigger', 'view') or type = 'table'
-       and name in (select name from pragma_table_list where schema = ? and type = 'table' and name not glob 'sqlite_*')`,
-      [this.side]
+  /** An index without text belongs to a constraint in its table's text. */
+  #read(side: string): Definition[] {
+    const rows = this.db.selectArrays(
+      `select type, name, tbl_name, sql from ${side}.sqlite_schema where sql is not null and name not glob 'sqlite_*' order by rowid`
     )
-    for (const [type, name = '', table = '', sql = ''] of objects.map((row) => row.map(String))) {
-      if (type !== 'table') yield { name: `${type} ${name}`, table, tokens: tokenize(sql) }
-      else
-        for (const part of [...this.#indexes(table), ...this.#constraints(table, tokenize(sql))])
-          yield { ...part, table, name: `${part.name} of ${table}` }
+    return rows.map((row) => {
+      const [type = '', name = '', table = '', sql = ''] = row.map(String)
+      this.#names.add(fold(name))
+      if (type === 'table')
+        for (const [first] of splitClauses(tokenize(sql, () => true))) this.#names.add(first?.word ?? '')
+      return { type, name, table, sql }
+    })
+  }
+
+  #newNameOf(table: string): string {
+    return this.#changes.get(fold(table))?.renamedTo ?? table
+  }
+
+  #tokenize({ sql }: Definition): Token[] {
+    return tokenize(sql, (name) => this.#names.has(name))
+  }
+
+  /** Returns the test of equality for parts of a definition. Only the renamings in tables that it names count. */
+  #equalityFor(definition: Definition): (old: Token[], now: Token[]) => boolean {
+    const renames = new Set<string>()
+    for (const { word } of this.#tokenize(definition)) {
+      const change = this.#changes.get(word)
+      if (change?.renamedTo !== undefined) renames.add(fold(`${word}\0${change.renamedTo}`))
+      for (const { from, to } of change?.renamedColumns ?? []) renames.add(fold(`${from}\0${to}`))
+    }
+    return (old, now) =>
+      old.length === now.length &&
+      old.every(({ word }, at) => word === now[at]?.word || renames.has(`${word}\0${now[at]?.word}`))
+  }
+
+  *compare(): Generator<SchemaChange> {
+    const keyOf = (type: string, name: string) => `${type} ${fold(name)}`
+    const unpaired = new Map(this.#now.map((each) => [keyOf(each.type, each.name), each]))
+    const kept: [old: Definition, now: Definition][] = []
+    for (const old of this.#old) {
+      const key = keyOf(old.type, old.type === 'table' ? this.#newNameOf(old.name) : old.name)
+      const now = unpaired.get(key)
+      unpaired.delete(key)
+      if (now !== undefined) {
+        kept.push([old, now])
+        yield* this.#compareDefinitions(old, now)
+      } else if (!this.#isExplained(old, 'before')) yield differ(nameOf(old), old.sql, undefined)
+    }
+    for (const now of unpaired.values())
+      if (!this.#isExplained(now, 'after')) yield differ(nameOf(now), undefined, now.sql)
+    yield* this.#compareOrder(kept)
+    yield* this.#compareCounters()
+  }
+
+  /** Whether it has gone or come with a table that is reported as dropped or created. */
+  #isExplained({ type, table }: Definition, side: string): boolean {
+    const schema = this.#changes.get(fold(table))?.schema ?? 'kept'
+    if (schema !== 'kept') return type !== 'trigger' || side === 'before'
+    const isShadow = "select 1 from pragma_table_list(?) where schema = ? and type = 'shadow'"
+    return type === 'table' && this.db.selectValue(isShadow, [table, side]) !== undefined
+  }
+
+  *#compareDefinitions(old: Definition, now: Definition): Generator<SchemaChange> {
+    if (old.sql === now.sql) return
+    const isSame = this.#equalityFor(old)
+    const [was, is] = [this.#tokenize(old), this.#tokenize(now)]
+    const isVirtual = [was, is].some((tokens) => tokens[1]?.word === 'virtual')
+    if (old.type === 'table' && !isVirtual) return yield* this.#compareClauses(old, now, isSame)
+    // The layout of a view gives its columns their names, and a virtual table's module reads the text in its own way.
+    const layoutOf = (sql: string, tokens: Token[]) =>
+      sql.slice(tokens.find(({ word }) => word === (isVirtual ? 'using' : 'as'))?.at)
+    const isRenamed = was.some(({ word }, at) => word !== is[at]?.word)
+    const hasOtherLayout = (old.type === 'view' || isVirtual) && layoutOf(old.sql, was) !== layoutOf(now.sql, is)
+    if (!isSame(was, is) || (hasOtherLayout && !isRenamed)) yield differ(nameOf(old), old.sql, now.sql)
+  }
+
+  /** Shows the columns, constraints and options that only one version has. A new column is shown with its table's rows. */
+  *#compareClauses(old: Definition, now: Definition, isSame: (old: Token[], now: Token[]) => boolean) {
+    const change = this.#changes.get(fold(old.name))
+    const [was, is] = [splitClauses(this.#tokenize(old)), splitClauses(this.#tokenize(now))]
+    const come = new Set(is)
+    const places: number[] = []
+    const gone = was.filter((clause) => {
+      const kept = [...come].find((other) => isSame(clause, other))
+      if (kept === undefined) return !has(change?.droppedColumns ?? [], clause[0]?.word ?? '')
+      come.delete(kept)
+      places.push(is.indexOf(kept))
+      return false
+    })
+    const show = (sql: string, clauses: Token[][]) => clauses.map((each) => textOf(sql, each)).join(', ') || undefined
+    // A new column that has only a name and a type says no more than the table's own line.
+    const added = [...come].filter((each) => each.length > 2 || !has(change?.addedColumns ?? [], each[0]?.word ?? ''))
+    if (gone.length + added.length > 0) yield differ(nameOf(old), show(old.sql, gone), show(now.sql, added))
+    const [before = [], after = []] = [old, now].map(({ name }, side) =>
+      this.db
+        .selectValues('select name from pragma_table_xinfo(?, ?) order by cid', [name, SIDES[side] as string])
+        .map(String)
+    )
+    const expected = before
+      .filter((name) => !has(change?.droppedColumns ?? [], name))
+      .map((name) => change?.renamedColumns.find(({ from }) => from === name)?.to ?? name)
+    if (expected.some((name, at) => name !== after[at]))
+      yield differ(`columns of ${old.name}`, before.join(', '), after.join(', '))
+    else if (places.some((place, at) => place < (places[at - 1] ?? 0)))
+      yield differ(`order of the constraints of ${old.name}`, show(old.sql, was), show(now.sql, is))
+  }
+
+  /** Their order decides which trigger runs first, and which of two equal indexes a query takes. */
+  *#compareOrder(kept: [old: Definition, now: Definition][]): Generator<SchemaChange> {
+    const groups = new Map<string, typeof kept>()
+    for (const pair of kept) {
+      const { type, table } = pair[0]
+      const name = `order of the ${type === 'index' ? 'indexes' : 'triggers'} of ${table}`
+      if (type === 'index' || type === 'trigger') groups.set(name, [...(groups.get(name) ?? []), pair])
+    }
+    for (const [name, pairs] of groups) {
+      const sorted = [...pairs].sort((a, b) => this.#now.indexOf(a[1]) - this.#now.indexOf(b[1]))
+      const [was, is] = [pairs, sorted].map((list) => list.map(([old]) => old.name).join(', '))
+      if (was !== is) yield { ...differ(name, was, is), ...(pairs[0]?.[0].type === 'index' && { isHarmless: true }) }
     }
   }
 
-  /** `?1` is the name, and `?2` the side. Null becomes the empty text. */
-  #select(sql: string, name: string): string[][] {
-    return this.db.selectArrays(sql, [name, this.side]).map((row) => row.map((cell) => String(cell ?? '')))
-  }
-
-  *#indexes(table: string): Generator<Omit<Part, 'table'>> {
-    const indexes = this.#select(
-      `select i.name, origin, iif("unique", 'unique index', 'index'), partial, sql
-       from pragma_index_list(?1, ?2) i left join ${this.side}.sqlite_schema s on s.name = i.name and s.type = 'index'`,
-      table
-    )
-    for (const [index = '', origin, kind = '', partial, sql = ''] of indexes) {
-      const columns = this.#select('select name, coll from pragma_index_xinfo(?1, ?2) where key order by seqno', index)
-      const names = columns.map(([name]) => name)
-      const text = tokenize(sql)
-      // Only its text tells an index's expressions and condition.
-      const tokens = partial === '1' || names.includes('') ? text.slice(text.indexOf('(')) : columns.flat().map(fold)
-      const name =
-        origin === 'c' ? `${kind} ${index}` : `${origin === 'pk' ? 'primary key' : 'unique'} (${names.join(', ')})`
-      yield { name, tokens: [kind, ...tokens] }
-    }
-    // An INTEGER PRIMARY KEY has no index.
-    if (indexes.some(([, origin]) => origin === 'pk')) return
-    for (const [key = ''] of this.#select('select name from pragma_table_info(?1, ?2) where pk', table))
-      yield { name: `primary key (${key})`, tokens: ['unique index', fold(key), 'binary'] }
-  }
-
-  *#constraints(table: string, text: string[]): Generator<Omit<Part, 'table'>> {
-    const columns = this.#select('select name, "notnull", dflt_value, hidden from pragma_table_xinfo(?1, ?2)', table)
-    for (const [column = '', notNull, value, hidden] of columns) {
-      const partOf = (kind: string, ...more: string[]) => ({
-        name: `${kind} (${column})`,
-        column,
-        tokens: [kind, fold(column), ...more]
-      })
-      if (notNull === '1') yield partOf('not null')
-      if (value) yield partOf('default', ...tokenize(value))
-      if (hidden !== '0') yield partOf('generated column')
-    }
-    const references = this.#select(
-      `select "from", "table", coalesce("to", (select name from pragma_table_info(f."table", ?2) where pk = f.seq + 1)),
-       on_update, on_delete from pragma_foreign_key_list(?1, ?2) f`,
-      table
-    )
-    for (const [column = '', ...rest] of references)
-      yield { name: `foreign key (${column})`, column, tokens: ['foreign key', column, ...rest].map(fold) }
-    for (const [at, token] of text.entries()) {
-      if (token === 'autoincrement' || (token === 'strict' && at > text.lastIndexOf(')')))
-        yield { name: token, tokens: [token] }
-      if (token !== 'check' || text[at + 1] !== '(') continue
-      const condition = enclosed(text, at + 1)
-      yield { name: `check (${condition.join(' ')})`, tokens: [token, ...condition] }
+  *#compareCounters(): Generator<SchemaChange> {
+    const [old, now] = SIDES.map((side) => {
+      const exists = this.db.selectValue(`select 1 from ${side}.sqlite_schema where name = 'sqlite_sequence'`)
+      const sql = `select name, group_concat(quote(seq)) from ${side}.sqlite_sequence group by name`
+      return new Map((exists ? this.db.selectArrays(sql) : []).map(([name, seq]) => [String(name), String(seq)]))
+    }) as [Map<string, string>, Map<string, string>]
+    const renamed = new Set([...old.keys()].map((table) => this.#newNameOf(table)))
+    for (const table of [...old.keys(), ...[...now.keys()].filter((name) => !renamed.has(name))]) {
+      const [was = '0', is = '0'] = [old.get(table), now.get(this.#newNameOf(table))]
+      if (was === is || (this.#changes.get(fold(table))?.schema ?? 'kept') !== 'kept') continue
+      const change = differ(`autoincrement counter of ${table}`, was, is)
+      yield Number(is) > Number(was) ? { ...change, isHarmless: true } : change
     }
   }
 }
 
-/** Leaves out what belongs to a table or column that `tables` reports as dropped. */
+/** Leaves out what `tables` reports: tables and columns that are created, dropped or renamed. */
 export function compareSchemas(db: Database, tables: TableChange[]): SchemaChange[] {
-  const changeOf = new Map(tables.map((change) => [fold(change.table), change]))
-  const pairOf = (from: string, to = ''): string => fold(`${from}\0${to}`)
-  const renames = new Set(
-    tables.flatMap(({ table, renamedTo = table, renamedColumns }) => [
-      pairOf(table, renamedTo),
-      ...renamedColumns.map(({ from, to }) => pairOf(from, to))
-    ])
-  )
-  const isSame = (old: string[], now: string[]): boolean =>
-    old.length === now.length && old.every((token, at) => token === now[at] || renames.has(pairOf(token, now[at])))
-  const partsOf = new Map<string, Part[]>()
-  for (const part of new Schema(db, 'after').parts())
-    partsOf.set(fold(part.table), [...(partsOf.get(fold(part.table)) ?? []), part])
+  return [...new SchemaPair(db, tables).compare()]
+}
 
-  return [...new Schema(db, 'before').parts()].flatMap(({ name, table, tokens, column }) => {
-    const change = changeOf.get(fold(table))
-    if (change?.schema === 'dropped' || change?.droppedColumns.some((each) => each === column)) return []
-    const candidates = partsOf.get(fold(change?.renamedTo ?? table)) ?? []
-    if (candidates.some((part) => isSame(tokens, part.tokens))) return []
-    const isChanged = candidates.some((part) => fold(part.name) === fold(name))
-    return { name, added: 0, changed: Number(isChanged), deleted: Number(!isChanged) }
+/** Both sides must be files, because a database in memory has other defaults. */
+export function compareSettings(db: Database): SchemaChange[] {
+  return [...SETTINGS, 'journal_mode'].flatMap((setting) => {
+    const [was, is] = SIDES.map((side) => String(db.selectValue(`pragma ${side}.${setting}`)))
+    return was === is ? [] : { ...differ(`pragma ${setting}`, was, is), isHarmless: true }
   })
 }

@@ -2,7 +2,7 @@
 import type { Database } from '@sqlite.org/sqlite-wasm'
 import { messageOf } from '../base/thrown.js'
 import { explaining } from './sql.js'
-import { has } from './sql-names.js'
+import { fold, has } from './sql-names.js'
 import { type RowChanges, readTable, TablePair } from './table-pair.js'
 
 export interface TableChange extends RowChanges {
@@ -12,12 +12,15 @@ export interface TableChange extends RowChanges {
   schema: 'created' | 'dropped' | 'kept'
   /** The new table that holds exactly the rows of this one. */
   renamedTo?: string
+  /** Set if SQLite fills the table itself, with statistics or with the index of a virtual table. */
+  isInternal?: true
 }
 
 const NO_CHANGES: RowChanges = {
   added: 0,
   changed: 0,
   deleted: 0,
+  renumbered: 0,
   changedColumns: [],
   addedColumns: [],
   droppedColumns: [],
@@ -25,18 +28,19 @@ const NO_CHANGES: RowChanges = {
   renamedColumns: []
 }
 
-/** A shadow table holds the index of a virtual table, and no data of its own. */
-function listTables(db: Database, side: string): string[] {
-  const sql = `select name from pragma_table_list
-    where schema = ? and type in ('table', 'virtual') and name not glob 'sqlite_*' order by name`
-  return db.selectValues(sql, [side]).map(String)
+/** The schema and the counters of AUTOINCREMENT are compared in schema-changes.ts. */
+function listTables(db: Database, side: string, isInternal: boolean): string[] {
+  const sql = `select name from pragma_table_list where schema = ? and type != 'view'
+    and name not in ('sqlite_schema', 'sqlite_sequence') and (type = 'shadow' or name glob 'sqlite_*') = ? order by name`
+  return db.selectValues(sql, [side, Number(isInternal)]).map(String)
 }
 
 function compareKept(db: Database, table: string): TableChange[] {
   const old = readTable(db, 'before', table)
   const changes = new TablePair(db, old, readTable(db, 'after', table)).compare()
-  const { added, changed, deleted, addedColumns, droppedColumns, renamedColumns } = changes
-  const isSame = added + changed + deleted + addedColumns.length + droppedColumns.length + renamedColumns.length === 0
+  const { added, changed, deleted, renumbered, addedColumns, droppedColumns, renamedColumns } = changes
+  const isSame =
+    added + changed + deleted + renumbered + addedColumns.length + droppedColumns.length + renamedColumns.length === 0
   return isSame ? [] : [{ table, schema: 'kept', rows: old.rows, ...changes }]
 }
 
@@ -55,10 +59,22 @@ function compareMissing(db: Database, table: string, created: Map<string, number
   return [{ ...NO_CHANGES, table, schema: 'dropped', rows: old.rows, deleted: old.rows }]
 }
 
+type Outcome = TableChange | { table: string; reason: string }
+
 /** Lists the tables that differ, and those that could not be compared. */
-export function compareTables(db: Database): (TableChange | { table: string; reason: string })[] {
-  const old = listTables(db, 'before')
-  const now = listTables(db, 'after')
+export function compareTables(db: Database): Outcome[] {
+  const own = compareKind(db, false)
+  // A virtual table's shadow tables, whose names begin with its own, come and go with it.
+  const whole = own.flatMap((each) => ('schema' in each && each.schema !== 'kept' ? fold(each.table) : []))
+  const internal = compareKind(db, true).filter(
+    (each) => !('schema' in each) || each.schema === 'kept' || !whole.includes(fold(each.table).replace(/_[^_]*$/, ''))
+  )
+  return [...own, ...internal.map((each) => ({ ...each, isInternal: true as const }))]
+}
+
+function compareKind(db: Database, isInternal: boolean): Outcome[] {
+  const old = listTables(db, 'before', isInternal)
+  const now = listTables(db, 'after', isInternal)
   const unknown: { table: string; reason: string }[] = []
   function attempt<Result>(table: string, read: () => Result[]): Result[] {
     try {

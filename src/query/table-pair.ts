@@ -6,6 +6,7 @@
  *   one changed row.
  * - A row has changed if one of its old values is no longer there. That includes a value in a dropped column. A new
  *   column alone changes no row.
+ * - A row that is kept under another rowid is counted as renumbered: a full-text index finds its rows by rowid.
  * - A column is renamed if a new column holds exactly its values, by whatever statements they came there.
  * - Each query is a scan, a sort, or a scan with one lookup in the new key's index for each row. None leaves a choice to
  *   SQLite's planner, which compares all rows with all others once a key has another type or collation.
@@ -14,6 +15,9 @@
 import type { Database } from '@sqlite.org/sqlite-wasm'
 import { fold, has, quote } from './sql-names.js'
 
+export const SIDES = ['before', 'after'] as const
+export type Side = (typeof SIDES)[number]
+
 export interface Counts {
   added: number
   changed: number
@@ -21,6 +25,8 @@ export interface Counts {
 }
 
 export interface RowChanges extends Counts {
+  /** The rows that have got another rowid. */
+  renumbered: number
   /** The columns whose values have changed. A table without a key names none. */
   changedColumns: string[]
   addedColumns: string[]
@@ -29,6 +35,8 @@ export interface RowChanges extends Counts {
   droppedValues: number[]
   renamedColumns: ColumnPair[]
 }
+
+type RowCounts = Pick<RowChanges, keyof Counts | 'renumbered' | 'changedColumns'>
 
 /** The names of a column before and after. */
 export interface ColumnPair {
@@ -41,18 +49,25 @@ export interface Table {
   sql: string
   rows: number
   columns: string[]
+  /** A name of the rowid that no column hides, or null for a table WITHOUT ROWID. */
+  rowid: string | null
   key: { name: string; type: string; collation: string }[]
 }
 
 /** The plus sign keeps SQLite from converting 7 and '007' to one type, and the collation from ignoring case. */
 const exactly = (column: string): string => `+${column} collate binary`
+/** SQLite takes 1 and 1.0 for equal, although they divide differently. */
 const differs = ({ from, to }: ColumnPair): string =>
-  `${exactly(`a.${quote(from)}`)} is not ${exactly(`b.${quote(to)}`)}`
+  `(${exactly(`a.${quote(from)}`)} is not ${exactly(`b.${quote(to)}`)} or typeof(a.${quote(from)}) != typeof(b.${quote(to)}))`
+/** For sorting, a float becomes a blob with its digits, and any blob gets a prefix. So it equals no integer. */
+const typed = (column: string): string =>
+  `case typeof(${column}) when 'real' then cast('r' || quote(${column}) as blob) when 'blob' then cast('b' || ${column} as blob)
+   else +${column} end collate binary`
 /** A chain of ORs would exceed SQLite's depth of expressions for a wide table. */
 const anyOf = (tests: string[]): string =>
   `case when 0 then 0 ${tests.map((test) => `when ${test} then 1`).join(' ')} else 0 end`
 
-export function readTable(db: Database, side: 'before' | 'after', name: string): Table {
+export function readTable(db: Database, side: Side, name: string): Table {
   const sql = `${side}.${quote(name)}`
   const columns = db.selectValues('select name from pragma_table_info(?, ?) order by cid', [name, side]).map(String)
   const key = db.selectArrays(
@@ -61,8 +76,13 @@ export function readTable(db: Database, side: 'before' | 'after', name: string):
      from pragma_table_info(?1, ?2) c where pk > 0 order by pk`,
     [name, side]
   )
+  const hasRowid = db.selectValue('select not wr from pragma_table_list(?) where schema = ?', [name, side]) === 1
+  const taken = db.selectValues('select name from pragma_table_xinfo(?, ?)', [name, side]).map(String)
+  const rowid = hasRowid ? ['_rowid_', 'rowid', 'oid'].find((each) => !has(taken, each)) : null
+  if (rowid === undefined) throw new Error('its columns hide its rowids')
   return {
     sql,
+    rowid,
     rows: Number(db.selectValue(`select count(*) from ${sql}`)),
     columns,
     key: key.map(([name, type, collation]) => ({ name: `${name}`, type: `${type}`, collation: `${collation}` }))
@@ -167,7 +187,13 @@ export class TablePair {
     return [...this.#shared.map(differs), ...this.#dropped.map((name) => `a.${quote(name)} is not null`)]
   }
 
-  #byKey(join: string): Counts & { changedColumns: string[] } {
+  /** Null unless both versions have rowids. Otherwise their definitions differ, or neither has any. */
+  get #rowids(): ColumnPair | null {
+    const [from, to] = [this.old.rowid, this.now.rowid]
+    return from === null || to === null ? null : { from, to }
+  }
+
+  #byKey(join: string): RowCounts {
     const { old, now } = this
     const isChanged = anyOf(this.#changeTests)
     const ofColumns = this.#numbers(`select ${this.#shared.map((pair) => `max(${differs(pair)})`).join()} from ${join}`)
@@ -178,32 +204,29 @@ export class TablePair {
       : `select ${isChanged} as changed from ${join}`
     const [kept = 0, changed = 0] = this.#numbers(`select count(*), total(changed) from (${pairs})`)
     const changedColumns = this.#shared.filter((_, index) => changed > 0 && ofColumns[index]).map(({ from }) => from)
-    return { added: now.rows - kept, changed, deleted: old.rows - kept, changedColumns }
+    const [renumbered = 0] = this.#rowids ? this.#numbers(`select total(${differs(this.#rowids)}) from ${join}`) : []
+    return { added: now.rows - kept, changed, deleted: old.rows - kept, renumbered, changedColumns }
   }
 
-  #byContent(): Counts & { changedColumns: string[] } {
-    const [gone, come] = this.#isUntouched() ? [0, 0] : this.#surplus(this.#shared, this.#dropped)
+  #byContent(): RowCounts {
+    if (this.#isUntouched()) return { added: 0, changed: 0, deleted: 0, renumbered: 0, changedColumns: [] }
+    const [gone, come] = this.#surplus(this.#shared, this.#dropped)
+    const [displaced = gone] = this.#rowids ? this.#surplus([...this.#shared, this.#rowids], this.#dropped) : []
     const changed = Math.min(gone, come)
-    return { added: come - changed, changed, deleted: gone - changed, changedColumns: [] }
+    return { added: come - changed, changed, deleted: gone - changed, renumbered: displaced - gone, changedColumns: [] }
   }
 
   /** Whether both versions have the same rows under the same rowids, which is found without memory. */
   #isUntouched(): boolean {
     const { old, now } = this
-    if (old.rows !== now.rows || has([...old.columns, ...now.columns], '_rowid_')) return false
-    try {
-      const join = `${old.sql} a left join ${now.sql} b on b._rowid_ = a._rowid_`
-      return !this.#exists(join, anyOf(['b._rowid_ is null', ...this.#changeTests]))
-    } catch {
-      // One of them is a table WITHOUT ROWID.
-      return false
-    }
+    if (old.rows !== now.rows || this.#rowids === null) return false
+    const join = `${old.sql} a left join ${now.sql} b on b.${now.rowid} = a.${old.rowid}`
+    return !this.#exists(join, anyOf([`b.${now.rowid} is null`, ...this.#changeTests]))
   }
 
   /** Counts the rows that only the old version has, and only the new one, if rows consist of these columns. */
   #surplus(columns: ColumnPair[], dropped: string[] = []): [gone: number, come: number] {
-    const select = (side: keyof ColumnPair) =>
-      columns.map((pair, index) => `${exactly(quote(pair[side]))} as c${index}`)
+    const select = (side: keyof ColumnPair) => columns.map((pair, index) => `${typed(quote(pair[side]))} as c${index}`)
     const lost = anyOf(dropped.map((name) => `${quote(name)} is not null`))
     const groups = ['lost', ...columns.map((_, index) => `c${index}`)].join()
     const [gone = 0, come = 0] = this.#numbers(

@@ -1,6 +1,6 @@
-/** Prints what the program of a dry run has done to the rows, keys and files of the state. */
+/** Prints what the program of a dry run has done to the data. */
 import { DEFAULT_DATABASE } from '../../admin/query.js'
-import { describeDataChange } from '../../base/data-change-words.js'
+import { describeDataChange, needsBackup } from '../../base/data-change-words.js'
 import type { DataChange } from '../../debug/count-changes.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
 import { formatTable } from '../terminal/table.js'
@@ -8,14 +8,13 @@ import { formatTable } from '../terminal/table.js'
 type Counted = Exclude<DataChange, { of: 'unknown' }>
 
 function nameOf(change: Counted): string {
-  if (!('database' in change)) return change.of === 'keys' ? 'keys' : 'other files'
+  if (!('database' in change)) return change.of === 'files' ? 'other files' : change.of
   const name = change.of === 'table' ? `table ${change.table}` : change.name
   return `${name}${change.database === DEFAULT_DATABASE ? '' : ` of ${change.database}`}`
 }
 
 export function printDataChanges(changes: DataChange[]): void {
   const counted = changes.filter((change) => change.of !== 'unknown')
-  if (changes.length === 0) printLine('It adds, changes and deletes no row, key or other file.')
   if (counted.length > 0) {
     const counts = (['added', 'changed', 'deleted'] as const).map((title) => ({
       title,
@@ -28,10 +27,20 @@ export function printDataChanges(changes: DataChange[]): void {
     ]
     printLine(`\n${formatTable(counted, columns)}\n`)
   }
+  if (changes.every(({ of }) => of === 'migrations'))
+    printLine('It changes no data: databases, keys, jobs and files are as before.')
   for (const change of changes)
     if (change.of === 'unknown') printLine(printable(`Not counted: ${change.name} (${change.reason}).`))
-  if (counted.some(({ of, changed, deleted }) => of !== 'files' && changed + deleted > 0))
+  if (counted.some(needsBackup))
     printNote(
       'warning: going back to the old program will not bring back what is changed or deleted: make a backup first'
+    )
+}
+
+/** For a list of migrations that is out of order. An older library then runs a step twice, as its checksums show. */
+export function warnOfRepeats(changes: DataChange[]): void {
+  for (const { step, of } of changes.flatMap((change) => (change.of === 'migrations' ? change.repeats : [])))
+    printNote(
+      `warning: migration ${step} has the text of migration ${of}, and this deploy would run it a second time: unless you mean that, move it back to place ${of}`
     )
 }

@@ -1,7 +1,7 @@
 /** Announces a deploy that waits for this validator, and shows its dry run and its differences before the approval. */
 import { useEffect, useState } from 'preact/hooks'
 import type { ApprovalResult, PendingChangeView } from '../../admin/index.js'
-import { describeDataChange } from '../../base/data-change-words.js'
+import { describeDataChange, needsBackup } from '../../base/data-change-words.js'
 import { formatCount } from '../../base/format.js'
 import type { DeployReview, DryRun, Snapshot } from '../types.js'
 import { BackupButton } from './backup.js'
@@ -56,16 +56,13 @@ function verdictOf(dryRun: DryRun | null): { tone: Tone; text: string } {
 }
 
 function DataChanges({ changes }: { changes: NonNullable<DryRun['changes']> }) {
-  const isLossy = changes.some(
-    ({ of, changed = 0, deleted = 0, droppedColumns = [] }) =>
-      of !== 'files' && changed + deleted + droppedColumns.length > 0
-  )
+  const isLossy = changes.some(needsBackup)
   return (
     <>
       <Table
         rows={changes}
         keyOf={(change) => change}
-        empty="It adds, changes and deletes no row, key or other file."
+        empty="It changes no data: databases, keys, jobs and files are as before."
         columns={[
           ['Data', ({ of, table, name }) => visible(table === undefined ? (name ?? of) : `table ${table}`)],
           ['Added', ({ added }) => added ?? '?', 'number'],

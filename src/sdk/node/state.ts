@@ -100,6 +100,11 @@ export class Store implements State {
     return { entries, next: null }
   }
 
+  /** Yields each key with the bytes of its value, in which 1 and 1.0 differ, for a comparison of two states. */
+  *stored(prefix: string): Generator<[key: string, bytes: string], undefined> {
+    for (const [key, value] of this.#scan(prefix, '', undefined)) yield [textOfKey(key), value]
+  }
+
   /** Keeps or undoes the changes of the current request. */
   endRequest(isKept: boolean): void {
     if (this.#undo.size === 0) return

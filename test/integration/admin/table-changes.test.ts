@@ -1,11 +1,8 @@
 import initSqlite from '@sqlite.org/sqlite-wasm'
 import { expect, it } from 'vitest'
 import { describeDataChange } from '../../../src/base/data-change-words.js'
-import { readFromProcess } from '../../../src/operator/query-process.js'
 import { compareSchemas } from '../../../src/query/schema-changes.js'
 import { compareTables, type TableChange } from '../../../src/query/table-changes.js'
-import { makeTempDir } from '../../helpers/cluster.js'
-import { writeTree } from '../../helpers/trees.js'
 
 const sqlite = await initSqlite()
 
@@ -40,8 +37,9 @@ it.each([
   expect(compare(columns, ROWS, migration)).toMatchObject([{ table: 't', added, changed, deleted }])
 })
 
-it('finds nothing in a table that was only rebuilt, and skips the index of a full-text table', () => {
-  expect(compare('(id, name)', ROWS, rebuild('(id, name)'))).toEqual([])
+it('finds only new rowids in a rebuilt table, and leaves out the index of a new full-text table', () => {
+  expect(compare('(id, name)', ROWS, rebuild('(id, name)'))).toMatchObject([{ changed: 0, renumbered: 2 }])
+  expect(compare('(id integer primary key, name)', ROWS, rebuild('(id integer primary key, name)'))).toEqual([])
   const search = "create virtual table after.s using fts5(a); insert into s values ('x')"
   expect(compare('(id, name)', ROWS, search)).toMatchObject([{ table: 's', schema: 'created', added: 1 }])
 })
@@ -106,34 +104,47 @@ const RULES = `create unique index SIDE.one_name on t(name); create index SIDE.b
 it.each([
   ['renames', 'alter table after.t rename name to "The title"; alter table after.t rename to people', []],
   ['a complete rebuild', `${rebuild(COLUMNS.replace('unique', 'UNIQUE -- one each\n'))}; ${RULES}`, []],
-  ['a new name for an index', 'drop index after.one_name; create unique index after.other on t(name)', []],
   [
     'a weaker index',
-    'drop index after.one_name; create unique index after.one_name on t(id, name)',
-    ['changed unique index one_name of t']
+    'drop index after.by_mail; create index after.by_mail on t(mail)',
+    [
+      "index by_mail of t: was CREATE INDEX by_mail on t(lower(mail)) where name > 'a'; is CREATE INDEX by_mail on t(mail)"
+    ]
   ],
   [
-    'another trigger',
-    'drop trigger after.keep; create trigger after.keep before delete on t begin select 1; end',
-    ['changed trigger keep']
+    'a new trigger',
+    'create trigger after.more before insert on t begin select 1; end',
+    ['trigger more: adds CREATE TRIGGER more before insert on t begin select 1; end']
+  ],
+  [
+    'a new column',
+    'alter table after.t add more text; alter table after.t add n default 1',
+    ['definition of t: adds n default 1']
+  ],
+  [
+    'another collation and rule for conflicts',
+    `${rebuild(COLUMNS.replace('unique', 'collate nocase unique on conflict ignore'))}; ${RULES}`,
+    ['definition of t: was mail unique; is mail collate nocase unique on conflict ignore']
+  ],
+  [
+    'a rebuild after the last row was deleted',
+    `update before.sqlite_sequence set seq = 3; ${rebuild(COLUMNS)}; ${RULES}`,
+    ['autoincrement counter of t: was 3; is 1']
   ],
   [
     'a bare rebuild',
     rebuild('(id, name, mail, boss)'),
     [
-      'autoincrement of t',
-      "check (name != '') of t",
-      'default (name) of t',
-      'foreign key (boss) of t',
-      'index by_mail of t',
-      'not null (name) of t',
-      'primary key (id) of t',
-      'trigger keep',
-      'unique (mail) of t',
-      'unique index one_name of t'
+      expect.stringMatching(
+        /^definition of t: was id integer primary key autoincrement, .* cascade; is id, name, mail, boss$/
+      ),
+      'index one_name of t: drops CREATE UNIQUE INDEX one_name on t(name)',
+      expect.stringMatching(/^index by_mail of t: drops/),
+      expect.stringMatching(/^trigger keep: drops/),
+      'autoincrement counter of t: was 1; is 0'
     ]
   ]
-])('names what the schema loses by %s', (_, migration, lost) => {
+])('shows what differs in the schema after %s', (_, migration, lost) => {
   const db = new sqlite.oo1.DB(':memory:')
   for (const side of ['before', 'after'])
     db.exec(`attach ':memory:' as ${side}; create table ${side}.t ${COLUMNS};
@@ -141,7 +152,7 @@ it.each([
   db.exec(migration.replaceAll('SIDE', 'after'))
   const changes = compareSchemas(db, compareTables(db) as TableChange[])
   db.close()
-  expect(changes.map(({ name, changed }) => (changed ? `changed ${name}` : name)).sort()).toEqual(lost)
+  expect(changes.map((change) => `${change.name}: ${describeDataChange({ of: 'schema', ...change })}`)).toEqual(lost)
 })
 
 it('agrees with a plain comparison of random tables', () => {
@@ -163,13 +174,4 @@ it('agrees with a plain comparison of random tables', () => {
       }
     ])
   }
-})
-
-it('counts a file in kv/ that holds no key', async () => {
-  const dir = writeTree(await makeTempDir(), { 'before/state/kv/users.dat': 'Ann', 'after/state/kv/users.dat': '' })
-  const changes: unknown[] = []
-  const rows = (given: unknown[][]) => void changes.push(...given.map(([json]) => JSON.parse(json as string)))
-  const job = { seq: 0, differing: [{ path: 'kv/users.dat', kind: 'changed' as const }] }
-  await readFromProcess(job, dir, { head() {}, rows }, new AbortController().signal)
-  expect(changes).toMatchObject([{ of: 'files', changed: 1 }])
 })
