@@ -11,8 +11,9 @@ This file verifies no receipts, so you trust the node for an answer until `hp-p2
 
 from .client import Client
 from .errors import ClientError
+from .files import File
 from .key import Key
-from .replies import Event
+from .replies import CutOff, Event
 from .subscription import Subscription
 
-__all__ = ["Client", "ClientError", "Event", "Key", "Subscription"]
+__all__ = ["Client", "ClientError", "CutOff", "Event", "File", "Key", "Subscription"]

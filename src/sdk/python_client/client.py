@@ -17,9 +17,11 @@ from typing import TYPE_CHECKING, Any
 
 from .batches import _ALL, _BATCH_MESSAGES_MAX, _Batch, _CLOCK_LAG_MOST, _LIFE_MOST, _LIFE_USUAL, _encode, _expiry_of, _parse_ticket, _scan_batch, _ticket_of
 from .errors import ClientError, _MALFORMED, _NETWORK_ERRORS, _Retry, _Unsent
+from .files import File, _file_of, _is_file, _value_of
 from .key import Key
 from .node import _Node, _PROXY_REFUSALS, _Result, _is_transient, _pause_of
-from .replies import _Info, _KINDS, _decode, _or_raise, _parse_answers
+from .replies import CutOff, _Info, _Reply, _cut_off_of, _or_raise, _parse_answers
+from .search import _Search
 from .subscription import Subscription
 
 if TYPE_CHECKING:
@@ -36,7 +38,7 @@ class Client:
 
     Threads may share a client, a forked process may go on with it, and a pool of processes may get it as an argument.
 
-    - `urls` is the address of a node, or a list of addresses.
+    - `urls` is the address of a node, or a list of addresses. Its query, if it has one, is not sent.
     - `key` is the user's `Key`. By default, the client makes a new one.
     - `network` is the network's id. If you give it, the client signs for no other network.
     - `timeout` is how long a call may take, in seconds.
@@ -70,6 +72,7 @@ class Client:
         if not self._nodes:
             raise ClientError("connect_failed", "no URL to connect to")
         self._first, self._count = 0, 0
+        self._search = _Search(len(self._nodes) - 1)
         # Pairs of a network and a ledger. Threads can add to a set without a lock, which no fork or pickle would survive.
         self._seen: set[tuple[bytes, int]] = set()
         self._in_doubt: list[_Batch] = []
@@ -122,36 +125,22 @@ class Client:
         results = self._deliver(batch, None, index, receipt, self.timeout)
         return results if index == _ALL else _or_raise(results[index])
 
-    def read(self, message: object, raw: bool = False, after: int = 0) -> Any:
+    def read(self, message: object, raw: bool = False, after: int = 0, on_cut_off: Callable[[CutOff], object] | None = None) -> Any:
         """Asks one node, as this user, and changes nothing. With `raw=True`, message and answer pass unchanged.
 
         The state includes all that this client has seen, and the ledger `after`, such as another client's `seen_seq`.
+        `on_cut_off(cut_off)` is called first if the answer comes from a node that is cut off from its network, and no
+        other node does better. Raise there to refuse such an answer.
+
+        The answer of a contract without a library keeps its last line end. A file comes as text, bytes or a JSON value,
+        by its type. That can round a number, so use `download` for files.
         """
-        if not isinstance(after, int) or after < 0:
-            raise ValueError("after must be the number of a ledger, such as seen_seq gives")
-        body = _encode(message)
-        self._resolve_in_doubt()
+        return self._read(message, raw, after, on_cut_off, (lambda reply: reply.body) if raw else _value_of)
 
-        def attempt(node: _Node, wait: float) -> Any:
-            info = node.info(self.network, wait)
-            expiry = _expiry_of(node, info, _LIFE_USUAL, self.clock_lag)
-            headers = self._sign(b"hp-p2p/read/1\xff" + info.network + struct.pack(">Q", expiry) + body)
-            headers.update({"HP-Expiry": expiry, "HP-After": max(after, self._seen_in(info.network))})
-            try:
-                reply = node.call("/v1/read" + "?raw" * raw, body, headers, wait)
-            except socket.timeout:  # noqa: UP041 (It is no TimeoutError before Python 3.10.)
-                # A node holds a read back while it catches up, so its silence is no reason to give up.
-                raise _Retry(ClientError("busy", f"{node.url} has not answered the read")) from None
-            self._see(info.network, reply.headers.get("HP-Ledger"))
-            if reply.status in (200, 204):
-                kind = _KINDS.get(reply.headers.get_content_type(), "bytes") if reply.body else "text"
-                return node.parse(reply, lambda answer: _decode("bytes" if raw else kind, answer))
-            code, _, reason = node.error_of(reply, "read_failed")
-            if reply.status in (429, 503):
-                raise _Retry(ClientError("busy", reason), True, _pause_of(reply))
-            raise ClientError({"contract_error": code, "read_off": "unsupported"}.get(code, "read_failed"), reason)
-
-        return self._try_nodes(attempt, lambda: False)
+    def download(self, message: object, after: int = 0, on_cut_off: Callable[[CutOff], object] | None = None) -> File:
+        """Like `read`, for a contract that answers with a file of up to 256 MiB. Any other answer raises `bad_answer`."""
+        no_file = ClientError("bad_answer", "the contract's answer is no file: use read")
+        return self._read(message, False, after, on_cut_off, lambda reply: _file_of(reply) if _is_file(reply) else no_file)
 
     def subscribe(
         self,
@@ -161,6 +150,7 @@ class Client:
         read: object = None,
         on_state: Callable[[Any], object] | None = None,
         private: bool = False,
+        on_behind: Callable[[str], object] | None = None,
     ) -> Subscription:
         """Follows the contract's events, and returns a `Subscription`.
 
@@ -170,8 +160,10 @@ class Client:
         - `read` is a message whose answer goes to `on_state(answer)`: first, unless there is a `cursor`, and after each
           gap. The events that follow are exactly those that happened after this read.
         - `private=True` signs the subscription. It then also gets this user's private events, and `read` runs as this user.
+        - `on_behind(reason)` is called if the node lacks recent ledgers, and no other node is left to try. The events
+          come late, but none is lost.
         """
-        return Subscription(self, [topics] if isinstance(topics, str) else topics, cursor, on_gap, read, on_state, private)
+        return Subscription(self, [topics] if isinstance(topics, str) else topics, cursor, on_gap, read, on_state, private, on_behind)
 
     def close(self) -> None:
         """Closes the idle connections. Calls of other threads go on, and a later call connects again."""
@@ -197,6 +189,69 @@ class Client:
 
     def _sign(self, data: bytes) -> dict[str, str | int]:
         return {"HP-User": self.key.public_key, "HP-Signature": self.key.sign(data).hex()}
+
+    def _leave(self, node: _Node) -> None:
+        """The next call begins with the node after this one."""
+        node.forget()
+        index = self._nodes.index(node)
+        if self._first == index:
+            self._first = (index + 1) % len(self._nodes)
+
+    def _read(
+        self, message: object, raw: bool, after: int, on_cut_off: Callable[[CutOff], object] | None, parse: Callable[[_Reply], Any]
+    ) -> Any:
+        if not isinstance(after, int) or after < 0:
+            raise ValueError("after must be the number of a ledger, such as seen_seq gives")
+        body = _encode(message)
+        self._resolve_in_doubt()
+        end = time.monotonic() + self.timeout
+        # The words of a node that lacks the state for this read.
+        lack: str | None = None
+
+        def attempt(node: _Node, wait: float) -> tuple[_Node, Any, CutOff | None]:
+            nonlocal lack
+            info = node.info(self.network, wait)
+            expiry = _expiry_of(node, info, _LIFE_USUAL, self.clock_lag)
+            headers = self._sign(b"hp-p2p/read/1\xff" + info.network + struct.pack(">Q", expiry) + body)
+            headers.update({"HP-Expiry": expiry, "HP-After": max(after, self._seen_in(info.network))})
+            try:
+                reply = node.call("/v1/read" + "?raw" * raw, body, headers, wait)
+            except socket.timeout:  # noqa: UP041 (It is no TimeoutError before Python 3.10.)
+                # A node holds a read back while it catches up, so its silence is no reason to give up.
+                raise _Retry(ClientError("busy", f"{node.url} has not answered the read")) from None
+            self._see(info.network, reply.headers.get("HP-Ledger"))
+            if reply.status in (200, 204):
+                return node, node.parse(reply, lambda _: parse(reply)), _cut_off_of(reply)
+            code, _, reason = node.error_of(reply, "read_failed")
+            if code == "contract_error":
+                return node, ClientError(code, reason), _cut_off_of(reply)
+            if reply.status in (429, 503):
+                lack = reason if code == "read_unavailable" else lack
+                raise _Retry(ClientError("busy", reason), True, _pause_of(reply))
+            raise ClientError("unsupported" if code == "read_off" else "read_failed", reason)
+
+        try:
+            node, result, cut_off = self._try_nodes(attempt, lambda: False)
+        except ClientError as error:
+            if error.code == "timeout" and lack is not None:
+                raise ClientError("busy", lack) from None
+            raise
+        if cut_off is not None:
+            self._search.resume_if_due()
+        at = self._nodes.index(node)
+        for other in (*self._nodes[at + 1 :], *self._nodes[:at]):
+            wait = min(self.patience, end - time.monotonic())
+            if cut_off is None or wait <= 0 or not self._search.move():
+                break
+            # If this node gives no answer, that of the node that is cut off is the best there is.
+            with contextlib.suppress(ClientError, _Retry, *_NETWORK_ERRORS, *_MALFORMED):
+                _, result, cut_off = attempt(other, wait)
+                self._first = self._nodes.index(other)
+        if cut_off is None:
+            self._search.end()
+        elif on_cut_off is not None:
+            on_cut_off(cut_off)
+        return _or_raise(result)
 
     def _resolve_in_doubt(self) -> None:
         """A read that did not wait for a request in doubt would look like proof that the request had no effect."""
@@ -337,10 +392,9 @@ class Client:
                     error = ClientError("connect_failed", f"cannot reach {node.url}: {cause}")
                 except _MALFORMED as cause:
                     error = ClientError("bad_answer", f"{node.url} sent a malformed reply: {cause!r:.200}")
-                node.forget()
-                if self._first == index:
-                    self._first = (index + 1) % len(self._nodes)
-            if not is_transient and not may_run():
+                self._leave(node)
+            # In a later round, the end of the time may have cut an attempt short. That says nothing of its node.
+            if not is_transient and not may_run() and (turn == 0 or time.monotonic() < end):
                 assert error is not None
                 raise error
             pause = max(0.1 * 2 ** min(turn, 4), min(not_before.values()) - time.monotonic())

@@ -42,3 +42,7 @@ class _Retry(Exception):
     def __init__(self, error: ClientError, is_transient: bool = True, pause: float = 0) -> None:
         super().__init__(error)
         self.error, self.is_transient, self.pause = error, is_transient, pause
+
+
+class _Expired(_Retry):
+    """The signature of a subscription is too old, which is no fault of the node."""

@@ -10,11 +10,12 @@ import http.client
 import os
 import socket
 import time
-import urllib.parse
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, TypeVar
 
+from .address import _parse_address
 from .errors import ClientError, _MALFORMED, _Retry
+from .files import _is_file
 from .pace import _PIECE_BYTES, _Transfer
 from .replies import _Info, _Reply, _parse_error, _parse_info
 
@@ -30,13 +31,11 @@ _Result = TypeVar("_Result")
 
 class _Node:
     def __init__(self, url: str, ssl_context: ssl.SSLContext | None) -> None:
-        parts = urllib.parse.urlsplit(url)
-        if parts.scheme not in ("http", "https", "ws", "wss") or not parts.hostname:
-            raise ClientError("connect_failed", f'"{url}" is not an http:// or https:// URL')
+        address = _parse_address(url)
         secure = functools.partial(http.client.HTTPSConnection, context=ssl_context)
-        kind = secure if parts.scheme in ("https", "wss") else http.client.HTTPConnection
-        self._dial = functools.partial(kind, parts.netloc)
-        self.url, self._prefix = url, parts.path.rstrip("/")
+        kind = secure if address.is_secure else http.client.HTTPConnection
+        self._dial = functools.partial(kind, address.host, address.port)
+        self.url, self._prefix, self._login = address.url, address.prefix, address.headers
         self._info: _Info | None = None
         # A call takes its connection out of this list, so no two threads have the same one.
         self._idle: list[tuple[http.client.HTTPConnection, int, float]] = []
@@ -88,12 +87,12 @@ class _Node:
             is_sent = False
             # A proxy may refuse a large body and hang up before it has all of it. Its reply can still be read.
             try:
-                connection.request("GET" if body is None else "POST", self._prefix + path, content, headers)
+                connection.request("GET" if body is None else "POST", self._prefix + path, content, {**self._login, **headers})
                 is_sent = True
             except OSError as error:
                 if isinstance(error, socket.timeout):
                     raise
-            with connection.getresponse() as response:
+            with transfer.response_of(connection) as response:
                 reply = _Reply(response.status, response.headers, transfer.read(response))
             is_reusable = is_sent and connection.sock is not None
             return reply
@@ -105,12 +104,12 @@ class _Node:
 
     def ask_for_stream(self, path: str, headers: Mapping[str, str | int], wait: float) -> http.client.HTTPConnection:
         connection = self._dial(timeout=wait)
-        connection.request("GET", self._prefix + path, headers={"Connection": "close", **headers})
+        connection.request("GET", self._prefix + path, headers={"Connection": "close", **self._login, **headers})
         return connection
 
     def parse(self, reply: _Reply, parse_body: Callable[[bytes], _Result]) -> _Result:
         """A page with status 200 may be a proxy's, such as its form for logging in."""
-        if reply.headers.get_content_type() == "text/html":
+        if reply.headers.get_content_type() == "text/html" and not _is_file(reply):
             raise self._foreign(reply, "bad_answer")
         return parse_body(reply.body)
 

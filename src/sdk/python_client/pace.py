@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import contextlib
 import http.client
+import io
 import socket
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from typing import Any
 
 _BODY_BYTES_MAX = 256 * 1024 * 1024
 # A slower transfer counts as stalled.
@@ -16,12 +18,48 @@ _GAP_MOST = 30
 _PIECE_BYTES = 16 * 1024
 
 
+class _Timed(io.RawIOBase):
+    """A socket's bytes, with a call before each read."""
+
+    def __init__(self, raw: Any, before_read: Callable[[], None]) -> None:
+        self._raw, self._before_read = raw, before_read
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> Any:
+        self._before_read()
+        return self._raw.readinto(buffer)
+
+    def close(self) -> None:
+        self._raw.close()
+        super().close()
+
+
 class _Transfer:
     """One request and its response. It raises `socket.timeout` when they stall or trickle."""
 
     def __init__(self, sock: socket.socket, wait: float) -> None:
         self._socket, self._wait, self._start = sock, wait, time.monotonic()
         self._due = self._start + wait
+        self._is_timed = True
+
+    def response_of(self, connection: http.client.HTTPConnection) -> http.client.HTTPResponse:
+        """A socket's timeout begins anew with each byte, so a node could hold a call for ever with "100 Continue"."""
+        keep_time = self._keep_time
+
+        class Response(http.client.HTTPResponse):
+            def begin(self) -> None:
+                self.fp = io.BufferedReader(_Timed(self.fp.detach(), keep_time))
+                super().begin()
+
+        connection.response_class = Response
+        return connection.getresponse()
+
+    def leave_open(self, silence: float) -> None:
+        """The rest of the response is a stream, which may pause for this long."""
+        self._is_timed = False
+        self._socket.settimeout(silence)
 
     def pieces_of(self, body: bytes) -> Iterator[bytes]:
         # The kernel would otherwise take megabytes at once, and their journey would look like the node's silence.
@@ -50,6 +88,12 @@ class _Transfer:
         # Only a link that has proven slow may have long gaps. On a quick one, a frozen node is left as soon as ever.
         gap = min(4 * (now - self._start), _GAP_MOST)
         self._due = min(self._due + count / _LEAST_BYTES_PER_SECOND, now + self._wait + gap)
-        if self._due <= now:
+        self._keep_time()
+
+    def _keep_time(self) -> None:
+        if not self._is_timed:
+            return
+        left = self._due - time.monotonic()
+        if left <= 0:
             raise socket.timeout("the transfer is too slow")  # noqa: UP041 (It is no TimeoutError before Python 3.10.)
-        self._socket.settimeout(self._due - now)
+        self._socket.settimeout(left)

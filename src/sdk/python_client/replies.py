@@ -6,11 +6,12 @@ import base64
 import contextlib
 import http.client
 import json
+import math
 import struct
 import time
 from typing import Any, NamedTuple
 
-from .errors import ClientError, _Retry
+from .errors import ClientError, _Expired, _Retry
 
 _KINDS = {"application/json": "json", "text/plain": "text"}
 
@@ -39,6 +40,21 @@ class Event(NamedTuple("Event", [("topic", str), ("value", Any), ("seq", int), (
     """
 
     __slots__ = ()
+
+
+class CutOff(NamedTuple("CutOff", [("seq", int), ("age_ms", int)])):
+    """Says that a read's answer comes from a node that gets no new ledgers, as a named tuple.
+
+    - `seq` is the node's last ledger.
+    - `age_ms` is how old the answer may be, in ms.
+    """
+
+    __slots__ = ()
+
+
+def _cut_off_of(reply: _Reply) -> CutOff | None:
+    age = reply.headers.get("HP-Cut-Off")
+    return None if age is None else CutOff(int(reply.headers.get("HP-Ledger", 0)), int(age) * 1000)
 
 
 def _decode(kind: str, payload: bytes) -> Any:
@@ -97,14 +113,37 @@ def _parse_message(data: bytes) -> dict | None:
     fields = json.loads(data)
     kind, cursor = fields["type"], fields.get("cursor")
     message = {"type": kind, "cursor": cursor and str(cursor), "reason": str(fields.get("reason"))}
-    if kind == "refused" and fields["isFinal"]:
-        raise ClientError("refused", message["reason"])
-    if kind in ("refused", "behind"):
-        raise _Retry(ClientError("busy", message["reason"]))
+    if kind == "refused":
+        raise _error_of_refusal(str(fields.get("code")), message["reason"], bool(fields["isFinal"]))
     if kind == "event":
         message["event"] = Event(*(fields[name] for name in ("topic", "value", "seq", "index", "timeMs", "cursor")))
     elif kind == "gap":
         message["code"] = fields.get("code")
     elif kind == "state":
         message["value"] = base64.b64decode(fields["bytes"]) if "bytes" in fields else fields["value"]
-    return message if kind in ("event", "state", "gap", "progress") else None
+    elif kind == "progress":
+        message["is_live"] = fields.get("isLive") is True
+    return message if kind in ("event", "state", "gap", "progress", "behind") else None
+
+
+def _error_of_refusal(code: str, reason: str, is_final: bool, pause: float = 0) -> Exception:
+    """The error for a node's refusal of a subscription."""
+    if is_final:
+        return ClientError({"contract_error": code, "failed": "read_failed"}.get(code, "refused"), reason)
+    if code == "expired":
+        return _Expired(ClientError("busy", reason), True, pause)
+    # A node that serves no reads or events will not change its mind.
+    return _Retry(ClientError("unsupported" if code == "off" else "busy", reason), code != "off", pause)
+
+
+def _is_after(cursor: str | None, other: str | None) -> bool:
+    """False if the event of `cursor` has been given out when a subscription stands at `other`."""
+
+    def place(text: str | None) -> tuple[int, float]:
+        seq, *rest = str(text).split("-")
+        return int(seq), int(rest[1]) if len(rest) > 1 else math.inf
+
+    try:
+        return place(cursor) > place(other)
+    except ValueError:
+        return True

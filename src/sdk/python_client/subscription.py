@@ -14,10 +14,11 @@ from collections.abc import Callable, Iterable
 from typing import Any, Protocol
 
 from .batches import _LIFE_USUAL, _encode, _expiry_of
-from .errors import ClientError, _MALFORMED, _NETWORK_ERRORS, _Retry
+from .errors import ClientError, _Expired, _MALFORMED, _NETWORK_ERRORS, _Retry
 from .node import _Node, _PROXY_REFUSALS, _Result, _pause_of
-from .pace import _BODY_BYTES_MAX
-from .replies import Event, _Reply, _parse_message
+from .pace import _BODY_BYTES_MAX, _Transfer
+from .replies import Event, _Reply, _error_of_refusal, _is_after, _parse_message
+from .search import _Search
 
 # A node sends something at least every 15 s in a stream of events.
 _STREAM_SILENCE = 45
@@ -29,6 +30,9 @@ class _Subscriber(Protocol):
     network: str | None
     clock_lag: float
     _seen: set[tuple[bytes, int]]
+    _nodes: list[_Node]
+
+    def _leave(self, node: _Node) -> None: ...
 
     def _sign(self, data: bytes) -> dict[str, str | int]: ...
 
@@ -56,11 +60,14 @@ class Subscription:
         read: object,
         on_state: Callable[[Any], object] | None,
         private: bool,
+        on_behind: Callable[[str], object] | None,
     ) -> None:
         if (read is None) != (on_state is None):
             raise ValueError("give both read and on_state, or neither")
         self.cursor = None if cursor is None else str(cursor)
         self._client, self._on_gap, self._on_state = client, on_gap, on_state
+        self._on_behind, self._search = on_behind, _Search(len(client._nodes) - 1)
+        self._node: _Node | None = None
         self._query = {"topics": ",".join(topics), **({} if read is None else {"read": _encode(read)})}
         self._is_private = private
         self._stream: http.client.HTTPResponse | None = None
@@ -115,6 +122,8 @@ class Subscription:
         while not self._is_closed:
             message, self._unread = self._unread or self._receive(), None
             kind = message["type"]
+            if kind == "event" and not _is_after(message["cursor"], self.cursor):
+                continue
             if kind in ("state", "event"):
                 self._client._see(self._network, message["cursor"])
             elif kind == "gap" and message["code"] == "forked":
@@ -122,6 +131,8 @@ class Subscription:
                 self._client._seen.clear()
             if kind == "state" and self._on_state is not None:
                 self._on_state(message["value"])
+            elif kind == "behind" and self._on_behind is not None:
+                self._on_behind(message["reason"])
             elif kind == "gap" and self._on_gap is not None:
                 self._on_gap(message["reason"])
             elif kind == "gap" and self._on_state is None:
@@ -137,9 +148,11 @@ class Subscription:
             try:
                 if self._stream is not None:
                     return self._read_message(self._stream)
-            except (_Retry, *_NETWORK_ERRORS, *_MALFORMED):
+            except (_Retry, *_NETWORK_ERRORS, *_MALFORMED) as error:
                 self._drop_stream()
                 self._stop_if_closed()
+                if self._node is not None and not isinstance(error, _Expired):
+                    self._client._leave(self._node)
                 time.sleep(0.1 + os.urandom(1)[0] / 256)
             try:
                 return self._open()
@@ -159,7 +172,7 @@ class Subscription:
             self._drop_stream()
             self._stop_if_closed()
             info = node.info(self._client.network, wait)
-            self._network = info.network
+            self._node, self._network = node, info.network
             query = {**self._query, **({} if self.cursor is None else {"cursor": self.cursor})}
             path = "/v1/events?" + urllib.parse.urlencode(query, quote_via=urllib.parse.quote)
             headers: dict[str, str | int] = {"HP-After": self._client._seen_in(info.network)}
@@ -172,13 +185,14 @@ class Subscription:
             connection = node.ask_for_stream(path, headers, wait)
             self._socket = connection.sock
             self._stop_if_closed()
-            self._stream = stream = connection.getresponse()
-            self._socket.settimeout(_STREAM_SILENCE)
+            transfer = _Transfer(connection.sock, wait)
+            self._stream = stream = transfer.response_of(connection)
+            transfer.leave_open(_STREAM_SILENCE)
             if stream.status == 200:
                 return node.parse(_Reply(200, stream.headers, b""), lambda _: self._read_message(stream))
             reply = _Reply(stream.status, stream.headers, stream.read(65536))
-            error = ClientError("refused", node.error_of(reply, "refused")[2])
-            raise _Retry(error, True, _pause_of(reply)) if stream.status in (429, 503) else error
+            code, _, reason = node.error_of(reply, "refused")
+            raise _error_of_refusal(code, reason, stream.status not in (429, 503), _pause_of(reply))
 
         return self._client._try_nodes(attempt, lambda: False)
 
@@ -189,4 +203,14 @@ class Subscription:
                 raise ConnectionError("the stream of events has ended")
             message = _parse_message(line[5:]) if line.startswith(b"data:") else None
             if message is not None:
+                self._move_if_lacking(message)
                 return message
+
+    def _move_if_lacking(self, message: dict) -> None:
+        """Another node may have the events that this one lacks."""
+        if message["type"] == "behind":
+            self._search.resume_if_due()
+        elif message.get("is_live"):
+            self._search.end()
+        if message["type"] in ("gap", "behind") and self._search.move():
+            raise _Retry(ClientError("busy", message["reason"]))
