@@ -8,6 +8,7 @@ const GROUPS = {
     'Message',
     'CallOptions',
     'ReadOptions',
+    'CutOff',
     'RequestOptions',
     'OutcomeOptions'
   ],
@@ -52,18 +53,25 @@ import { HotPocketClient } from 'hp-p2p/client'
 \`loadOrCreateKeyFile\`, \`nodeKeyTools\` and \`wsOpener\` exist only in Node.js. The functions for stored keys and passkeys can be imported anywhere, but work only in browsers. A property with \`?\` is optional.
 The exports that [seal data](../privacy.md) come from \`hp-p2p/seal\`.
 
+The client has no call that downloads a file: \`read\` gives its name, type and size, and \`link\` an address for \`fetch\`.
+
 A page without a bundler imports \`./hp-client.js\` and \`./hp-seal.js\`, which \`hp-p2p init --with-client\` puts into \`public/\` beside a plain page.
 
 ${describeExports(['client/index.d.ts', 'client/node.d.ts', 'client/seal.d.ts'], GROUPS, ['Receipt', 'WebSocketLike'])}`
 }
 
 export function describePythonClient(): string {
-  const groups = { 'Connect, request and read': ['Client', 'Key', 'ClientError'], Events: ['Subscription', 'Event'] }
+  const groups = {
+    'Connect, request and read': ['Client', 'Key', 'ClientError', 'File', 'CutOff'],
+    Events: ['Subscription', 'Event']
+  }
   return `# The Python client
 
 \`hp-p2p client --python > hp_client.py\` writes the client, which is one file for Python 3.8 or later.
 [Clients](../clients.md#python) shows how to use it, and the JavaScript library's page explains the [error codes](../../docs/reference/client-library.md#clienterrorcode).
 The [glossary](../how-it-works.md#glossary) explains terms such as ledger, receipt and ticket.
+
+The client has no uploads, links, sealing, unsigned inputs or \`QuorumClient\`, and verifies no receipts.
 
 ${describePython('dist/sdk/hp_client.py', groups, ['Client', 'Key'])}`
 }

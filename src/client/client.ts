@@ -6,6 +6,7 @@
 
 import { answerOfRead, isFrame, splitFrames, tryDecodeText } from '../codec/frames.js'
 import type { RequestAnswer } from '../model/index.js'
+import { checkUrls } from './addresses.js'
 import { CallLine, LINES } from './calls/line.js'
 import { ClientEmitter, type ClientEvents, type Output } from './client-events.js'
 import { Connector } from './connector.js'
@@ -19,8 +20,8 @@ import type { OpenConnection } from './handshake.js'
 import { type KeyPair, webKeyTools } from './keys.js'
 import { readNotice } from './messages.js'
 import { warnOfMisspeltOptions } from './misspelt-options.js'
-import { type ClientOptions, checkKeyPair, checkUrls, type Settings, withDefaults } from './options.js'
-import { afterOf, type ReadHost, type ReadOptions, readAnywhere } from './reading.js'
+import { type ClientOptions, checkKeyPair, type Settings, withDefaults } from './options.js'
+import { afterOf, Reader, type ReadOptions } from './reading.js'
 import { PendingRequests, sendRequest } from './requests.js'
 import { BatchMaker, type Executed } from './signed/batch.js'
 import { LegacyEvents } from './signed/legacy-events.js'
@@ -61,7 +62,7 @@ export class HotPocketClient {
   readonly #sends: Sends
   readonly #legacyEvents: LegacyEvents
   readonly #subscriptions: Subscriptions
-  readonly #readHost: ReadHost
+  readonly #reader: Reader
   readonly #connector: Connector
   /** `on(name, listener)` listens for one of the `ClientEvents`. */
   readonly on: ClientEmitter['on']
@@ -100,15 +101,17 @@ export class HotPocketClient {
     const listens = () => this.#emitter.hasListeners('message') || this.#emitter.hasListeners('output')
     const otherNodes = reconnect ? urls.length - 1 : 0
     this.#subscriptions = new Subscriptions({ line: this.#line, otherNodes, listens })
-    this.#readHost = {
+    this.#reader = new Reader({
       otherNodes,
+      patienceMs,
+      transfers: this.#line.transfers,
       inDoubt: this.#outbox.inDoubt,
       connect: (signal) => this.#connector.readsOf(signal),
       // Do not fail over while unsigned requests are pending, because their answers would be lost.
       leave: (reads, reason) =>
         this.#connector.connection?.reads !== reads || (this.#requests.size === 0 && this.#connector.leave(reason)),
       isEnded: () => this.#connector.isEnded
-    }
+    })
     this.on = (name, listener) => {
       const off = this.#emitter.on(name, listener)
       this.#subscriptions.listenerAdded()
@@ -233,7 +236,8 @@ export class HotPocketClient {
   /** Like `read`, but input and output pass byte for byte. */
   readRaw(input: string | Uint8Array, options: ReadOptions = {}): Promise<Output> {
     return this.#line.withDeadline(options, async (signal) => {
-      const bytes = await readAnywhere(this.#readHost, encodeMessage(input), afterOf(options), signal)
+      const { bytes, cutOff } = await this.#reader.read(encodeMessage(input), afterOf(options), signal)
+      if (cutOff !== null) options.onCutOff?.(cutOff)
       return { bytes, text: tryDecodeText(bytes) }
     })
   }
@@ -286,6 +290,7 @@ export class HotPocketClient {
     } else if (typeof data === 'string') {
       const notice = readNotice(data)
       if (notice === null) return void this.#takeOutput({ bytes: encodeMessage(data), text: data })
+      if (notice.notice === 'cut_off') return void reads.takeMark(notice)
       if (this.#sends.isOutdated(notice)) return
       reads.takeNotice(notice)
       if (calls.takeNotice(notice)) this.#line.raise(calls)

@@ -16,7 +16,7 @@ import { type Ending, Waiters } from './waiting.js'
 import { OPEN } from './web-socket.js'
 
 /** Requests and reads rely on these notices. */
-const OWN_NOTICES = ['input_rate', 'inputs_unread', 'requests_settled', 'not_listening', 'listening']
+const OWN_NOTICES = ['input_rate', 'inputs_unread', 'requests_settled', 'not_listening', 'listening', 'cut_off']
 
 /** The client's side of the connector. */
 interface Host {
@@ -113,7 +113,7 @@ export class Connector {
 
   #receive(connection: OpenConnection, data: unknown): void {
     if (this.connection !== connection) return
-    const message = this.#host.line.transfers.take(data, connection.calls.tag)
+    const message = this.#host.line.transfers.take(data, connection.calls.tag, connection.calls.sent)
     if (message === MALFORMED) {
       discard(connection.socket)
       this.#lose(connection.url, 1006, 'it sent a malformed piece of a large message')

@@ -64,8 +64,9 @@ export async function openConnection(url: string, options: HandshakeOptions): Pr
     const tags = [bytesToHex(readTag), bytesToHex(callTag)] as const
     socket.send(encodeHelo(challenge, keyPair.publicKey, timestampS, bytesToHex(signature), options.notices, ...tags))
     const backlog = options.network === undefined ? [] : await awaitNetwork(socket, url, options, options.network)
-    const reads = new PendingReads(socket, readTag, options.seen)
-    return { socket, url, challenge, reads, calls: new Calls(url, socket, callTag), backlog }
+    const calls = new Calls(url, socket, callTag)
+    const reads = new PendingReads(socket, readTag, options.seen, calls.sent)
+    return { socket, url, challenge, reads, calls, backlog }
   } catch (error) {
     discard(socket)
     if (error instanceof HotPocketClientError) throw error

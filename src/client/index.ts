@@ -13,6 +13,7 @@ export type { Notice } from './messages.js'
 export { fromPasskey, type PasskeyOptions } from './passkey.js'
 export { QuorumClient, type QuorumOptions } from './quorum-client.js'
 export type { ReadOptions } from './reading.js'
+export type { CutOff } from './reads.js'
 export {
   type Proven,
   ReceiptError,

@@ -1,6 +1,7 @@
 /** The user client library for Node: the same client with `ws`, node:crypto and key files. */
 import { setMaxListeners } from 'node:events'
 import type { Socket } from 'node:net'
+import { unescape as decodeEscapes } from 'node:querystring'
 import { type ClientOptions as SocketOptions, WebSocket } from 'ws'
 import { happyEyeballs } from '../base/happy-eyeballs.js'
 import { createKeyPair, Signer, verifySignature } from '../crypto/keys.js'
@@ -97,7 +98,15 @@ export function wsOpener(
   closingMs = CLOSING_SILENT_MS
 ): OpenWebSocket {
   const options = { ...tls, perMessageDeflate: false, maxPayload: OUTPUT_BYTES_MAX }
-  return (url) => new IdleTimeoutWebSocket(url, options, silentMs, closingMs)
+  return (url) => new IdleTimeoutWebSocket(url, { ...loginOf(url), ...options }, silentMs, closingMs)
+}
+
+/** `ws` would send an address's user and password with their escapes, such as %40 for @. */
+function loginOf(url: string): SocketOptions {
+  const { username, password } = new URL(url)
+  if (username === '' && password === '') return {}
+  const login = Buffer.from(decodeEscapes(`${username}:${password}`)).toString('base64')
+  return { headers: { Authorization: `Basic ${login}` } }
 }
 
 /** Many clients may listen to one signal, which Node.js would report as a leak. */

@@ -40,7 +40,7 @@ export interface ClientOptions {
   /** With false, the client ends when it loses its connection. The default is true. */
   reconnect?: boolean
   /**
-   * How long a signed request waits for one node before the client tries the next. The default is 10,000. Time in
+   * How long a signed request or a read waits for one node before the client tries the next. The default is 10,000. Time in
    * which a large message moves does not count.
    */
   patienceMs?: number
@@ -89,30 +89,10 @@ export function withDefaults(options: ClientOptions): Settings {
   const settings: Settings = { ...CLIENT_DEFAULTS, ...Object.fromEntries(given) }
   settings.lastConnectTimeoutMs = options.connectTimeoutMs ?? settings.lastConnectTimeoutMs
   if (settings.network === undefined) return settings
-  const network = String(settings.network).toLowerCase()
+  const network = String(settings.network).trim().toLowerCase()
   if (parseNetworkId(network) === null) throw new HotPocketClientError('wrong_network', NETWORK_ID_RULE)
   if (settings.sign === false) throw new TypeError('`network` needs signed requests: leave out `sign: false`')
   return { ...settings, network, sign: true }
-}
-
-/** Safari 16 lacks `URL.canParse`. */
-function isUrl(text: string): boolean {
-  try {
-    return new URL(text).host !== ''
-  } catch {
-    return false
-  }
-}
-
-export function checkUrls(urls: string | string[]): string[] {
-  const list = typeof urls === 'string' ? [urls] : [...urls]
-  if (list.length === 0) throw new HotPocketClientError('connect_failed', 'no URL to connect to')
-  for (const url of list) {
-    if (!/^wss?:\/\/./.test(url) || !isUrl(url)) {
-      throw new HotPocketClientError('connect_failed', `"${url}" is not a ws:// or wss:// URL`, { url })
-    }
-  }
-  return list
 }
 
 export function checkKeyPair({ publicKey, secretKey }: KeyPair): void {

@@ -5,12 +5,14 @@
 
 import { answerOfRead, type Frame, isSameBytes } from '../codec/frames.js'
 import type { RequestAnswer } from '../model/index.js'
+import { checkUrls, hasTwins } from './addresses.js'
 import { LINES } from './calls/line.js'
 import { HotPocketClientError, isUncertain } from './errors.js'
 import { copyMessage, encodeLine, type Message } from './frames.js'
 import { webKeyTools } from './keys.js'
-import { type ClientOptions, checkUrls, withDefaults } from './options.js'
+import { type ClientOptions, withDefaults } from './options.js'
 import { afterOf, type ReadOptions } from './reading.js'
+import type { CutOff } from './reads.js'
 import { sendRequest } from './requests.js'
 import { Seen } from './seen.js'
 import type { Executed } from './signed/batch.js'
@@ -35,7 +37,7 @@ export interface QuorumOptions extends Omit<ClientOptions, 'notices' | 'reconnec
 /** Honest nodes differ while a ledger reaches them one by one, so a read is tried this often. */
 const READ_ATTEMPTS = 4
 const READ_RETRY_MS = 100
-/** Once enough nodes are connected, the others get this long to join them. */
+/** Once enough nodes are connected, or have answered, the others get this long to join them. */
 const STRAGGLER_MS = 1000
 
 /** A node closes with these codes when a message is too large, or one too many. */
@@ -67,7 +69,7 @@ export class QuorumClient {
   /** Connects to all nodes as one user. Rejects if fewer than `agree` can be reached. */
   static async connect(urls: string[], options: QuorumOptions = {}): Promise<QuorumClient> {
     const list = checkUrls(urls)
-    if (new Set(list.map((url) => new URL(url).href)).size < list.length) {
+    if (hasTwins(list)) {
       throw new HotPocketClientError('connect_failed', 'a node is listed twice, and would count twice')
     }
     const { agree = Math.floor(list.length / 2) + 1 } = options
@@ -175,15 +177,19 @@ export class QuorumClient {
       if (!this.signer.inDoubt.isEmpty) await this.signer.inDoubt.settle(signal)
       const fork = forkSignal(signal)
       const named = afterOf(options)
-      const ask = async (witness: Witness) => {
+      const ask = async (witness: Witness): Promise<ReadVote> => {
         const after = Math.max(named, this.#seen.seq)
-        const { bytes } = await witness.client.readRaw(line, { ...options, after, signal: fork() })
-        return asExecuted(witness)(answerOfRead(bytes))
+        const mark: Pick<ReadVote, 'cutOff'> = {}
+        const onCutOff = (cutOff: CutOff) => void Object.assign(mark, { cutOff })
+        const { bytes } = await witness.client.readRaw(line, { ...options, after, onCutOff, signal: fork() })
+        return { ...asExecuted(witness)(answerOfRead(bytes)), ...mark }
       }
       for (let attempt = 1; ; attempt++) {
         try {
           const witnesses = await this.#gather(signal)
-          return resultOf(await this.#count(witnesses.map(ask), signal), {}) as Answer
+          const agreed = await this.#count(markedLast(witnesses.map(ask)), signal)
+          if (agreed.cutOff !== undefined) options.onCutOff?.(agreed.cutOff)
+          return resultOf(agreed, {}) as Answer
         } catch (error) {
           signal.throwIfAborted()
           if (attempt === READ_ATTEMPTS || (error as HotPocketClientError).code !== 'no_agreement') throw error
@@ -199,11 +205,11 @@ export class QuorumClient {
   }
 
   /** Settles with the first answer or error that `agree` nodes give. */
-  #count(answers: Promise<Executed>[], signal: Ending): Promise<Executed> {
+  #count<Answer extends Executed>(answers: Promise<Answer>[], signal: Ending): Promise<Answer> {
     const votes: Vote[] = []
     let most = 0
     return new Promise((resolve, reject) => {
-      const take = (vote: Vote): void => {
+      const take = (vote: Answer | HotPocketClientError): void => {
         if (signal.aborted) return void reject(signal.reason)
         votes.push(vote)
         const alike = votes.filter((other) => isSameVote(vote, other))
@@ -222,6 +228,19 @@ export class QuorumClient {
 }
 
 type Vote = Executed | HotPocketClientError
+type ReadVote = Executed & { cutOff?: CutOff }
+
+/** Holds back the answers of nodes that are cut off, so that these decide only where the others do not suffice. */
+function markedLast(votes: Promise<ReadVote>[]): Promise<ReadVote>[] {
+  return votes.map(async (coming) => {
+    const vote = await coming
+    if (vote.cutOff === undefined) return vote
+    await Promise.race([Promise.allSettled(votes), delay(STRAGGLER_MS)])
+    // The vote that came last is counted first.
+    await delay(0)
+    return vote
+  })
+}
 
 const asExecuted =
   ({ client }: Witness) =>

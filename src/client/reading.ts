@@ -2,21 +2,30 @@
  * Runs a client's read with retries and failover. A read first waits for the client's in-doubt requests, so that it
  * does not miss their effects. reads.ts has the wire protocol of reads on one connection.
  */
-import { HotPocketClientError } from './errors.js'
-import { isUnavailable, type PendingReads } from './reads.js'
+import { type ClientErrorCode, HotPocketClientError } from './errors.js'
+import { type CutOff, isUnavailable, type PendingReads } from './reads.js'
+import { Search } from './search.js'
 import type { InDoubtBatches } from './signed/in-doubt-batches.js'
-import type { CallOptions, Ending } from './waiting.js'
+import type { Transfers } from './transfers.js'
+import { type CallOptions, type Ending, TIMER_MS_MAX } from './waiting.js'
 
 /** The options of `read` and `readRaw`. */
 export interface ReadOptions extends CallOptions {
   /** The state must include this ledger too, for example the `seenSeq` of another client. */
   after?: number | undefined
+  /**
+   * Is called before the read ends, if its answer comes from a node that is cut off from its network, and no other node
+   * does better. Throw here to refuse such an answer.
+   */
+  onCutOff?: ((cutOff: CutOff) => void) | undefined
 }
 
 /** What a read needs of its client. */
 export interface ReadHost {
   /** How many other nodes the client can move to. */
   otherNodes: number
+  patienceMs: number
+  transfers: Transfers
   inDoubt: InDoubtBatches
   /** Waits for a connection. */
   connect(ending: Ending): PendingReads | Promise<PendingReads>
@@ -30,34 +39,89 @@ export function afterOf({ after = 0 }: ReadOptions): number {
   throw new RangeError('after must be the number of a ledger, such as `seenSeq` gives')
 }
 
-/** Runs a read, and tries the other nodes if one lacks the state for it. */
-export async function readAnywhere(
-  host: ReadHost,
-  content: Uint8Array,
-  after: number,
-  ending: Ending
-): Promise<Uint8Array> {
-  if (!host.inDoubt.isEmpty) await host.inDoubt.settle(ending)
-  for (let losses = 0, moves = 0; ; ) {
-    const connecting = host.connect(ending)
-    // With an open connection the read is sent immediately, before its caller can change its bytes.
-    const reads = connecting instanceof Promise ? await connecting : connecting
-    try {
-      return await reads.read(content, ending, after)
-    } catch (error) {
-      if (!(error instanceof HotPocketClientError) || host.isEnded()) throw error
-      // A read has no effect, so it is retried after a lost connection, but only once, as it may be the cause.
-      let isLost = false
-      if (error.code === 'closed') {
-        isLost = reads.isLeft || losses === 0
-        if (!reads.isLeft) losses++
+/** What the contract wrote in a read, and the mark of a node that is cut off. */
+export interface ReadResult {
+  bytes: Uint8Array
+  cutOff: CutOff | null
+}
+
+/** After these errors no other node has given an answer, so that of a node that is cut off is the best there is. */
+const UNANSWERED = new Set<ClientErrorCode>(['timeout', 'busy', 'closed', 'not_connected', 'refused', 'unsupported'])
+
+/** Runs a client's reads. It tries the other nodes if one is silent, is cut off, or lacks the state for a read. */
+export class Reader {
+  readonly #search: Search
+  /** How many nodes in a row were left for their silence. Each doubles the patience, so that a slow read can end. */
+  #silences = 0
+
+  constructor(private readonly host: ReadHost) {
+    this.#search = new Search(host.otherNodes)
+  }
+
+  async read(content: Uint8Array, after: number, ending: Ending): Promise<ReadResult> {
+    const { host } = this
+    if (!host.inDoubt.isEmpty) await host.inDoubt.settle(ending)
+    let marked: ReadResult | null = null
+    for (let losses = 0, moves = 0; ; ) {
+      let reads: PendingReads | null = null
+      try {
+        const connecting = host.connect(ending)
+        // With an open connection the read is sent immediately, before its caller can change its bytes.
+        reads = connecting instanceof Promise ? await connecting : connecting
+        const result = await this.#ask(reads, content, after, ending)
+        if (!this.#movesOn(reads, result)) return result
+        marked = result
+      } catch (error) {
+        if (!(error instanceof HotPocketClientError)) throw error
+        if (reads !== null && !host.isEnded()) {
+          // A read has no effect, so it is retried after a lost connection, but only once, as it may be the cause.
+          if (error.code === 'closed' && (reads.isLeft || losses++ === 0)) continue
+          if (isUnavailable(error) && moves++ < host.otherNodes && host.leave(reads, error.message)) continue
+        }
+        if (marked !== null && UNANSWERED.has(error.code)) return marked
+        throw error
       }
-      let isMoved = false
-      if (isUnavailable(error) && moves < host.otherNodes) {
-        moves++
-        isMoved = host.leave(reads, error.message)
-      }
-      if (!isLost && !isMoved) throw error
     }
+  }
+
+  async #ask(reads: PendingReads, content: Uint8Array, after: number, ending: Ending): Promise<ReadResult> {
+    let cutOff: CutOff | null = null
+    const stopWatching = this.host.otherNodes > 0 ? this.#watchSilence(reads) : null
+    try {
+      const bytes = await reads.read(content, ending, after, (mark) => {
+        cutOff = mark
+      })
+      this.#silences = 0
+      return { bytes, cutOff }
+    } finally {
+      stopWatching?.()
+    }
+  }
+
+  /** Leaves a node that replies to no read. Returns a function that ends the watch. */
+  #watchSilence(reads: PendingReads): () => void {
+    const { host } = this
+    const delayMs = Math.min(host.patienceMs * 2 ** this.#silences, TIMER_MS_MAX)
+    let { replies } = reads
+    const check = (): void => {
+      // A read may wait for long behind the client's other reads.
+      const isSilent = reads.replies === replies
+      replies = reads.replies
+      if (isSilent && !reads.isLeft && host.leave(reads, `it has answered no read for ${delayMs} ms`)) this.#silences++
+      else cancel = host.transfers.setTimeout(check, delayMs)
+    }
+    let cancel = host.transfers.setTimeout(check, delayMs)
+    return () => cancel()
+  }
+
+  #movesOn(reads: PendingReads, { cutOff }: ReadResult): boolean {
+    if (cutOff === null) {
+      this.#search.end()
+      return false
+    }
+    // Another read has just made the move.
+    if (reads.isLeft) return true
+    this.#search.resumeIfDue()
+    return this.#search.move() && this.host.leave(reads, 'it is cut off from its network')
   }
 }

@@ -9,6 +9,7 @@ import { isTagged } from './calls/calls.js'
 import { HotPocketClientError } from './errors.js'
 import type { Notice } from './messages.js'
 import { Seen } from './seen.js'
+import { SentBytes } from './sent-bytes.js'
 import { type Ending, Waiters } from './waiting.js'
 import type { WebSocketLike } from './web-socket.js'
 
@@ -20,13 +21,32 @@ const POSITION_BYTES = HEAD_BYTES + 8
 
 const viewOf = (bytes: Uint8Array): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 
+/** Says that a read's answer comes from a node that gets no new ledgers, so that it may be out of date. */
+export interface CutOff {
+  /** The node's last ledger. */
+  seq: number
+  /** How old the answer may be, in ms. */
+  ageMs: number
+}
+
+interface Read {
+  content: Uint8Array
+  after: number
+  mark(cutOff: CutOff): void
+}
+
 /** Matches answers to reads by id. Reads beyond the node's concurrency limit wait here. */
 export class PendingReads {
   /** True once the client itself has given up this node, so that no read was the cause. */
   isLeft = false
-  readonly #waiters = new Waiters<number, { content: Uint8Array; after: number }, Uint8Array>()
-  /** An abandoned read stays here until its answer comes, because the node still counts it. */
-  readonly #sent = new Set<number>()
+  /** How many reads the node has answered or refused. */
+  replies = 0
+  readonly #waiters = new Waiters<number, Read, Uint8Array>()
+  /**
+   * Where each sent read ends among the connection's bytes. An abandoned read stays here until its answer comes, because
+   * the node still counts it.
+   */
+  readonly #sent = new Map<number, number>()
   /** The first read that may be unsent. Reads are sent in the order of their ids. */
   #nextUnsent = 0
   /** Null until the node has announced its limit, and 0 for a node without reads. */
@@ -40,14 +60,23 @@ export class PendingReads {
   constructor(
     private readonly socket: WebSocketLike,
     private readonly tag: Uint8Array,
-    private readonly seen = new Seen()
+    private readonly seen = new Seen(),
+    private readonly sentBytes = new SentBytes()
   ) {}
 
-  /** @param after a ledger that the state must include, beside those that the client has seen */
-  read(content: Uint8Array, signal: Ending, after = 0): Promise<Uint8Array> {
-    const output = this.#waiters.wait(this.#nextId++ % POSITION_ID, { content, after }, signal)
+  /**
+   * @param after a ledger that the state must include, beside those that the client has seen
+   * @param mark is called before the answer, if the node says that it is cut off
+   */
+  read(content: Uint8Array, signal: Ending, after = 0, mark: Read['mark'] = () => {}): Promise<Uint8Array> {
+    const output = this.#waiters.wait(this.#nextId++ % POSITION_ID, { content, after, mark }, signal)
     this.#sendWaiting()
     return output
+  }
+
+  /** Takes the notice `cut_off`, which precedes the answer that it is about. */
+  takeMark({ read, seq, ageMs }: Notice): void {
+    this.#waiters.get(Number(read))?.data.mark({ seq: Number(seq) || 0, ageMs: Number(ageMs) || 0 })
   }
 
   takeNotice({ notice, concurrent, positions, network }: Notice): void {
@@ -73,6 +102,8 @@ export class PendingReads {
       if (message.length === POSITION_BYTES) this.seen.raise(Number(viewOf(message).getBigUint64(HEAD_BYTES)))
       return true
     }
+    this.sentBytes.confirm(this.#sent.get(id) ?? 0)
+    if (this.#sent.has(id)) this.replies++
     const waiter = this.#sent.delete(id) ? this.#waiters.get(id) : undefined
     const rest = message.subarray(HEAD_BYTES + 1)
     try {
@@ -99,8 +130,7 @@ export class PendingReads {
       const read = this.#waiters.get(id)?.data
       if (read === undefined) continue
       this.#sendPosition(Math.max(read.after, this.seen.seq))
-      this.#sent.add(id)
-      this.#send(id, read.content)
+      this.#sent.set(id, this.#send(id, read.content))
     }
   }
 
@@ -112,12 +142,14 @@ export class PendingReads {
     this.#send(POSITION_ID, bytes)
   }
 
-  #send(id: number, content: Uint8Array): void {
+  /** Returns where the message ends among the connection's bytes. */
+  #send(id: number, content: Uint8Array): number {
     const message = new Uint8Array(HEAD_BYTES + content.length)
     message.set(this.tag)
     message.set(content, HEAD_BYTES)
     viewOf(message).setUint32(READ_TAG_BYTES, id)
     this.socket.send(message)
+    return this.sentBytes.add(message.length)
   }
 }
 

@@ -7,6 +7,7 @@
  */
 import { setExtensibleTimeout, TimeCredit } from '../base/rates/pace.js'
 import { decodeReport, PIECE_BYTES, REPORT } from '../codec/transfers.js'
+import type { SentBytes } from './sent-bytes.js'
 import { EXTENSION_MIN_MS } from './waiting.js'
 
 /** The largest message that a client takes. */
@@ -50,12 +51,12 @@ export class Transfers {
   }
 
   /** Takes what the socket has received. Returns a whole message, null if there is none yet, or MALFORMED. */
-  take(data: unknown, tag: Uint8Array): unknown {
+  take(data: unknown, tag: Uint8Array, sent: SentBytes): unknown {
     if (this.#incoming !== null) return this.#takePiece(this.#incoming, data)
     const report = data instanceof ArrayBuffer ? decodeReport(tag, data) : null
     if (report === null) return data
     const { status, count } = report
-    if (status === REPORT.receiving) this.#earn(this.#up, count)
+    if (status === REPORT.receiving) this.#earn(this.#up, sent.claim(count))
     else if (status === REPORT.received) this.#end(this.#up)
     else if (count <= PIECE_BYTES || count > OUTPUT_BYTES_MAX) return MALFORMED
     else {

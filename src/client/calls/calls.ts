@@ -7,6 +7,7 @@ import { type JsonBounds, tryParseJson } from '../../base/json.js'
 import { decodeText } from '../../codec/frames.js'
 import type { HotPocketClientError } from '../errors.js'
 import type { Notice } from '../messages.js'
+import { SentBytes } from '../sent-bytes.js'
 import { OPEN, type WebSocketLike } from '../web-socket.js'
 
 export const CALL_TAG_BYTES = 16
@@ -37,14 +38,15 @@ export class Calls {
   offer: Notice | null = null
   /** The node's notice `input_rate`. It follows the offer, and shows that the node has accepted the user. */
   rate: Notice | null = null
-  readonly #listeners = new Map<number, CallListener>()
+  readonly #listeners = new Map<number, { listener: CallListener; end: number }>()
   #loss: HotPocketClientError | null = null
   #nextId = 0
 
   constructor(
     readonly url: string,
     private readonly socket: WebSocketLike,
-    readonly tag: Uint8Array
+    readonly tag: Uint8Array,
+    readonly sent = new SentBytes()
   ) {}
 
   /** False once the connection has begun to close, from when on it drops what is sent. */
@@ -63,9 +65,10 @@ export class Calls {
   /** Returns the function that cancels the call. */
   open(kind: number, body: Uint8Array, listener: CallListener): () => void {
     const id = this.#nextId++ >>> 0
-    this.#listeners.set(id, listener)
+    const call = { listener, end: 0 }
+    this.#listeners.set(id, call)
     const loss = this.#loss
-    if (loss === null) this.#send(id, kind, body)
+    if (loss === null) call.end = this.#send(id, kind, body)
     else queueMicrotask(() => this.lose(loss))
     return () => {
       if (this.#listeners.delete(id)) this.#send(id, CANCEL, new Uint8Array())
@@ -85,7 +88,8 @@ export class Calls {
   takeReply(message: Uint8Array): boolean {
     if (!isTagged(message, this.tag)) return false
     const id = new DataView(message.buffer, message.byteOffset).getUint32(CALL_TAG_BYTES)
-    const listener = this.#listeners.get(id)
+    const { listener, end = 0 } = this.#listeners.get(id) ?? {}
+    this.sent.confirm(end)
     const status = message[HEAD_BYTES]
     const body = message.subarray(HEAD_BYTES + 1)
     if (status !== PART) this.#listeners.delete(id)
@@ -99,16 +103,18 @@ export class Calls {
     this.#loss = error
     const listeners = [...this.#listeners.values()]
     this.#listeners.clear()
-    for (const listener of listeners) listener.loss(error)
+    for (const { listener } of listeners) listener.loss(error)
   }
 
-  #send(id: number, kind: number, body: Uint8Array): void {
+  /** Returns where the message ends among the connection's bytes. */
+  #send(id: number, kind: number, body: Uint8Array): number {
     const message = new Uint8Array(HEAD_BYTES + 1 + body.length)
     message.set(this.tag)
     new DataView(message.buffer).setUint32(CALL_TAG_BYTES, id)
     message[HEAD_BYTES] = kind
     message.set(body, HEAD_BYTES + 1)
     this.socket.send(message)
+    return this.sent.add(message.length)
   }
 }
 

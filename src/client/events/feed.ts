@@ -8,6 +8,7 @@ import type { Refusal } from '../calls/calls.js'
 import type { CallLine } from '../calls/line.js'
 import { type ClientErrorCode, HotPocketClientError } from '../errors.js'
 import { encodeMessage } from '../frames.js'
+import { Search } from '../search.js'
 import { decodeMessages, type StreamMessage } from './messages.js'
 
 const SUBSCRIBE = 2
@@ -51,14 +52,14 @@ export class Feed {
   #cancelSilence = (): void => {}
   #isPaused = false
   #isEnded = false
-  /** The number of failovers since the subscription was last up to date. */
-  #failovers = 0
+  readonly #search: Search
   /** What the client had seen when it first connected after the feed's last message. A fork may have undone just that. */
   #heardBefore: readonly number[] | null = null
 
   constructor(host: FeedHost, options: FeedOptions) {
     this.#host = host
     this.#options = options
+    this.#search = new Search(host.otherNodes)
     this.#cursor = options.cursor
   }
 
@@ -118,8 +119,9 @@ export class Feed {
     const taken: StreamMessage[] = []
     let leaving: string | null = null
     for (const message of messages) {
+      if (message.type === 'behind') this.#search.resumeIfDue()
       // Another node may have what this one lacks.
-      if ((message.type === 'gap' || message.type === 'behind') && this.#failovers < this.#host.otherNodes) {
+      if ((message.type === 'gap' || message.type === 'behind') && !this.#search.isExhausted) {
         leaving = message.reason
         break
       }
@@ -139,7 +141,7 @@ export class Feed {
     // A node that cannot check the cursor yet only repeats it.
     if ((cursor && cursor !== this.#cursor) || (type === 'progress' && message.isLive)) this.#heardBefore = null
     if (type === 'event' || type === 'state') this.#host.line.seen.raise(parseCursor(cursor)?.seq)
-    if (type === 'progress' && message.isLive) this.#failovers = 0
+    if (type === 'progress' && message.isLive) this.#search.end()
     // After a gap without a cursor comes a state. A subscription without a cursor begins with one too.
     this.#cursor = cursor ?? (type === 'gap' ? null : this.#cursor)
     return true
@@ -147,7 +149,7 @@ export class Feed {
 
   #refused({ code, reason, isFinal }: Refusal): void {
     // A node that serves no reads or events will not change its mind.
-    const isHopeless = isFinal === true || (code === 'off' && this.#failovers >= this.#host.otherNodes)
+    const isHopeless = isFinal === true || (code === 'off' && this.#search.isExhausted)
     if (isHopeless) this.#options.fail(new HotPocketClientError(ERROR_CODES.get(code) ?? 'refused', reason))
     else this.#retry(reason)
   }
@@ -156,9 +158,7 @@ export class Feed {
   #retry(reason: string): void {
     this.#close()
     this.#timer = setTimeout(() => this.reopen(), RETRY_MS.least + Math.random() * RETRY_MS.spread)
-    if (this.#failovers >= this.#host.otherNodes) return
-    this.#failovers++
-    this.#host.line.leave(reason)
+    if (this.#search.move()) this.#host.line.leave(reason)
   }
 
   #watchSilence(): void {

@@ -90,7 +90,10 @@ export class Sends {
 
   /** Hands an unsigned input to the connection immediately. Returns the number that the node gives it. */
   write(input: string | Uint8Array): number {
-    this.#connection.socket.send(input as string | Uint8Array<ArrayBuffer>)
+    const { socket, calls } = this.#connection
+    socket.send(input as string | Uint8Array<ArrayBuffer>)
+    // UTF-8 needs at most three bytes for a unit of a string. Callers without types may pass an ArrayBuffer or a Blob.
+    calls.sent.add(typeof input === 'string' ? 3 * input.length : (input.byteLength ?? new Blob([input as never]).size))
     return this.#used++
   }
 

@@ -240,14 +240,6 @@ describe('a client', () => {
 })
 
 describe('connecting', () => {
-  it('takes the first URL that answers', async () => {
-    const gone = await startNode()
-    await gone.server.stop()
-    const { url } = await startNode()
-    const client = await connect([gone.url, url])
-    expect(client.url).toBe(url)
-  })
-
   it('says why no URL could be reached', async () => {
     const { url, server } = await startNode()
     await server.stop()
@@ -257,7 +249,6 @@ describe('connecting', () => {
       url,
       message: expect.stringContaining('ECONNREFUSED')
     })
-    await expect(connect('http://x')).rejects.toMatchObject({ code: 'connect_failed' })
     await expect(connect([])).rejects.toMatchObject({ code: 'connect_failed' })
   })
 

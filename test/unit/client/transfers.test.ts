@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { SentBytes } from '../../../src/client/sent-bytes.js'
 import { lifeOf } from '../../../src/client/signed/request.js'
 import { MALFORMED, Transfers } from '../../../src/client/transfers.js'
 import { type CallOptions, withDeadline } from '../../../src/client/waiting.js'
@@ -10,7 +11,13 @@ const pieces = (count: number) => Array<ArrayBuffer>(count).fill(new ArrayBuffer
 const uploaded = (count: number, bytes: number) => Array(count).fill(report(REPORT.receiving, bytes))
 const LARGE = report(REPORT.binaryFollows, 100 * PIECE_BYTES)
 
-beforeEach(() => void vi.useFakeTimers())
+let sent: SentBytes
+
+beforeEach(() => {
+  vi.useFakeTimers()
+  sent = new SentBytes()
+  sent.add(2 ** 26)
+})
 afterEach(() => void vi.useRealTimers())
 
 /** A message comes every 5 s. Returns the seconds until a failover of 10 s, and until a call's timeout. */
@@ -22,7 +29,7 @@ function secondsUntilExpiry(messages: unknown[], options: CallOptions = {}, excu
   transfers.setTimeout(note(0), 10_000, excusedMaxMs)
   void withDeadline(options, (ending) => new Promise(() => ending.addEventListener('abort', note(1))), transfers)
   for (const message of messages) {
-    transfers.take(message, TAG)
+    transfers.take(message, TAG, sent)
     vi.advanceTimersByTime(5000)
   }
   vi.runAllTimers()
@@ -38,6 +45,16 @@ it.for([
   ['a transfer without end', uploaded(1000, 30_000), [3610, 3660]]
 ] as [string, unknown[], number[]][])('timeouts excuse only what bytes have earned: %s', ([, messages, seconds]) => {
   expect(secondsUntilExpiry(messages)).toEqual(seconds)
+})
+
+it('believes no report of bytes that were never sent, or that have arrived before', () => {
+  const reports = uploaded(100, 30_000)
+  sent = new SentBytes()
+  expect(secondsUntilExpiry(reports)).toEqual([10, 60])
+  sent.confirm(sent.add(2 ** 26))
+  expect(secondsUntilExpiry(reports)).toEqual([10, 60])
+  sent.add(20_000)
+  expect(secondsUntilExpiry(reports)).toEqual([30, 80])
 })
 
 it('can fail over from a transfer without end while the call still has time', () => {
@@ -56,12 +73,12 @@ it('joins a text byte for byte, and takes no output for a report', () => {
   const { buffer, length } = new TextEncoder().encode(text)
   const output = report(REPORT.textFollows, length, new Uint8Array(16))
   const messages = [output, report(REPORT.textFollows, length), buffer.slice(0, PIECE_BYTES), buffer.slice(PIECE_BYTES)]
-  expect(messages.map((message) => transfers.take(message, TAG))).toEqual([output, null, null, text])
+  expect(messages.map((message) => transfers.take(message, TAG, sent))).toEqual([output, null, null, text])
 })
 
 it('refuses pieces of another size, and a message beyond the limit', () => {
   for (const messages of [[LARGE, 'text'], [LARGE, new ArrayBuffer(1)], [report(REPORT.binaryFollows, 2 ** 31)]]) {
     const transfers = new Transfers()
-    expect(messages.map((message) => transfers.take(message, TAG)).at(-1)).toBe(MALFORMED)
+    expect(messages.map((message) => transfers.take(message, TAG, sent)).at(-1)).toBe(MALFORMED)
   }
 })

@@ -1,0 +1,78 @@
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { HotPocketClientError } from '../../../src/client/errors.js'
+import { Reader } from '../../../src/client/reading.js'
+import { PendingReads } from '../../../src/client/reads.js'
+import type { InDoubtBatches } from '../../../src/client/signed/in-doubt-batches.js'
+import { Transfers } from '../../../src/client/transfers.js'
+import { withDeadline } from '../../../src/client/waiting.js'
+import type { WebSocketLike } from '../../../src/client/web-socket.js'
+import { encodeReadAnswer, HEAD_BYTES } from '../../../src/users/websocket/reads.js'
+
+beforeEach(() => void vi.useFakeTimers())
+afterEach(() => void vi.useRealTimers())
+
+/** Each node runs one read at a time, and answers with its own number. */
+function readerOf(...nodes: { takesMs: number; isCutOff?: boolean }[]) {
+  const client = { moves: 0, read: (): Promise<unknown> => withDeadline({}, read) }
+  const connect = (): PendingReads => {
+    const at = client.moves % nodes.length
+    const send = (message: Uint8Array) =>
+      setTimeout(() => {
+        const id = Buffer.from(message).readUInt32BE(HEAD_BYTES - 4)
+        if (nodes[at]?.isCutOff) reads.takeMark({ notice: 'cut_off', read: id, seq: 1, ageMs: 1 })
+        reads.takeAnswer(encodeReadAnswer(message.subarray(0, HEAD_BYTES), [Uint8Array.of(at)]))
+      }, nodes[at]?.takesMs)
+    const reads = new PendingReads({ send } as unknown as WebSocketLike, new Uint8Array(16))
+    reads.takeNotice({ notice: 'reads', concurrent: 1 })
+    return reads
+  }
+  let present = connect()
+  const reader = new Reader({
+    otherNodes: nodes.length - 1,
+    patienceMs: 10_000,
+    transfers: new Transfers(),
+    inDoubt: { isEmpty: true } as InDoubtBatches,
+    connect: () => present,
+    isEnded: () => false,
+    leave: (reads) => {
+      reads.isLeft = true
+      reads.lose(new HotPocketClientError('closed', 'left'))
+      client.moves++
+      present = connect()
+      return true
+    }
+  })
+  const read: Parameters<typeof withDeadline<unknown>>[1] = async (ending) =>
+    (await reader.read(Uint8Array.of(1), 0, ending)).bytes[0]
+  return client
+}
+
+async function readMany(client: { read(): Promise<unknown> }, count = 1): Promise<unknown[]> {
+  const answers = Promise.all(Array.from({ length: count }, () => client.read()))
+  await vi.runAllTimersAsync()
+  return [...new Set(await answers)]
+}
+
+it('tries each node once while all are cut off, however many reads there are, and again a minute later', async () => {
+  const nodes = [0, 1, 2].map(() => ({ takesMs: 1, isCutOff: true }))
+  const client = readerOf(...nodes)
+  expect([await readMany(client, 50), await readMany(client, 50), client.moves]).toEqual([[2], [2], 2])
+  Object.assign(nodes[0] ?? {}, { isCutOff: false })
+  vi.advanceTimersByTime(60_000)
+  expect([await readMany(client, 50), client.moves]).toEqual([[0], 3])
+})
+
+it('stays with a node that works through a long queue of reads', async () => {
+  const client = readerOf({ takesMs: 1000 }, { takesMs: 1000 })
+  expect([await readMany(client, 50), client.moves]).toEqual([[0], 0])
+})
+
+it('lets a read end that takes every node longer than the patience', async () => {
+  const client = readerOf({ takesMs: 25_000 }, { takesMs: 25_000 })
+  expect([await readMany(client), client.moves]).toEqual([[0], 2])
+})
+
+it('leaves a silent node once for all its reads', async () => {
+  const client = readerOf({ takesMs: 1_000_000 }, { takesMs: 1 })
+  expect([await readMany(client, 50), client.moves]).toEqual([[1], 1])
+})
