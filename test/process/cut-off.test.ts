@@ -70,6 +70,10 @@ it('a node that is cut off marks all that it hands out, until it is back', { tim
   expect(await readEventsUntil('event: behind')).toContain(`"value":1,"cutOff":{"seq":${seq},`)
   const { client } = await HotPocketUser.connect(`ws://${HOST}:${hpport}`)
   expect(await client.submitContractReadRequest('get\n', 'id', 60_000)).toContain('1')
+  for (const url of [observer.userUrl, `ws://${HOST}:${hpport}`]) {
+    const { stderr } = await callCli(['client', url, '--timeout', '60', '--read', 'get'])
+    expect(stderr).toContain(`cut off from its network: this answer is from ledger ${seq},`)
+  }
 
   const warning = expect.stringMatching(
     new RegExp(`^warning: the data may be up to .+ s old, and ends at ledger ${seq}: `)

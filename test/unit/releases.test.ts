@@ -27,9 +27,11 @@ describe.each(listReleases())('what scripts of release 0.%s use is still there',
       expect(found?.options, flags).toHaveProperty([flags, 'takes'], option.takes)
       expect(found?.options[flags]?.choices ?? [], flags).toEqual(expect.arrayContaining(option.choices ?? []))
     }
-    // One that was required may have become optional, and one that is new may be left out.
+    // One that was required may have become optional, one may take several values, and one that is new may be left out.
     for (const [index, word] of words.entries())
-      expect([word, word.replace(/^<(.*)>$/, '[$1]')]).toContain(found?.arguments[index])
+      expect([word, word.replace(/^<(.*)>$/, '[$1]'), word.replace(/^.value.$/, '[value...]')]).toContain(
+        found?.arguments[index]
+      )
     expect(found?.arguments.slice(words.length).filter((word) => word.startsWith('<'))).toEqual([])
   })
 

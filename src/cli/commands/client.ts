@@ -13,12 +13,16 @@ import type { Command } from 'commander'
 import { PACKAGE_DIR } from '../../base/package.js'
 import { shellWord } from '../../base/shell-word.js'
 import { errorCodeOf, messageOf } from '../../base/thrown.js'
+import { hasTwins, notAnAddress, toSocketUrl } from '../../client/addresses.js'
 import type { Message } from '../../client/frames.js'
 import type { KeyPair } from '../../client/keys.js'
 import {
+  type CutOff,
   type HotPocketClient,
   HotPocketClientError,
   loadOrCreateKeyFile,
+  type QuorumClient,
+  type QuorumOptions,
   type RawAnswer,
   type Receipt,
   type WithReceipt
@@ -33,7 +37,8 @@ import { writeClientPackage } from '../project/client-package.js'
 import { openInteractiveSession, sendLines, sendOneByOne, showPlain } from '../terminal/lines.js'
 import { formatJson, printable, printLine, printNote } from '../terminal/output.js'
 import { readUrl } from '../terminal/pasted.js'
-import { connectUser } from '../user/connect.js'
+import { noteCutOff, noteUnproven, unprovenMark } from '../user/caveats.js'
+import { connectQuorum, connectUser } from '../user/connect.js'
 import { phraseOption, readPhraseFile, readPipedKey, type UserOptions } from '../user/key-pair.js'
 import { ReceiptFile } from '../user/receipt-file.js'
 import { type Answer, answerOf, SESSION_NOTICES, type Signing, UserSession } from '../user/session.js'
@@ -49,7 +54,6 @@ interface ClientOptions extends RecoveryOption, SubscribeFlags, UserOptions {
   link?: string
   after?: number
   lines?: boolean
-  network?: string
   receipt?: string
   python?: boolean
   package?: string
@@ -62,6 +66,7 @@ Example:
   hp-p2p client ws://localhost:8080 --key user.key --send hello
   hp-p2p client ws://localhost:8080 --network ID --request 'add 5' --receipt receipt.json
   hp-p2p client ws://localhost:8080 --network ID --outcome TICKET
+  hp-p2p client wss://a.example wss://b.example wss://c.example --agree 2 --read get
   curl -fo offer.age "$(hp-p2p client ws://localhost:8080 --key user.key --link 'download 7')"
   hp-p2p client --package vendor/hp-p2p
   hp-p2p client --python > hp_client.py`
@@ -70,6 +75,9 @@ Example:
 const WITHOUT_EFFECT = new Set(['no_effect', 'contract_error'])
 /** After these, a request has run or may run, even if it has no ticket. */
 const MAY_HAVE_RUN = new Set(['timeout', 'closed', 'unknown_outcome', 'answer_dropped', 'no_answer', 'bad_answer'])
+
+/** The longest wait for one node while there is another to try. */
+const PATIENCE_MS = 10_000
 
 const signingOf = ({ network }: ClientOptions): Signing => (network === undefined ? 'if-needed' : 'always')
 
@@ -80,12 +88,24 @@ async function loadKeyPair({ key, phrase }: UserOptions): Promise<KeyPair | unde
   return await readPhraseFile(phrase)
 }
 
-async function connect(url: string, options: ClientOptions, reconnect: boolean): Promise<HotPocketClient> {
-  if (!/^wss?:\/\/./.test(url) || !URL.canParse(url)) throw usageError(`"${url}" is not a ws:// or wss:// URL`)
+function connect(urls: string[], options: ClientOptions, reconnect: boolean): Promise<HotPocketClient> {
+  // Each node must get its turn within the timeout.
+  const patience = urls.length > 1 && { patienceMs: Math.min(PATIENCE_MS, (options.timeout * 1000) / urls.length) }
+  return dial(options, (user) => connectUser(urls, { ...user, ...patience, reconnect, notices: SESSION_NOTICES }))
+}
+
+/** Connects for single calls, which outlast a lost connection if they are signed or have another node. */
+function connectCaller(urls: string[], options: ClientOptions): Promise<HotPocketClient | QuorumClient> {
+  const { agree } = options
+  if (agree !== undefined) return dial(options, (user) => connectQuorum(urls, { ...user, agree }))
+  return connect(urls, options, options.read === undefined || urls.length > 1)
+}
+
+async function dial<Client>(options: ClientOptions, open: (user: QuorumOptions) => Promise<Client>): Promise<Client> {
   const { recovery, network } = options
   const keyPair = await loadKeyPair(options)
   try {
-    return await connectUser(url, { reconnect, notices: SESSION_NOTICES, keyPair, recoveries: recovery, network })
+    return await open({ keyPair, recoveries: recovery, network })
   } catch (error) {
     if (!(error instanceof HotPocketClientError)) throw error
     const isAway = error.code === 'connect_failed' || error.code === 'timeout'
@@ -102,8 +122,9 @@ function showJson(answer: Answer): void {
   printLine(formatJson(answer))
 }
 
-async function runScripted(url: string, options: ClientOptions): Promise<void> {
-  const client = await connect(url, options, false)
+async function runScripted(urls: string[], options: ClientOptions): Promise<void> {
+  // Only a signed line may be sent again.
+  const client = await connect(urls, options, urls.length > 1 && options.network !== undefined)
   const session = new UserSession(client, options.json ? showJson : showPlain, '\n', signingOf(options))
   try {
     const timeoutMs = options.timeout * 1000
@@ -114,20 +135,32 @@ async function runScripted(url: string, options: ClientOptions): Promise<void> {
     // The close is not awaited, because the node may be unresponsive.
     void client.close()
     throw error
+  } finally {
+    const refusals = options.send === undefined ? session.describeRefusals() : null
+    if (refusals !== null) printNote(`hp-p2p: ${refusals}`)
   }
   await client.close()
 }
 
 /** Prints only the answers to these messages, and fails at the first error. */
 async function runCalls(
-  url: string,
+  urls: string[],
   call: 'request' | 'outcome' | 'read',
   messages: string[],
   options: ClientOptions
 ): Promise<void> {
-  // A signed request outlasts a lost connection.
-  const client = await connect(url, options, call !== 'read')
-  const print = options.json ? (answer: Answer) => printLine(formatJson({ ...answer, seq: client.seenSeq })) : showPlain
+  const client = await connectCaller(urls, options)
+  /** The mark of the read that is under way. */
+  let cutOff: CutOff | undefined
+  const onCutOff = (mark: CutOff): void => {
+    cutOff = mark
+    noteCutOff(mark)
+  }
+  const unproven = call === 'read' && unprovenMark(options)
+  const print = options.json
+    ? (answer: Answer) =>
+        printLine(formatJson({ ...answer, seq: client.seenSeq, ...unproven, ...(cutOff && { cutOff }) }))
+    : showPlain
   // A receipt holds its answer, and `verify -` takes nothing but receipts.
   const show = options.receipt === STDIO ? () => {} : print
   const { after } = options
@@ -138,16 +171,28 @@ async function runCalls(
   let answered = 0
   // Scripts repeat a request after exit code 1, so an answer that cannot be printed must not give that code.
   if (call !== 'read') lostOutput.exitCode = EXIT.inDoubt
-  client.on('close', ({ code, reason }) => {
-    loss = `; the connection was lost: ${reason || code}`
-  })
-  client.on('notice', ({ notice }) => notice === 'jobs_running' && printNote(`waiting: ${JOBS_RUNNING}`))
+  if (call === 'read') noteUnproven('read', options)
+  if ('on' in client) {
+    client.on('close', ({ code, reason }) => {
+      loss = `; the connection was lost: ${reason || code}`
+    })
+    client.on('notice', ({ notice }) => notice === 'jobs_running' && printNote(`waiting: ${JOBS_RUNNING}`))
+  }
   try {
     if (options.receipt !== undefined) receipts = await ReceiptFile.open(options.receipt)
     if (options.ticket !== undefined) tickets = await TicketFile.create(options.ticket)
-    const asked = { timeoutMs, excusesTransfers: true, after, receipt: receipts !== undefined, onTicket: tickets?.add }
+    const asked = {
+      timeoutMs,
+      excusesTransfers: true,
+      after,
+      receipt: receipts !== undefined,
+      onTicket: tickets?.add,
+      onCutOff
+    }
+    const caller: Record<typeof call, (message: string, options: typeof asked) => Promise<unknown>> = client
     for (const message of messages) {
-      const result = call === 'outcome' ? client.outcome(message, asked) : client[call](message, asked)
+      cutOff = undefined
+      const result = caller[call](message, asked)
       const isRaw = call === 'outcome' && decodeTicket(message).batch.isRaw
       const value = await (receipts === undefined ? result : keepReceipt(result, receipts))
       if (isRaw) show(answerOf((value as RawAnswer).text ?? (value as RawAnswer).bytes))
@@ -188,23 +233,24 @@ async function keepReceipt(result: Promise<unknown>, file: ReceiptFile): Promise
 }
 
 /** Exits with 1 only if the request certainly had no effect, because scripts then repeat it. */
-async function runOutcome(url: string, given: string, options: ClientOptions): Promise<void> {
-  await runCalls(url, 'outcome', await readTickets(given), options).catch((error: unknown) => {
+async function runOutcome(urls: string[], given: string, options: ClientOptions): Promise<void> {
+  await runCalls(urls, 'outcome', await readTickets(given), options).catch((error: unknown) => {
     const isCertain = error instanceof HotPocketClientError && WITHOUT_EFFECT.has(error.code)
     if (isCertain || (error instanceof CliError && error.exitCode !== EXIT.failed)) throw error
     throw new CliError(messageOf(error), EXIT.inDoubt)
   })
 }
 
-async function runLink(url: string, message: string, options: ClientOptions): Promise<void> {
-  const client = await connect(url, options, false)
+async function runLink(urls: string[], message: string, options: ClientOptions): Promise<void> {
+  const client = await connect(urls, options, false)
   const link = await client.link(message, { timeoutMs: options.timeout * 1000 }).finally(() => void client.close())
+  noteUnproven('link', options)
   printLine(options.json ? formatJson({ link }) : link)
 }
 
-async function runInteractive(url: string, options: ClientOptions): Promise<void> {
-  const client = await connect(url, options, true)
-  printNote(`connected to ${url} as ${client.publicKey}; type a line to send it, Ctrl-D ends`)
+async function runInteractive(urls: string[], options: ClientOptions): Promise<void> {
+  const client = await connect(urls, options, true)
+  printNote(`connected to ${client.url} as ${client.publicKey}; type a line to send it, Ctrl-D ends`)
   const { prompt, session } = openInteractiveSession(client, '\n', signingOf(options))
   client.on('close', ({ reason, willReconnect }) => {
     prompt.show(
@@ -219,14 +265,28 @@ async function runInteractive(url: string, options: ClientOptions): Promise<void
   if (failure !== null) throw new CliError(failure.message)
 }
 
-async function runSubscription(url: string, options: ClientOptions): Promise<void> {
-  const client = await connect(url, options, true)
+async function runSubscription(urls: string[], options: ClientOptions): Promise<void> {
+  const client = await connect(urls, options, true)
   await printEvents(client, options).finally(() => void client.close())
 }
 
-async function runClient(url: string | undefined, options: ClientOptions): Promise<void> {
+function readAddress(given: string): string {
+  const url = toSocketUrl(readUrl(given))
+  if (url === null) throw usageError(notAnAddress(given))
+  return url
+}
+
+function checkAgree(urls: string[], { agree, request, outcome, read, subscribe }: ClientOptions): void {
+  if (agree === undefined) return
+  if ((request ?? outcome ?? read) === undefined || subscribe !== undefined)
+    throw usageError('--agree needs --read, --request or --outcome, without --subscribe')
+  if (agree > urls.length) throw usageError(`--agree ${agree} needs the addresses of at least ${agree} nodes`)
+  if (hasTwins(urls)) throw usageError('a node is named twice, and would count twice')
+}
+
+async function runClient(given: string[], options: ClientOptions): Promise<void> {
   if (options.package !== undefined) {
-    if (url !== undefined) throw usageError('--package connects to no node: leave the address out')
+    if (given.length > 0) throw usageError('--package connects to no node: leave the address out')
     if (options.python) throw usageError('--package and --python exclude each other')
     await writeClientPackage(options.package)
     return printLine(
@@ -234,10 +294,10 @@ async function runClient(url: string | undefined, options: ClientOptions): Promi
     )
   }
   if (options.python) {
-    if (url !== undefined) throw usageError('--python connects to no node: leave the address out')
+    if (given.length > 0) throw usageError('--python connects to no node: leave the address out')
     return void process.stdout.write(await readFile(join(PACKAGE_DIR, 'dist/sdk/hp_client.py')))
   }
-  if (url === undefined) throw usageError("missing required argument 'url', such as ws://localhost:8080")
+  if (given.length === 0) throw usageError("missing required argument 'url', such as ws://localhost:8080")
   if (options.receipt !== undefined && (options.request ?? options.outcome) === undefined)
     throw usageError('--receipt needs --request or --outcome')
   if (options.ticket !== undefined && options.request === undefined) throw usageError('--ticket needs --request')
@@ -248,26 +308,30 @@ async function runClient(url: string | undefined, options: ClientOptions): Promi
   const [one, other] = modes.filter((name) => options[name] !== undefined)
   if (other !== undefined) throw usageError(`--${one} and --${other} exclude each other`)
   checkSubscribeFlags(options)
+  const urls = given.map(readAddress)
+  checkAgree(urls, options)
   refuseSharedStdin({
     'the key': (options.key ?? options.phrase) === STDIO,
     'the tickets': options.outcome === STDIO,
     'the lines to send': one === undefined || one === 'lines'
   })
-  if (options.subscribe !== undefined) return runSubscription(url, options)
-  if (options.request !== undefined) return runCalls(url, 'request', options.request, options)
-  if (options.outcome !== undefined) return runOutcome(url, options.outcome, options)
-  if (options.read !== undefined) return runCalls(url, 'read', options.read, options)
-  if (options.link !== undefined) return runLink(url, options.link, options)
+  if (options.subscribe !== undefined) return runSubscription(urls, options)
+  if (options.request !== undefined) return runCalls(urls, 'request', options.request, options)
+  if (options.outcome !== undefined) return runOutcome(urls, options.outcome, options)
+  if (options.read !== undefined) return runCalls(urls, 'read', options.read, options)
+  if (options.link !== undefined) return runLink(urls, options.link, options)
   const scripted = options.send !== undefined || options.lines || process.stdin.isTTY !== true
-  if (scripted) await runScripted(url, options)
-  else await runInteractive(url, options)
+  if (scripted) await runScripted(urls, options)
+  else await runInteractive(urls, options)
 }
 
 export function addClientCommand(program: Command): void {
   program
     .command('client')
-    .argument('[url]', '', readUrl)
-    .description('Connect as a user, send lines to a contract, and print its outputs.')
+    .argument('[url...]')
+    .description(
+      'Connect as a user, send lines to a contract, and print its outputs. If a node fails, use the next one named.'
+    )
     .option('--key <file>', 'the user\u2019s key file, created with mode 0600 if missing (default: a new user)')
     .addOption(phraseOption())
     .option('--send <text>', 'send this and wait until it is executed; repeatable', collect)
@@ -281,7 +345,7 @@ export function addClientCommand(program: Command): void {
       '--outcome <ticket>',
       'print the answer to the request of a ticket, or of each in a file; exits with 1 only if none had an effect'
     )
-    .option('--read <text>', 'ask this node alone, without a ledger; the state cannot change', collect)
+    .option('--read <text>', 'ask without a ledger, and thus without proof; the state cannot change', collect)
     .option('--link <text>', 'print an address that runs this read as the user for an hour, such as to download a file')
     .option(
       '--after <seq>',
@@ -295,11 +359,16 @@ export function addClientCommand(program: Command): void {
     )
     .option('--cursor <cursor>', 'with --subscribe: begin after this cursor or ledger (default: now)')
     .option('--count <events>', 'with --subscribe: end after this many events', wholeNumber(1, Number.MAX_SAFE_INTEGER))
-    .option('--lines', 'send each line of stdin, print each output, end when all are executed')
+    .option('--lines', 'send each line of stdin, print each output, end when all are executed, and count those refused')
     .option(
       '--network <id>',
-      'sign all inputs for this network, and accept only answers that a receipt proves',
+      'sign all inputs for this network, and accept their answers only with a receipt; reads and events stay unproven',
       readNetworkId
+    )
+    .option(
+      '--agree <nodes>',
+      'with --read, --request or --outcome: ask all named nodes, and accept only an answer that this many give; with --network, one receipt is enough for a request',
+      wholeNumber(1, Number.MAX_SAFE_INTEGER)
     )
     .option('--receipt <file>', 'with --request or --outcome: write the receipts to this file, for `hp-p2p verify`')
     .option('--timeout <seconds>', 'give up when nothing has been executed for this long', seconds, 10)

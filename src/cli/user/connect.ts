@@ -2,15 +2,31 @@
  * Connects the command line's client to either kind of user port. A `pubport` speaks the client library's own protocol.
  * An `hpport` speaks that of HotPocket 0.6, so a bridge translates (signing-bridge.ts).
  */
-import { type ClientOptions, HotPocketClient, type WebSocketLike, wsOpener } from '../../client/node.js'
+import {
+  type ClientOptions,
+  HotPocketClient,
+  QuorumClient,
+  type QuorumOptions,
+  type WebSocketLike,
+  wsOpener
+} from '../../client/node.js'
 import { createKeyPair, type KeyPair } from '../../crypto/index.js'
 import type { SigningBridge } from './signing-bridge.js'
 
 /** Connects to a `pubport` or to an `hpport`. On an `hpport`, the client's inputs are signed. */
 export function connectUser(urls: string | string[], options: ClientOptions = {}): Promise<HotPocketClient> {
+  return HotPocketClient.connect(urls, forEitherPort(options))
+}
+
+/** Like `connectUser`, but to all nodes at once. */
+export function connectQuorum(urls: string[], options: QuorumOptions): Promise<QuorumClient> {
+  return QuorumClient.connect(urls, forEitherPort(options))
+}
+
+function forEitherPort<Options extends ClientOptions>(options: Options): Options {
   const { keyPair = createKeyPair(), openWebSocket: open = wsOpener() } = options
   const openWebSocket = async (url: string) => new EitherSocket(await open(url), keyPair)
-  return HotPocketClient.connect(urls, { ...options, keyPair, openWebSocket })
+  return { ...options, keyPair, openWebSocket }
 }
 
 /** Detects the protocol from the node's first message, and inserts a SigningBridge for HotPocket 0.6. */

@@ -13,7 +13,7 @@ import type { Message } from '../../client/index.js'
 import type { ClientEvents, HotPocketClient, HotPocketClientError, Notice, Output } from '../../client/node.js'
 import { NOT_TAKEN, RawOutputs } from '../../client/signed/raw-inputs.js'
 import { Terms } from '../../client/signed/terms.js'
-import { type Frame, isFrame, splitFrames, tryDecodeText } from '../../codec/frames.js'
+import { decodeText, type Frame, isFrame, NO_ID, splitFrames, tryDecodeText } from '../../codec/frames.js'
 import { inputIdOf } from '../../mempool/input-id.js'
 import { isWellFormed, toJson } from '../../sdk/node/exact-json.js'
 import { CliError } from '../errors.js'
@@ -62,6 +62,16 @@ function formatFrame({ kind, payload }: Frame): string {
   return `${kind === 'error' ? 'error: ' : ''}${formatContent(payload)}`
 }
 
+/** A contract library answers a refused line with a line that begins "error: ", or with a frame if that needs one. */
+function countRefusals({ bytes }: Output): number {
+  let count = 0
+  for (const part of splitFrames(bytes)) {
+    if (!isFrame(part)) count += decodeText(part).match(/(?:^|\n)error: /g)?.length ?? 0
+    else if (part.kind === 'error' && part.id === NO_ID) count++
+  }
+  return count
+}
+
 function describeNotice(notice: Notice): string {
   const { notice: what, reason, seq } = notice
   if (what === 'ledger_void' && seq !== undefined) {
@@ -86,6 +96,7 @@ export class UserSession {
   readonly #open = new Map<string, string>()
   #sent = 0
   #lost = 0
+  #refused = 0
   /** The last ledger that has settled an input. */
   settledSeq = 0
   /** When an input was last settled. */
@@ -163,6 +174,11 @@ export class UserSession {
     if (this.#lost > 0) throw new CliError(`${partOf(this.#lost, this.#sent)} had no effect`)
   }
 
+  /** Says how many lines the contract has refused, or returns null if none. */
+  describeRefusals(): string | null {
+    return this.#refused === 0 ? null : `the contract refused ${this.#refused} of ${formatCount(this.#sent, 'line')}`
+  }
+
   get #signs(): boolean {
     const calls = LINES.get(this.client)?.calls
     const terms = calls ? Terms.of(calls) : null
@@ -190,6 +206,7 @@ export class UserSession {
   }
 
   #output(output: Output): void {
+    this.#refused += countRefusals(output)
     this.show({ kind: 'output', text: textOf(output), bytes: output.bytes.length })
     this.events.emit('output', output)
   }

@@ -84,7 +84,7 @@ export class SigningBridge {
       if (type === 'lcl_response') this.#sendBatch(fields.ledger_seq_no + fields.max_input_ledger_offset)
       else if (type === 'contract_input_status') this.#takeStatus(fields)
       else if (type === 'contract_output') for (const output of fields.outputs) this.#passBytes(output)
-      else if (type === 'contract_read_response') this.#reads.get(fields.reply_for)?.push(fields.content)
+      else if (type === 'contract_read_response') this.#takeReadOutput(fields)
       else if (type === 'notice') this.#takeNotice(fields)
     } catch {
       this.#socket.close(CloseCode.protocolError, 'the node sent a malformed message')
@@ -120,6 +120,15 @@ export class SigningBridge {
       this.#queued.push(input)
     } else this.#passNotice({ notice: 'input_refused', input: ordinal, reason })
     if (this.#sent.size === 0) this.#beginBatch()
+  }
+
+  #takeReadOutput({ reply_for: head, content, cut_off: mark }: Document): void {
+    const outputs = this.#reads.get(head)
+    if (outputs === undefined) return
+    outputs.push(content)
+    if (mark === undefined) return
+    const read = Buffer.from(head, 'hex').readUInt32BE(HEAD_BYTES - 4)
+    this.#passNotice({ notice: 'cut_off', read, seq: mark.seq, ageMs: mark.age_ms })
   }
 
   #takeNotice(fields: Document): void {

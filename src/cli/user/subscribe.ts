@@ -4,8 +4,9 @@ import { BAD_CURSOR, parseCursor } from '../../codec/events/cursor.js'
 import { checkPatterns } from '../../codec/events/topics.js'
 import { usageError } from '../errors.js'
 import { formatJson, printable, printLine, printNote } from '../terminal/output.js'
+import { noteUnproven, type TrustFlags, unprovenMark } from './caveats.js'
 
-export interface SubscribeFlags {
+export interface SubscribeFlags extends TrustFlags {
   subscribe?: string[]
   cursor?: string
   count?: number
@@ -34,6 +35,8 @@ export async function printEvents(client: HotPocketClient, flags: SubscribeFlags
   const { subscribe = [], cursor, read, timeout, json } = flags
   const note = (type: string, fields: { reason: string }): void =>
     json ? printLine(formatJson({ type, ...fields })) : printNote(`hp-p2p: ${type}: ${printable(fields.reason)}`)
+  const mark = unprovenMark(flags)
+  noteUnproven('events', flags)
   const options: SubscribeOptions = {
     cursor,
     timeoutMs: timeout * 1000,
@@ -45,13 +48,13 @@ export async function printEvents(client: HotPocketClient, flags: SubscribeFlags
     options.read = read[0]
     options.onState = (state) => {
       const content = state instanceof Uint8Array ? { bytes: Buffer.from(state).toString('base64') } : { value: state }
-      printLine(formatJson(json ? { type: 'state', ...content } : (content.bytes ?? state)))
+      printLine(formatJson(json ? { type: 'state', ...content, ...mark } : (content.bytes ?? state)))
     }
   }
   client.on('close', ({ willReconnect }) => willReconnect && printNote('hp-p2p: disconnected, connecting again'))
   let left = flags.count ?? Number.POSITIVE_INFINITY
   for await (const event of await client.subscribe(subscribe, options)) {
-    printLine(json ? formatJson({ type: 'event', ...event }) : formatEvent(event))
+    printLine(json ? formatJson({ type: 'event', ...event, ...mark }) : formatEvent(event))
     if (--left === 0) return
   }
 }

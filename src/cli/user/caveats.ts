@@ -1,0 +1,30 @@
+/** What `hp-p2p client` says beside an answer that may be false or out of date. Notes go to stderr. */
+import type { CutOff } from '../../client/node.js'
+import { formatSeconds, printNote } from '../terminal/output.js'
+
+export interface TrustFlags {
+  network?: string
+  agree?: number
+}
+
+const UNPROVEN = {
+  read: 'a read has no receipt, so this is the word of one node: use --request, or name several nodes and --agree',
+  events: 'events and states have no receipt, so these are the word of one node: check what matters with --request',
+  link: 'what a link gives has no receipt, so it is the word of one node'
+}
+
+/** Whoever gives `--network` expects proof, and must hear where there is none. */
+export function noteUnproven(what: keyof typeof UNPROVEN, { network, agree = 1 }: TrustFlags): void {
+  if (network === undefined) return
+  const agreed = `a read has no receipt, but an answer is printed only if ${agree} nodes give it`
+  printNote(`hp-p2p: unproven: ${agree > 1 ? agreed : UNPROVEN[what]}`)
+}
+
+/** The same for `--json`: a member of each line that no receipt proves. */
+export const unprovenMark = ({ network }: TrustFlags): { proven?: false } =>
+  network === undefined ? {} : { proven: false }
+
+export function noteCutOff({ seq, ageMs }: CutOff): void {
+  const age = formatSeconds(ageMs / 1000)
+  printNote(`hp-p2p: the node is cut off from its network: this answer is from ledger ${seq}, and may be ${age} old`)
+}
