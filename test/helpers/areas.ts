@@ -41,12 +41,14 @@ export const AREAS: Area[] = [
     files: ['src/users/', 'src/mempool/', 'src/client/'],
     tests: [
       ...['sim/whole/', 'users/', 'client/', 'events/', 'receipts/', 'libraries/python-client'],
-      ...words('http events reads receipts signed- outcomes overload moving-user hotpocket- old-client bundlers')
+      ...words(
+        'http events reads receipts signed- outcomes overload moving-user hotpocket- old-client client-scenes bundlers'
+      )
     ]
   },
   {
     files: ['src/sdk/'],
-    tests: ['libraries/', 'sdk/', ...words('sdk templates resident files old-librar histories adapters')]
+    tests: ['libraries/', 'sdk/', ...words('sdk templates resident files old-librar client-scenes histories adapters')]
   },
   {
     files: ['src/adapters/', 'test/gallery/', 'test/differential/'],
@@ -72,7 +74,7 @@ export const AREAS: Area[] = [
   {
     files: ['src/cli/'],
     tests: [
-      ...words('cli/ templates recovery'),
+      ...words('cli/ client-scenes templates recovery'),
       ...words(
         'devnet operat new- rollout programs query join check.test check-causes manual service pipes receipt-page'
       )

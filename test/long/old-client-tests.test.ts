@@ -1,6 +1,7 @@
 // Each release's own client tests say how its library behaved. Programs rely on that, so today's library must pass them.
 
-import { writeFile } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { PACKAGE_DIR } from '../../src/base/package.js'
@@ -21,13 +22,16 @@ const CHANGED: Record<string, string[]> = {
 }
 
 const LIBRARY = join(PACKAGE_DIR, 'dist/client/node.js')
-const SETTINGS = { include: ['test/unit/client/*.test.ts'], server: { deps: { external: [LIBRARY] } } }
+const SETTINGS = { include: ['test/{unit,integration}/client/*.test.ts'], server: { deps: { external: [LIBRARY] } } }
 
 /** Runs the tests against the release's own server, with today's library in the place of the release's. */
 async function runClientTests(commit: string, leftOut: string[]): Promise<Report> {
   const dir = await makeTempDir()
   checkOut(commit, ['src', 'test', 'package.json', 'tsconfig.json'], dir)
   await writeFile(join(dir, 'src/client/node.ts'), `export * from ${JSON.stringify(LIBRARY)}\n`)
+  // http:// names a node today, so the tests' example of a wrong scheme would be looked up.
+  for (const file of ['unit', 'integration'].map((tier) => join(dir, `test/${tier}/client/client.test.ts`)))
+    if (existsSync(file)) await writeFile(file, (await readFile(file, 'utf8')).replace("'http://x'", "'ftp://x'"))
   return await runOldTests(dir, SETTINGS, leftOut)
 }
 

@@ -1,0 +1,306 @@
+/**
+ * One table of scenes for the JavaScript client, the Python client and `hp-p2p client`. Each plays every scene against a
+ * real node, through proxies of its own, and all must see the same.
+ */
+import { describe, expect, it } from 'vitest'
+import { callCli } from '../helpers/call-cli.js'
+import { runCli } from '../helpers/cli.js'
+import { type Call, COMMAND_USER, JAVASCRIPT_USER, type Seen, startPythonUser } from '../helpers/client-users.js'
+import { startCounters } from '../helpers/counter-cluster.js'
+import { type Faults, openFaultyProxy, type StreamMessage } from '../helpers/faulty-proxy.js'
+import { NEEDS_PYTHON } from '../helpers/needs.js'
+import { findFreePort } from '../helpers/ports.js'
+
+const cluster = await startCounters(
+  { nodes: 1, config: { binsettings: ['resident=true', 'budget=60000'], exectimeout: 300_000 } },
+  'scenes.mjs'
+)
+const node = cluster.node(0)
+const network = (await node.waitFor('its status', () => true)).networkId as string
+const DEAD_URL = `ws://127.0.0.1:${await findFreePort()}`
+const USERS = [JAVASCRIPT_USER, COMMAND_USER, ...(NEEDS_PYTHON.skip ? [] : [startPythonUser()])]
+
+const askNode = (verb: Call['verb'], message: string) => JAVASCRIPT_USER.call({ verb, message, urls: [node.userUrl] })
+for (let count = 0; count < 3; count++) await askNode('request', 'add news')
+
+interface Scene extends Omit<Call, 'urls'> {
+  /** The client's addresses. The default is one proxy without faults. */
+  nodes?: (Faults | 'dead')[]
+  /** Spells the address of a proxy. */
+  address?(port: number): string
+  sees: Seen
+  /** For `add`: how often the request has run in the end. */
+  runs?: number
+}
+
+const proxyTo = (faults: Faults = {}) => openFaultyProxy(node.ports.pubport, faults)
+const text = (text: string): Seen => ({ kind: 'text', text })
+const json = (text: string): Seen => ({ kind: 'json', text })
+const failure = (code: string, effect: Seen['effect'] = 'none'): Seen => ({ code, effect })
+const hexOf = (text: string) => Buffer.from(text).toString('hex')
+
+const READ = { verb: 'read', message: 'answer digits', sees: text('12') } as const
+const ADD = { verb: 'request', message: 'add', sees: json('1'), runs: 1 } as const
+const FOLLOW = { verb: 'follow', message: 'news', cursor: '0', count: 3 } as const
+const ALL_EVENTS = ['event 1', 'event 2', 'event 3']
+const NO_ADDRESS = { ...READ, sees: failure('connect_failed') }
+
+const ADDRESSES: Record<string, Scene> = {
+  'http://': { ...READ, address: (port) => `http://127.0.0.1:${port}` },
+  'capital letters': { ...READ, address: (port) => `WS://LOCALHOST:${port}` },
+  'a slash at the end': { ...READ, address: (port) => `http://localhost:${port}/` },
+  'the path of the API': { ...READ, address: (port) => `ws://127.0.0.1:${port}/v1/` },
+  'spaces and a line end': { ...READ, address: (port) => ` ws://127.0.0.1:${port} \r\n` },
+  'a query and a fragment': { ...READ, address: (port) => `http://127.0.0.1:${port}/?from=mail#top` },
+  "a proxy's path": { ...READ, nodes: [{ prefix: '/b%C3%BCro' }], address: (port) => `http://127.0.0.1:${port}/büro/` },
+  "a proxy's login": {
+    ...READ,
+    nodes: [{ login: 'ann:p@ss:ä' }],
+    address: (port) => `ws://ann:p%40ss:ä@127.0.0.1:${port}`
+  },
+  'no scheme': { ...NO_ADDRESS, address: (port) => `localhost:${port}` },
+  'another scheme': { ...NO_ADDRESS, address: (port) => `ftp://127.0.0.1:${port}` },
+  'a port that is no number': { ...NO_ADDRESS, address: (port) => `ws://127.0.0.1:${port}x` },
+  'TLS at a plain port': { ...NO_ADDRESS, address: (port) => `https://127.0.0.1:${port}` },
+  'nobody listens': { ...NO_ADDRESS, nodes: ['dead'] },
+  'a proxy demands a login': { ...NO_ADDRESS, nodes: [{ status: 401 }] },
+  "a network's id as it is pasted": { ...ADD, network: ` ${network.toUpperCase()}\n` },
+  'the id of another network': { ...ADD, network: 'ab'.repeat(32), sees: failure('wrong_network'), runs: 0 }
+}
+
+const ANSWERS: Record<string, Seen> = {
+  'answer text': text('Grüße, 世界'),
+  'answer empty': text(''),
+  'answer lines': text('\ufeffone\ntwo'),
+  'answer digits': text('12'),
+  'answer json': json('{"list":[1.5,true,null],"name":"Müller"}'),
+  'answer large': json('[12345678901234567890,-9007199254740993]'),
+  'answer nothing': json('null'),
+  'answer bytes': { kind: 'bytes', text: '0x00ff0a1e' },
+  'Müller & 50% + \\n\n"?"': text(`got ${hexOf('Müller & 50% + \\n\n"?"')}`),
+  refuse: failure('contract_error')
+}
+
+function file(name: string, type: string, hex: string, times = 1): [string, Scene] {
+  const message = `file ${JSON.stringify({ name, type, hex, times })}`
+  return [name, { verb: 'download', message, sees: { file: { name, type, hex: hex.repeat(times) } } }]
+}
+
+const FILES = Object.fromEntries([
+  file('invoice.json', 'application/json', hexOf('{"total": 12345678901234567.10, "vat": 1.10}')),
+  file('lines.json', 'application/json', hexOf('{"line": 1}\n{"line": 2}\n')),
+  file('page.html', 'text/html', hexOf('<p>Hello')),
+  file('Grüße "1"; 5%.txt', 'text/plain', hexOf('\ufeffone\r\n')),
+  file('latin1.csv', 'text/csv', '4dfc6c6c6572'),
+  file('empty.pdf', 'application/pdf', ''),
+  file('answer.bin', 'application/octet-stream', '00ff'),
+  file('two parts.png', 'image/png', '89001e0a5c0102030405', 110_000)
+])
+
+const lie = (status: string, code: string, more = {}): Faults => ({
+  outcome: { status, code, reason: 'why', ...more } as NonNullable<Faults['outcome']>
+})
+
+const ERRORS: Record<string, Scene> = {
+  'a request is refused': { ...ADD, nodes: [lie('refused', 'too_large')], sees: failure('input_refused'), runs: 0 },
+  'a request expires': { ...ADD, nodes: [lie('not_executed', 'expired')], sees: failure('no_effect'), runs: 0 },
+  'its ledger fails': {
+    ...ADD,
+    nodes: [lie('not_executed', 'failed', { seq: 2 })],
+    sees: failure('no_effect'),
+    runs: 0
+  },
+  'its answer is dropped': {
+    ...ADD,
+    nodes: [lie('unknown', 'answers_dropped', { seq: 2 })],
+    sees: failure('answer_dropped', 'executed'),
+    runs: 0
+  },
+  'its answer never comes': {
+    ...ADD,
+    nodes: [{ call: 'stall the answer' }],
+    timeoutS: 5,
+    sees: failure('timeout', 'unknown')
+  },
+  'a node serves no reads': { ...READ, nodes: [{ readError: 'off' }], sees: failure('unsupported') },
+  'a read fails': { ...READ, nodes: [{ readError: 'failed' }], sees: failure('read_failed') },
+  'a node lacks the state': { ...READ, nodes: [{ readError: 'unavailable' }], timeoutS: 4, sees: failure('busy') },
+  'a node reports bytes that were never sent': {
+    ...READ,
+    nodes: [{ call: 'report' }],
+    timeoutS: 2,
+    sees: failure('timeout')
+  }
+}
+
+const CUT_OFF = { ageMs: 90_000 }
+const MARKED = { ...READ.sees, ...CUT_OFF }
+
+const FAILOVER: Record<string, Scene> = {
+  'the first node is dead': { ...ADD, nodes: ['dead', {}] },
+  'its proxy has lost it': { ...ADD, nodes: [{ status: 502 }, {}] },
+  'a request is cut': { ...ADD, nodes: [{ call: 'cut' }, {}] },
+  'its answer is cut': { ...ADD, nodes: [{ call: 'cut the answer' }, {}] },
+  'its answer stalls': { ...ADD, nodes: [{ call: 'stall the answer' }, {}] },
+  'a node is catching up': { ...ADD, nodes: [lie('refused', 'catching_up'), {}] },
+  'a node has forgotten the request': { ...ADD, nodes: [lie('unknown', 'forgotten'), {}] },
+  'a node lags': { ...ADD, nodes: [{ lagMs: 200 }] },
+  'a read is cut': { ...READ, nodes: [{ call: 'cut the answer' }, {}] },
+  'a read stalls behind false reports': { ...READ, nodes: [{ call: 'report' }, {}] },
+  'the first node lacks the state': { ...READ, nodes: [{ readError: 'unavailable' }, {}] },
+  'the first node is cut off': { ...READ, nodes: [CUT_OFF, {}] },
+  'the only node is cut off': { ...READ, nodes: [CUT_OFF], sees: MARKED },
+  'all nodes are cut off': { ...READ, nodes: [CUT_OFF, CUT_OFF, CUT_OFF], sees: MARKED },
+  'one is cut off, and the other dead': { ...READ, nodes: [CUT_OFF, 'dead'], sees: MARKED },
+  'one is cut off, and the other lacks the state': {
+    ...READ,
+    nodes: [CUT_OFF, { readError: 'unavailable' }],
+    sees: MARKED
+  }
+}
+
+const BEHIND = { type: 'behind', reason: 'why' }
+const gapFor = ({ cursor }: StreamMessage) => ({ type: 'gap', code: 'pruned', reason: 'why', cursor })
+const atSecond = (edit: NonNullable<Faults['event']>): Faults => ({
+  event: (event) => (event.value === 2 ? edit(event) : [event])
+})
+const following = (nodes: Faults[], heard = ALL_EVENTS): Scene => ({ ...FOLLOW, nodes, sees: { heard } })
+const NO_EVENTS: Faults = { subscribeError: { code: 'off', reason: 'why', isFinal: false } }
+
+const SUBSCRIPTIONS: Record<string, Scene> = {
+  'a prefix': { ...following([{}]), message: 'ne*' },
+  'the stream is cut after an event': following([atSecond((event) => [event, 'cut'])]),
+  'the first node always cuts it': following([atSecond(() => ['cut']), {}]),
+  'an event comes twice': following([atSecond((event) => [event, event])]),
+  'an event is malformed': following([atSecond(() => [{ type: 'event' }]), {}]),
+  'a message is of a later release': following([atSecond((event) => [{ type: 'new' }, event])]),
+  'the first node is behind': following([atSecond(() => [BEHIND, 'stall']), {}]),
+  'the only node is behind': following(
+    [atSecond((event) => [BEHIND, event])],
+    ['event 1', 'behind', 'event 2', 'event 3']
+  ),
+  'the first node has a gap': following([atSecond((event) => [gapFor(event)]), {}]),
+  'all nodes have the gap': {
+    ...following(Array(2).fill(atSecond((event) => [gapFor(event)])), ['event 1', 'gap', 'event 3']),
+    count: 2
+  },
+  'the first node serves no events': following([NO_EVENTS, {}]),
+  'no node serves events': { ...FOLLOW, nodes: [NO_EVENTS], sees: { heard: [], ...failure('unsupported') } },
+  'the contract refuses the read': {
+    verb: 'follow',
+    message: 'news',
+    read: 'refuse',
+    sees: { heard: [], ...failure('contract_error') }
+  }
+}
+
+const answersTo = (verb: Call['verb']): Record<string, Scene> =>
+  Object.fromEntries(
+    Object.entries(ANSWERS).map(([message, sees]) => [JSON.stringify(message), { verb, message, sees }])
+  )
+
+const TABLE = {
+  addresses: ADDRESSES,
+  'answers to requests': answersTo('request'),
+  'answers to reads': answersTo('read'),
+  files: FILES,
+  errors: ERRORS,
+  failover: FAILOVER,
+  subscriptions: SUBSCRIPTIONS
+}
+
+let counters = 0
+
+async function play({ nodes = [{}], address, sees: _, runs, ...call }: Scene, user: (typeof USERS)[number]) {
+  const proxies = await Promise.all(nodes.map((faults) => (faults === 'dead' ? null : proxyTo(faults))))
+  const urls = proxies.map((proxy) => (proxy === null ? DEAD_URL : (address?.(proxy.port) ?? proxy.url)))
+  const counter = `counter${counters++}`
+  const message = runs === undefined ? call.message : `add ${counter}`
+  const { ticket, ...seen } = await user.call({ ...call, message, urls })
+  // A ticket must lead to the answer, and must not run its request again.
+  if (ticket !== undefined)
+    expect(await user.call({ verb: 'outcome', message: ticket, urls: [node.userUrl] })).toMatchObject({ text: '1' })
+  return { ...seen, ...(runs !== undefined && { runs: Number((await askNode('request', `get ${counter}`)).text) }) }
+}
+
+describe.for(Object.entries(TABLE))('%s', ([, scenes]) => {
+  it.for(Object.entries(scenes))('all clients see the same: %s', async ([, scene]) => {
+    const { sees, runs } = scene
+    const seen = await Promise.all(USERS.map(async (user) => [user.name, await play(scene, user)]))
+    const expected = USERS.map(({ name, lacks }) => [
+      name,
+      { ...sees, runs, ...Object.fromEntries(lacks.map((key) => [key, undefined])) }
+    ])
+    expect(Object.fromEntries(seen)).toEqual(Object.fromEntries(expected))
+  })
+})
+
+describe('the command', () => {
+  const FORGER: Faults = { forge: ['Gr', 'Br'] }
+  const command = (urls: string[], ...args: string[]) => callCli(['client', ...urls, '--timeout', '60', ...args])
+  const urlsOf = (...nodes: Faults[]) => Promise.all(nodes.map(async (faults) => (await proxyTo(faults)).url))
+
+  it('names reads, events and links as unproven if it knows the network, and nothing else', async () => {
+    const ask = async (...args: string[]) => command(await urlsOf({}), '--json', ...args)
+    for (const args of [
+      ['--read', 'answer text'],
+      ['--subscribe', 'news', '--cursor', '0', '--count', '1']
+    ]) {
+      const { code, stdout, stderr } = await ask('--network', network, ...args)
+      expect([code, JSON.parse(stdout).proven, stderr]).toEqual([0, false, expect.stringContaining('unproven')])
+      expect(await ask(...args)).toMatchObject({ stderr: '', stdout: expect.not.stringContaining('proven') })
+    }
+    expect((await ask('--network', network, '--link', 'x')).stderr).toContain('unproven')
+    expect(await ask('--network', network, '--request', 'answer text')).toMatchObject({ code: 0, stderr: '' })
+  })
+
+  it('prints with --agree only what that many nodes say', async () => {
+    const urls = await urlsOf(FORGER, { lagMs: 50 }, { lagMs: 50 })
+    expect(await command(urls, '--read', 'answer text')).toMatchObject({ stdout: 'Brüße, 世界\n' })
+    for (const flag of ['--read', '--request'])
+      expect(await command(urls, '--agree', '2', flag, 'answer text')).toMatchObject({
+        code: 0,
+        stdout: 'Grüße, 世界\n'
+      })
+    expect(await command(urls, '--agree', '3', '--network', network, '--read', 'answer text')).toMatchObject({
+      code: 1,
+      stdout: '',
+      stderr: expect.stringContaining('fewer than 3 nodes gave the same answer')
+    })
+    // The request has run, so a script must not repeat it.
+    expect(await command(urls, '--agree', '3', '--request', 'answer text')).toMatchObject({ code: 3, stdout: '' })
+  })
+
+  it('lets nodes that are cut off agree only if the others do not suffice', async () => {
+    const old = { ...FORGER, ...CUT_OFF }
+    const ask = async (...nodes: Faults[]) => command(await urlsOf(...nodes), '--agree', '2', '--read', 'answer text')
+    expect(await ask(old, old, {}, {})).toMatchObject({ stdout: 'Grüße, 世界\n', stderr: '' })
+    expect(await ask(old, old, {})).toMatchObject({
+      stdout: 'Brüße, 世界\n',
+      stderr: expect.stringMatching(/cut off.*ledger 1.*1 min 30 s old/)
+    })
+  })
+
+  it('refuses an --agree that would mean less than it says', async () => {
+    const { url, port } = await proxyTo()
+    for (const [urls, words, ...args] of [
+      [[url], 'at least 2 nodes', '--read', 'a'],
+      [[url, `http://127.0.0.1:${port}/v1/`], 'named twice', '--read', 'a'],
+      [[url, DEAD_URL], '--agree needs', '--subscribe', 'news', '--read', 'a'],
+      [[url, DEAD_URL], '--agree needs', '--send', 'a']
+    ] as [string[], string, ...string[]][])
+      expect(await command(urls, '--agree', '2', ...args)).toMatchObject({
+        code: 2,
+        stderr: expect.stringContaining(words)
+      })
+  })
+
+  it.for([[], ['--network', network]])('counts the lines that were refused %#', async (flags) => {
+    const args = ['client', DEAD_URL, node.userUrl, '--lines', '--timeout', '60', ...flags]
+    expect(await runCli(args, undefined, 'refuse\nanswer digits\n\nrefuse twice\n')).toEqual({
+      code: 0,
+      stdout: 'error: no\n12\nerror: no\nerror: no\n',
+      stderr: 'hp-p2p: the contract refused 2 of 3 lines\n'
+    })
+  })
+})
