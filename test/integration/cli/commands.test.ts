@@ -113,7 +113,7 @@ describe('wrong usage is one line and exit code 2', () => {
     [['unl', 'add', 'a', 'b'], /"b" is no public key \(64 hex digits\)/],
     [['unl', 'remove', 'ab'.repeat(32)], /the contract directory is missing/],
     [['unl', 'remove', ` ${'ab'.repeat(32)} `], /the contract directory is missing/],
-    [['client', 'localhost', '--recovery', ` ${'ab'.repeat(32)} `], /"localhost" is not a ws/],
+    [['client', 'localhost', '--recovery', ` ${'ab'.repeat(32)} `], /"localhost" is not the address/],
     [['unl', 'add', '--wait', 'a', 'ab'.repeat(32)], /--wait.*'a' is invalid.*Put --wait at the end/],
     [['config', 'set', 'a'], /directory, name and value are needed/],
     [['config', 'set', 'a', 'roundtime'], /directory is missing.*set <dir\.\.\.> <name> <value>/],
@@ -129,7 +129,7 @@ describe('wrong usage is one line and exit code 2', () => {
     [['ledger', 'show', 'first', 'a'], /"first" is no ledger: name it by its number/],
     [['peers', 'connect', 'a', 'somewhere'], /"somewhere" is no address of a node: `hp-p2p id` prints them/],
     [['join', 'a', 'b:1', '--history', '15'], /--history.*number of ledgers from 16 to/],
-    [['client', 'localhost'], /"localhost" is not a ws:\/\/ or wss:\/\/ URL/],
+    [['client', 'localhost'], /"localhost" is not the address of a node: write it like ws:/],
     [['client', 'ws://localhost', '--send', 'a', '--lines'], /--send and --lines exclude each other/],
     [['client', 'ws://localhost', '--timeout', '-1'], /--timeout/],
     [['devnet', '-n', '0'], /--nodes.*'0' is invalid/]
