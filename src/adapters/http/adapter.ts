@@ -15,6 +15,7 @@ import { callerHeaders } from './callers.js'
 import { READ_ROOM } from './copy-layout.js'
 import { headerOf, headersForServer } from './headers.js'
 import {
+  AS_HEAD,
   type Header,
   HttpMessageError,
   type HttpRequest,
@@ -68,10 +69,12 @@ export class HttpAdapter {
     const version = running.facts?.state ?? ledger.hash
     if (readOnly) this.#reader.noteState(version, running.facts?.changed)
     const given = readRequest(message.bytes)
+    const isHead = readOnly && given.method === 'GET' && headerOf(given.headers, AS_HEAD[0]) === AS_HEAD[1]
     const requestWith = (last: Header): HttpRequest => {
       const agreed: Header[] = [['hp-user', user], ['hp-time', String(ledger.time)], ['hp-ledger', ledger.hash], last]
       return {
         ...given,
+        ...(isHead && { method: 'HEAD' }),
         headers: headersForServer(given.headers, [...callerHeaders(given.headers, ledger.unl), ...agreed])
       }
     }

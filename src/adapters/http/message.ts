@@ -36,6 +36,14 @@ export const STARTING: Header = ['hp-adapter', 'starting']
  */
 export const WRITES: Header = ['hp-adapter', 'writes']
 
+/**
+ * The node asks for HEAD in a read by a GET with this header. Older adapters drop it, and their GET tells the length of the
+ * body, which their HEAD would not.
+ */
+export const AS_HEAD: Header = ['hp-method', 'HEAD']
+/** The response to HEAD has this header in the place of `Content-Length`, which no message holds. */
+export const HEAD_LENGTH = 'hp-length'
+
 /** With this header of a read, the node asks for a part of the response (see parts.ts). Its value is a cursor. */
 export const PART = 'hp-part'
 export const FIRST_PART = 'first'

@@ -3,8 +3,15 @@
  * error response.
  */
 import type { Miss, Received } from './exchange.js'
-import { agreeableHeaders, hostOf } from './headers.js'
-import { encodeResponse, type Header, type HttpRequest, parseResponse, RESPONSE_BYTES_MAX } from './message.js'
+import { agreeableHeaders, headerOf, hostOf } from './headers.js'
+import {
+  encodeResponse,
+  HEAD_LENGTH,
+  type Header,
+  type HttpRequest,
+  parseResponse,
+  RESPONSE_BYTES_MAX
+} from './message.js'
 
 /** A response of the adapter itself. */
 export function ownResponse(status: number, text: string, ...headers: Header[]): Buffer {
@@ -29,7 +36,9 @@ export function toMessage(response: Received | Miss, request: HttpRequest, own: 
   if (response.isCut) return 'size'
   const isRead = request.headers.some(([name]) => name === 'hp-readonly')
   const headers = agreeableHeaders(response.headers, hostOf(request.headers), isRead)
-  const message = encodeResponse({ ...response, headers: [...own, ...headers] })
+  const length: Header[] =
+    request.method === 'HEAD' ? [[HEAD_LENGTH, headerOf(response.headers, 'content-length') ?? '-']] : []
+  const message = encodeResponse({ ...response, headers: [...own, ...length, ...headers] })
   try {
     parseResponse(message)
     return message

@@ -13,11 +13,13 @@
 
 import type { OutgoingHttpHeaders } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
-import { isFromCallers, OVER_TLS } from '../../adapters/http/headers.js'
+import { headerOf, isFromCallers, OVER_TLS } from '../../adapters/http/headers.js'
 import {
+  AS_HEAD,
   encodeRequest,
   FIRST_PART,
   findPart,
+  HEAD_LENGTH,
   type Header,
   HttpMessageError,
   type HttpRequest,
@@ -60,6 +62,8 @@ const START_PAUSE_MS = 100
 const NOTHING = Buffer.alloc(0)
 /** HTTP gives the body of these reads no meaning, so it is left out. The others carry their question in it. */
 const WITHOUT_BODY = ['GET', 'HEAD', 'OPTIONS', 'TRACE']
+/** Many servers have no handler for HEAD, and answer with these. */
+const WITHOUT_HEAD = [405, 501]
 /** A page that has only set a cookie is served as a read if no ledger closes in this time. */
 const CLOSE_MS = 5000
 /** Ends the keys that the node gives to reads. A repetition skips the read, which would see its first attempt's write. */
@@ -157,8 +161,8 @@ async function read(parts: Parts, exchange: Exchange, credentials: Credentials |
   if (findRetryKey(exchange)?.text.endsWith(KEY_END))
     return await finishRead(parts, exchange, { ...asked, first: REPEATED })
   const takesParts = node.facts().wireVersion >= WIRE.responseParts
-  const readPart = async (cursor: string): Promise<RequestAnswer | null> => {
-    const message = toMessage(given, takesParts ? [...route, [PART, cursor]] : route)
+  const readPart = async (cursor: string, own = route): Promise<RequestAnswer | null> => {
+    const message = toMessage(given, takesParts ? [...own, [PART, cursor]] : own)
     // The library takes one line end off a read.
     const input = Buffer.concat([message, Buffer.from('\n')])
     for (let count = 1; ; count++) {
@@ -167,7 +171,7 @@ async function read(parts: Parts, exchange: Exchange, credentials: Credentials |
       await delay(START_PAUSE_MS)
     }
   }
-  const answer = await readPart(FIRST_PART)
+  const answer = await (exchange.method === 'HEAD' ? readHead(readPart, route) : readPart(FIRST_PART))
   if (answer?.kind === 'error') return await send(exchange, answer)
   const first = toResponse(answer)
   const marks = readMarks(first)
@@ -176,6 +180,18 @@ async function read(parts: Parts, exchange: Exchange, credentials: Credentials |
   if (part !== null) return await sendParts(exchange, first, part, readPart)
   if (marks.cause === null) return await sendResponse(exchange, first)
   await finishRead(parts, exchange, { ...asked, first })
+}
+
+/** If the server has no handler for HEAD, its GET stands in, as monitors need. A GET that writes must not. */
+async function readHead(readPart: (cursor: string, own: Header[]) => Promise<RequestAnswer | null>, route: Header[]) {
+  const head = await readPart(FIRST_PART, [...route, AS_HEAD])
+  if (head?.kind === 'error') return head
+  const response = toResponse(head)
+  if (!WITHOUT_HEAD.includes(response.status) || readMarks(response).cause !== null) return head
+  const page = await readPart(FIRST_PART, route)
+  if (page?.kind === 'error') return head
+  const { hasAnswer, written, cause } = readMarks(toResponse(page))
+  return hasAnswer && (cause !== null || written.length === 0) ? page : head
 }
 
 const isVoid = (error: unknown): boolean => error instanceof HttpError && error.code === 'void'
@@ -206,7 +222,7 @@ async function finishRead(
   const submit = () => {
     const key = parseRetryKey(createRetryKey(node.now(), false).text + KEY_END)
     // Pages must not use up the rate of the address's forms.
-    return request(calls, exchange, given.method, given.body, route, { key, account: `reads of ${address}` })
+    return request(calls, exchange, method, given.body, route, { key, account: `reads of ${address}` })
   }
   // A server that has restarted alone may differ once, and then all restart. Browsers do not repeat a void request, so
   // the node does. A caller's key must go on naming the one attempt.
@@ -360,15 +376,21 @@ async function send(exchange: Exchange, answer: RequestAnswer | null): Promise<v
   await sendResponse(exchange, toResponse(answer))
 }
 
-const sendResponse = (exchange: Exchange, response: HttpResponse): Promise<void> =>
-  exchange.send(response.status, headersForCaller(response), response.body)
+async function sendResponse(exchange: Exchange, response: HttpResponse): Promise<void> {
+  const { status, headers, body } = response
+  if (exchange.method !== 'HEAD' || body.length > 0 || status === 204 || status === 304)
+    return await exchange.send(status, headersForCaller(response), body)
+  // An older adapter does not tell the length, and 0 would be wrong.
+  const [length] = /^\d{1,15}$/.exec(headerOf(headers, HEAD_LENGTH) ?? '') ?? []
+  exchange.begin(status, { ...headersForCaller(response, Number(length)), ...(length && { 'Content-Length': length }) })
+}
 
-function headersForCaller({ headers, body }: HttpResponse): OutgoingHttpHeaders {
+function headersForCaller({ headers, body }: HttpResponse, length = body.length): OutgoingHttpHeaders {
   const values = new Map<string, string[]>()
   for (const [name, value] of headers) {
     if (!NOT_FROM_PROGRAMS.test(name)) values.set(name, [...(values.get(name) ?? []), value])
   }
   // Only a type that the program names makes a page.
-  const type = body.length > 0 && { 'content-type': 'application/octet-stream' }
+  const type = length > 0 && { 'content-type': 'application/octet-stream' }
   return { ...type, ...Object.fromEntries(values), 'x-content-type-options': 'nosniff' }
 }

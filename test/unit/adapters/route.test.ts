@@ -44,7 +44,8 @@ async function call(line: string, { headers = {}, body = Buffer.of(), answers = 
     shares: { countUser: () => {} },
     header: (name: string) => headers[name],
     body: async () => body,
-    send: async (...response: unknown[]) => sent.push(...response)
+    send: async (...response: unknown[]) => sent.push(...response),
+    begin: (...head: unknown[]) => sent.push(...head)
   }
   await createAdapterFallback(
     NODE,
@@ -75,7 +76,7 @@ const signed = (bytes: Uint8Array) => ({ 'hp-user': signer.publicKey, 'hp-signat
 
 describe('the route to the http adapter', () => {
   it('makes GET and HEAD reads, and keeps addresses and its own key out of the ledger', async () => {
-    expect((await call('HEAD /a')).given).toEqual(['read of nobody GET /a HTTP/1.1\n\n\n'])
+    expect((await call('HEAD /a')).given).toEqual(['read of nobody GET /a HTTP/1.1\nhp-method: HEAD\n\n\n'])
     const headers = { host: 'h', 'x-forwarded-for': '1.2.3.4', 'idempotency-key': `1700000000-${'k'.repeat(16)}` }
     expect((await call('PUT /a', { headers, body: Buffer.from('x') })).given).toEqual([
       'request PUT /a HTTP/1.1\nhost: h\n\nx'
@@ -86,9 +87,18 @@ describe('the route to the http adapter', () => {
   it('sends a read through a ledger if the adapter says that it writes, unless it is signed', async () => {
     const writes = 'HTTP 405\nhp-adapter: writes\n\n'
     const { given, sent } = await call('HEAD /out', { headers: { cookie: 'a=1' }, answers: [writes, 'HTTP 302'] })
-    expect([given[1], sent[0]]).toEqual(['request GET /out HTTP/1.1\ncookie: a=1\n\n', 302])
+    expect([given[1], sent[0]]).toEqual(['request HEAD /out HTTP/1.1\ncookie: a=1\n\n', 302])
     const headers = { ...signed(encodeSignedRead(networkId, 1000, Buffer.from('GET /out'))), 'hp-expiry': '1000' }
     await expect(call('GET /out', { headers, answers: [writes] })).rejects.toMatchObject({ status: 405 })
+  })
+
+  it("answers HEAD with the server's length, and with a GET's head only if that writes nothing", async () => {
+    const head = async (...answers: string[]) => (await call('HEAD /a', { answers })).sent.slice(0, 2)
+    expect(await head('HTTP 200\nhp-length: 7')).toEqual([200, expect.objectContaining({ 'Content-Length': '7' })])
+    expect((await head('HTTP 200'))[1]).not.toHaveProperty('Content-Length')
+    expect((await head('HTTP 501', 'HTTP 200\n\npage'))[0]).toBe(200)
+    const refused = await call('HEAD /a', { answers: ['HTTP 501', 'HTTP 405\nhp-adapter: writes'] })
+    expect([refused.sent[0], refused.given.length]).toEqual([501, 2])
   })
 
   it('passes every method, and makes the safe ones reads with their bodies', async () => {
