@@ -19,11 +19,18 @@ const QUICK_POLLS = 3
 const NEVER_WRITES = /CompilerThre/
 
 export class Quiet {
-  /** Threads that have been busy for a whole wait. They are not awaited again. */
-  readonly #restless = new Set<string>()
+  /** The threads that have been busy for a whole wait, each with its `runs` when the last wait began. */
+  readonly #restless = new Map<string, string>()
 
-  /** @param pids lists the program's processes */
-  constructor(private readonly pids: () => number[]) {}
+  /**
+   * @param pids lists the program's processes
+   * @param excuses a thread that has been busy for a whole wait is not awaited again until it has come to rest. That is for
+   * a caller who has no other way to go on.
+   */
+  constructor(
+    private readonly pids: () => number[],
+    private readonly excuses = true
+  ) {}
 
   /**
    * Waits until all threads sleep, and none has run between two polls. No work is then on its way from one thread to
@@ -34,6 +41,7 @@ export class Quiet {
   async wait(limitMs: number, holdMs = 0): Promise<boolean> {
     const endMs = runningNow() + limitMs
     const busyPolls = new Map<string, number>()
+    this.#endExcuses()
     let before = this.#sample()
     for (let poll = 1; ; poll++) {
       if (holdMs > 0 || poll > QUICK_POLLS) await delay(Math.max(1, holdMs))
@@ -46,8 +54,17 @@ export class Quiet {
       // A thread that wakes often, as a runtime's monitor does, would never sleep through the hold.
       holdMs = 0
       if (runningNow() < endMs) continue
-      for (const [id, count] of busyPolls) if (poll > QUICK_POLLS && count > poll / 2) this.#restless.add(id)
+      for (const [id, count] of this.excuses ? busyPolls : [])
+        if (poll > QUICK_POLLS && count > poll / 2) this.#restless.set(id, '')
       return false
+    }
+  }
+
+  /** A thread has come to rest if it sleeps, and has not run since the last wait began. */
+  #endExcuses(): void {
+    for (const { id, isBusy, runs } of this.#restless.size === 0 ? [] : listThreads(this.pids())) {
+      if (!isBusy && this.#restless.get(id) === runs) this.#restless.delete(id)
+      else if (this.#restless.has(id)) this.#restless.set(id, runs)
     }
   }
 

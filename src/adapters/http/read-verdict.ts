@@ -2,7 +2,7 @@
  * Decides whether a read's answer may go to its caller, and tells that to the node in headers.
  *
  * Invariant: the answer of a read that has changed the state never leaves the adapter, unless the project has declared
- * that change disposable. The read is refused as one for a path of `writes` is, so nodes of all releases then send an
+ * that change disposable. A read whose server is still at work counts as one that has. The read is refused as one for a path of `writes` is, so nodes of all releases then send an
  * ordinary request.
  *
  * The exception is a program that was deployed with release 0.6 or earlier, until it sets `disposable`. Its signed reads,
@@ -26,6 +26,8 @@ export interface ReadFacts {
   /** What it has written beside the code, outside of `data`. A ledger answers that with an error that names the path. */
   stray: string | null
   status: number
+  /** The server has not gone quiet, so it may have yet to write. */
+  isBusy?: boolean
   /** The copy lacks room for some files, so the read may have failed for trying to write to one. */
   hasReadOnlyFiles: boolean
   /** Its path follows a `!` in the option `writes`. */
@@ -42,7 +44,7 @@ export function judgeRead(facts: ReadFacts, disposable: readonly string[]): Verd
   const entries = facts.changes.map((change) => findEntry(disposable, change))
   const strays = facts.stray === null ? [] : [facts.stray]
   const written = [...strays, ...facts.changes.filter((_, at) => entries[at] === undefined).map(nameOf)]
-  const mayHaveWritten = written.length > 0 || (facts.hasReadOnlyFiles && facts.status >= 500)
+  const mayHaveWritten = written.length > 0 || facts.isBusy || (facts.hasReadOnlyFiles && facts.status >= 500)
   const staysRead = facts.isExcepted || (facts.isInherited && (facts.isLarge || strays.length > 0))
   if (mayHaveWritten && !staysRead) return { needsLedger: true, written }
   const rule = facts.isExcepted ? EXCEPTION : OLD_RULES

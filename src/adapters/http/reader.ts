@@ -3,8 +3,8 @@
  * (state-copy.ts). After each read, `#observe` finds what it has changed there, `judgeRead` decides whether it needs a
  * ledger (read-verdict.ts), and `#answer` acts on that.
  *
- * Reads run one at a time, and the server is idle (../quiet.ts) before and after each. So whatever is written in between
- * was written by that read.
+ * Reads run one at a time, and each is judged once the server is quiet (../quiet.ts). So whatever has been written since the
+ * last one was written by that read. If the server stays busy, the read is left to a ledger.
  *
  * Before each read, the copy is brought up to date. SQLite databases are refreshed while the server is paused, because
  * SQLite notices such a change. After any other change the server restarts, because it may have cached the file, unless
@@ -49,6 +49,8 @@ const START_WAIT_MS = 3000
 /** The copy of a large state or program is made over several reads, for the same reason. */
 const COPY_WAIT_MS = 1500
 const SETTLE_MS = 500
+/** The wait after a response may be this long, unless the last one was in vain, or the read's time runs out. */
+const VERDICT_MS = 1500
 /** The next read waits while one is repeated, so that may take only this share of `timeout`. */
 const REPEAT_SHARE = 0.3
 /** A look at the copy that is younger than this serves the next read too. */
@@ -57,6 +59,8 @@ const LOOK_MS = 100
 const CLASH_MS = 60_000
 const NO_PORT = 'without a sandbox, reads need a server that starts on the port in the variable PORT: send a request'
 const STILL_STARTING = "the server is starting: ask again. If that lasts, the node's log/reads has its last lines"
+const STAYS_BUSY =
+  'The server stays busy after a read, which therefore takes a ledger. Turn its background work off, or list the paths that never write after a "!" in "writes".'
 const NEEDS_LEDGER = 'this request changes the state, which a read cannot: send a request'
 const TOO_LARGE =
   'this request changes the state, and its response is too large for a ledger. Its operator can list what it writes in "disposable": the node\'s log/reads names that'
@@ -88,6 +92,7 @@ export class ReadServer {
   /** True once a read has needed a ledger. From then on, the writes of timers must not be blamed on the next read. */
   #writesData = false
   #clashEndsMs = 0
+  #wasBusy = false
 
   /** @param copyDirs the places for the copy, the fastest first. They are replaced. */
   constructor(
@@ -149,7 +154,8 @@ export class ReadServer {
     // A repetition must be likely to end in its time, and that must end before the node's limit for the read.
     const nowMs = performance.now()
     const mayRepeat = nowMs - beganMs < this.#repeatMs / 2 && nowMs < endMs
-    const result = typeof part === 'string' ? part : await this.#answer(server, request, part, mayRepeat)
+    const waitMs = this.#wasBusy ? SETTLE_MS : Math.min(VERDICT_MS, endMs - nowMs)
+    const result = typeof part === 'string' ? part : await this.#answer(server, request, part, { mayRepeat, waitMs })
     if (typeof result === 'string') await this.stop()
     if (result === 'broken' && wasListening) return await this.serve(request, version, cursor)
     return typeof result === 'string' ? ownResponse(...describeMiss(result, timeout)) : result
@@ -174,9 +180,9 @@ export class ReadServer {
   }
 
   /** Finds what the server has changed since the last call. */
-  async #observe(server: WebServer): Promise<Pick<ReadFacts, 'changes' | 'stray'>> {
+  async #observe(server: WebServer, waitMs = SETTLE_MS): Promise<Pick<ReadFacts, 'changes' | 'stray' | 'isBusy'>> {
     const copy = this.#copy
-    await server.settle(SETTLE_MS)
+    const isBusy = !(await server.settle(waitMs))
     this.#mapped?.stampWritten(copy.watch.usesEvents)
     this.#isMirrorChanged ||= this.#mirror.isChanged()
     const stray = this.#isMirrorChanged ? this.#mirror.collect(() => server.pids()) : null
@@ -191,14 +197,21 @@ export class ReadServer {
     const changes = [...new Set(writes.map(({ path }) => copy.databaseOf(path) ?? path))].flatMap(compare)
     // Wait for a tick of the file clock, so that the next write gets a time that the copy has not seen.
     if (writes.length > 0) await nextFileTime()
-    this.#cleanAtMs = changes.length === 0 ? performance.now() : null
-    return { changes, stray }
+    this.#cleanAtMs = changes.length === 0 && !isBusy ? performance.now() : null
+    return { changes, stray, isBusy }
   }
 
-  async #answer(server: WebServer, request: HttpRequest, part: Part, mayRepeat: boolean): Promise<Buffer | Miss> {
+  async #answer(
+    server: WebServer,
+    request: HttpRequest,
+    part: Part,
+    { mayRepeat, waitMs }: { mayRepeat: boolean; waitMs: number }
+  ): Promise<Buffer | Miss> {
     const { response, header } = part
     const isExcepted = isExceptedPath(this.options.writes, request.target)
-    const facts = { ...(await this.#observe(server)), status: response.status, isExcepted }
+    const facts = { ...(await this.#observe(server, waitMs)), status: response.status, isExcepted }
+    this.#wasBusy = facts.isBusy === true
+    if (facts.isBusy && !isExcepted && this.#isNews(STAYS_BUSY)) console.error(`[adapter] ${STAYS_BUSY}`)
     const old = { isInherited: this.options.inherited !== undefined, isLarge: header !== null }
     const verdict = judgeRead({ ...facts, ...old, hasReadOnlyFiles: this.#copy.links.size > 0 }, this.#disposable)
     this.#writesData ||= verdict.needsLedger
@@ -302,7 +315,12 @@ export class ReadServer {
     new LocalFiles(this.options, dir).prepare()
     await nextFileTime()
     const freePort = await findFreePort(this.words)
-    this.#server = new WebServer(this.words, dir, this.folder, { ...this.options, bin: this.#mirror.bin, freePort })
+    this.#server = new WebServer(this.words, dir, this.folder, {
+      ...this.options,
+      bin: this.#mirror.bin,
+      freePort,
+      isReader: true
+    })
     return this.#server
   }
 

@@ -67,6 +67,8 @@ interface ServerOptions {
   /** True in the profiling run of `hp-p2p check` (../survey.ts), which only reports the ports, and so takes any. */
   survey?: boolean | undefined
   announce?: boolean | undefined
+  /** It serves reads, which can leave a request to a ledger. So none of its threads is ever excused from being quiet. */
+  isReader?: boolean
 }
 
 const placeOf = (address: Address): string | number => ('path' in address ? address.path : address.port)
@@ -85,7 +87,8 @@ export class WebServer {
    * their parent has crashed.
    */
   readonly #family = new Map<number, string>()
-  readonly #quiet = new Quiet(() => this.pids())
+  readonly #quiet: Quiet
+  readonly #isReader: boolean
   #exit: string | null = null
   readonly #namedPort: number | undefined
   readonly #freePort: number | undefined
@@ -104,6 +107,8 @@ export class WebServer {
     mkdirSync(own, { mode: 0o700 })
     for (const [name, text] of Object.entries(PRELOADS)) writeFileSync(`${own}/${name}`, text)
     this.#socketPath = `${own}/socket`
+    this.#isReader = options.isReader === true
+    this.#quiet = new Quiet(() => this.pids(), !this.#isReader)
     this.#namedPort = port
     this.#freePort = freePort
     this.#rule = options.portrule ?? (options.survey ? 'lowest' : undefined)
@@ -276,12 +281,14 @@ export class WebServer {
     })
   }
 
-  /** Waits until the server has gone quiet. */
-  async settle(limitMs: number, holdMs = 0): Promise<void> {
-    if (await this.#quiet.wait(Math.max(limitMs, SETTLE_MS_MIN), holdMs)) return
-    warnOperator(
-      'the server stays busy after it has responded. What it writes then can be lost, or make the nodes differ'
-    )
+  /** Waits until the server has gone quiet. Returns false if it stays busy. */
+  async settle(limitMs: number, holdMs = 0): Promise<boolean> {
+    const isQuiet = await this.#quiet.wait(Math.max(limitMs, SETTLE_MS_MIN), holdMs)
+    if (!isQuiet && !this.#isReader)
+      warnOperator(
+        'the server stays busy after it has responded. What it writes then can be lost, or make the nodes differ'
+      )
+    return isQuiet
   }
 
   /** Sends SIGTERM, and kills what is left after the grace period. Returns false if a process had to be killed. */

@@ -127,6 +127,17 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
     expect(await judge('1')).toBeNull()
   })
 
+  it('while its server is still at work, however often that happens, and not once that is quiet', async () => {
+    const { judge, state } = await open('', { other: '' })
+    const gate = join(state, '../gate')
+    for (let round = 0; round < 2; round++) {
+      rmSync(gate, { force: true })
+      expect(await judge(`void response.on('close', () => { while (!fs.existsSync('${gate}')); })`)).toEqual(STATE)
+      writeTree(join(state, '..'), { gate: '' })
+      expect(await judge('1')).toBeNull()
+    }
+  })
+
   it('along with its own answer only in a program of release 0.6', async () => {
     const write = `fs.writeFileSync('seen', 'now') ?? 'page'`
     const [own, old] = [await open('', { seen: '' }), await open('', { seen: '' }, [], { inherited: [] })]

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { isAlive, listThreads } from '../../../src/adapters/machine.js'
+import { Quiet } from '../../../src/adapters/quiet.js'
 import { NEEDS_LINUX } from '../../helpers/needs.js'
 
 it('shows that a sleeping thread has run between two looks, and that it has ended', NEEDS_LINUX, async () => {
@@ -21,4 +22,20 @@ it('shows that a sleeping thread has run between two looks, and that it has ende
   child.stdin.end()
   await once(child, 'exit')
   expect([listThreads([pid]), isAlive(pid)]).toEqual([[], false])
+})
+
+it('excuses a thread that stays busy only until it has come to rest', NEEDS_LINUX, async () => {
+  const child = spawn('sh', ['-c', 'trap "on=" USR1; while read on; do echo; while [ -n "$on" ]; do :; done; done'])
+  onTestFinished(() => void child.kill())
+  const pids = () => [Number(child.pid)]
+  const quiet = new Quiet(pids)
+  for (let round = 0; round < 2; round++) {
+    child.stdin.write('on\n')
+    await once(child.stdout, 'data')
+    expect(await quiet.wait(50)).toBe(false)
+    await vi.waitFor(async () => expect(await quiet.wait(50)).toBe(true), 30_000)
+    child.kill('SIGUSR1')
+    await new Quiet(pids).wait(30_000)
+    for (let look = 0; look < 2; look++) await quiet.wait(50)
+  }
 })
