@@ -18,6 +18,8 @@ const NUMBERED_LOG = /^\d+\.log$/
 export interface Change {
   path: string
   table?: string
+  /** The read has deleted or renamed this entry of the agreed state. */
+  isRemoved?: boolean
 }
 
 /** The entry that would match just this change. */

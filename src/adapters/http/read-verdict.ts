@@ -36,12 +36,16 @@ export interface ReadFacts {
   isLarge?: boolean
   /** The program was first deployed with release 0.6 or earlier, and has the list that `deploy` has made. */
   isInherited?: boolean
+  /** The project has written the list itself. Any other list may match the names that users give their files. */
+  isOwnList?: boolean
 }
 
 export type Verdict = { needsLedger: true; written: string[] } | { needsLedger: false; droppedBy: string[] }
 
 export function judgeRead(facts: ReadFacts, disposable: readonly string[]): Verdict {
-  const entries = facts.changes.map((change) => findEntry(disposable, change))
+  const entries = facts.changes.map((change) =>
+    change.isRemoved && !facts.isOwnList ? undefined : findEntry(disposable, change)
+  )
   const strays = facts.stray === null ? [] : [facts.stray]
   const written = [...strays, ...facts.changes.filter((_, at) => entries[at] === undefined).map(nameOf)]
   const mayHaveWritten = written.length > 0 || facts.isBusy || (facts.hasReadOnlyFiles && facts.status >= 500)

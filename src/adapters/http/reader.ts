@@ -21,6 +21,7 @@ import { asStart, markFailedStart } from '../program.js'
 import { whileStopped } from '../quiet.js'
 import { type Change, findEntry, nameOf } from './disposable.js'
 import { exchange, type Miss, type Received } from './exchange.js'
+import type { Write } from './folder-watch.js'
 import { MappedFiles } from './mapped-files.js'
 import { type Header, type HttpRequest, STARTING, WRITES } from './message.js'
 import { NewCookies } from './new-cookies.js'
@@ -179,6 +180,12 @@ export class ReadServer {
     return findEntry(this.#disposable, { path }) !== undefined
   }
 
+  /** What the start has made counts as agreed, because the ledgers' server makes it too. */
+  #removesAgreed({ path, before, after }: Write): boolean {
+    const isAgreed = this.#copy.agreed.has(path) || [path, `${path}/`].some((each) => this.#changedByStart.has(each))
+    return isAgreed && before !== undefined && before.isDirectory() !== after?.isDirectory()
+  }
+
   /** Finds what the server has changed since the last call. */
   async #observe(server: WebServer, waitMs = SETTLE_MS): Promise<Pick<ReadFacts, 'changes' | 'stray' | 'isBusy'>> {
     const copy = this.#copy
@@ -194,7 +201,10 @@ export class ReadServer {
       if (changes.length === 0 && (copy.databaseOf(path) === null || copy.isIntact(path))) copy.writes.delete(path)
       return changes
     }
-    const changes = [...new Set(writes.map(({ path }) => copy.databaseOf(path) ?? path))].flatMap(compare)
+    const removed = new Set(writes.flatMap((write) => (this.#removesAgreed(write) ? write.path : [])))
+    const changes = [...new Set(writes.map(({ path }) => copy.databaseOf(path) ?? path))].flatMap((path) =>
+      compare(path).map((change) => (removed.has(path) ? { ...change, isRemoved: true } : change))
+    )
     // Wait for a tick of the file clock, so that the next write gets a time that the copy has not seen.
     if (writes.length > 0) await nextFileTime()
     this.#cleanAtMs = changes.length === 0 && !isBusy ? performance.now() : null
@@ -213,7 +223,8 @@ export class ReadServer {
     this.#wasBusy = facts.isBusy === true
     if (facts.isBusy && !isExcepted && this.#isNews(STAYS_BUSY)) console.error(`[adapter] ${STAYS_BUSY}`)
     const old = { isInherited: this.options.inherited !== undefined, isLarge: header !== null }
-    const verdict = judgeRead({ ...facts, ...old, hasReadOnlyFiles: this.#copy.links.size > 0 }, this.#disposable)
+    const setting = { isOwnList: this.options.disposable !== undefined, hasReadOnlyFiles: this.#copy.links.size > 0 }
+    const verdict = judgeRead({ ...facts, ...old, ...setting }, this.#disposable)
     this.#writesData ||= verdict.needsLedger
     // A ledger would undo the request for its size, which restarts the servers of all nodes.
     if (verdict.needsLedger && header !== null) {

@@ -127,6 +127,17 @@ describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
     expect(await judge('1')).toBeNull()
   })
 
+  it('for deleting or renaming an agreed file, unless the project itself lists that place', async () => {
+    const files = { 'trip.log': '', 'cache/a': '', 'cache/b': '' }
+    const { judge } = await open('', files)
+    expect(await judge(`fs.rmSync('trip.log')`)).toEqual(STATE)
+    expect(await judge(`fs.renameSync('cache/a', 'cache/b')`)).toEqual(STATE)
+    expect(await judge(`fs.appendFileSync('own.log', 'line')`)).toBeNull()
+    expect(await judge(`fs.rmSync('own.log', { force: true })`)).toBeNull()
+    const listed = await open('', files, [], { disposable: ['cache/'] })
+    expect(await listed.judge(`fs.rmSync('cache/a')`)).toBeNull()
+  })
+
   it('while its server is still at work, however often that happens, and not once that is quiet', async () => {
     const { judge, state } = await open('', { other: '' })
     const gate = join(state, '../gate')
