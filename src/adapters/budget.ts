@@ -19,6 +19,17 @@ const FRAME_HEAD_BYTES = 128
 /** The output frame escapes LF, RS and backslash, so each of them takes two bytes. */
 const ESCAPED = [0x0a, 0x1e, 0x5c]
 
+/** The bytes that a message takes in the output, of a ledger and of a read alike. */
+export function measureOutput(bytes: Buffer): number {
+  let size = bytes.length
+  for (const byte of ESCAPED) for (let at = bytes.indexOf(byte); at >= 0; at = bytes.indexOf(byte, at + 1)) size++
+  return size
+}
+
+/** What `measureOutput` may give for one answer. */
+export const roomForAnswer = (): number =>
+  OUTPUT_SHARE * Math.min(limits.userOutputBytes, limits.outputBytes) - FRAME_HEAD_BYTES
+
 /** The budget of one ledger. It only counts, and reads no clock, so that all nodes refuse the same requests. */
 export class LedgerBudget {
   readonly #requestsMax: number
@@ -55,9 +66,9 @@ export class LedgerBudget {
 
   /** Charges an answer to the budget. Says why the ledger has no room for it, or returns null. */
   book(user: string, answer: Buffer): string | null {
-    let bytes = FRAME_HEAD_BYTES + answer.length
-    for (const byte of answer) if (ESCAPED.includes(byte)) bytes++
-    if (bytes > OUTPUT_SHARE * Math.min(limits.userOutputBytes, limits.outputBytes)) return TOO_LARGE
+    const size = measureOutput(answer)
+    if (size > roomForAnswer()) return TOO_LARGE
+    const bytes = FRAME_HEAD_BYTES + size
     const own = (this.#outputBytes.get(user) ?? 0) + bytes
     const total = this.#totalBytes + bytes
     if (own > OUTPUT_SHARE * limits.userOutputBytes || total > OUTPUT_SHARE * limits.outputBytes) return NO_ROOM

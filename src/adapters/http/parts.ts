@@ -8,12 +8,17 @@
  * - If the server takes ranges, it is asked for that range. Its validators tell the version, and each copy of the state
  *   gives a file other ones. If other versions have supplied parts since this one last did, it must show those parts too.
  * - Otherwise the request is repeated, and the bytes that were sent already are skipped. They must have the same hash.
+ *
+ * Line ends count twice in a message, so parts differ in length. Each has as many whole blocks as fit.
  */
 import { createHash } from 'node:crypto'
+import { measureOutput, roomForAnswer } from '../budget.js'
 import type { Miss, Received } from './exchange.js'
 import { headerOf } from './headers.js'
-import { encodePart, FIRST_PART, type Header, type HttpRequest, RESPONSE_BYTES_MAX as PART_BYTES } from './message.js'
+import { encodePart, FIRST_PART, HEAD_BYTES_MAX, type Header, type HttpRequest, RESPONSE_BYTES_MAX } from './message.js'
+import { fitsLedger } from './responses.js'
 
+export const BLOCK_BYTES = 512 * 1024
 const CURSOR = /^(\d{1,15}|)\.(\d{1,15})((?:\.[\w-]{24}[1-9]\d{0,8})+)$/
 /** The node takes no longer cursor. That is room for about eight marks. */
 const CURSOR_LENGTH_MAX = 256
@@ -29,8 +34,8 @@ const CONTENT_RANGE = /^bytes (\d{1,15})-(\d{1,15})\/(\d{1,15})$/
 interface Mark {
   /** The hash of the version's validators. */
   version: string
-  parts: number
-  /** The hash of the last of these parts and of the hash before it. */
+  blocks: number
+  /** The hash of the last of these blocks and of the hash before it. */
   digest: string
 }
 
@@ -45,7 +50,7 @@ interface Cursor {
   earlier: Mark[]
 }
 
-const BEGINNING: Mark = { version: NO_VERSION, parts: 0, digest: '' }
+const BEGINNING: Mark = { version: NO_VERSION, blocks: 0, digest: '' }
 
 export type Send = (request: HttpRequest, filter?: (chunk: Buffer) => Buffer) => Promise<Received | Miss>
 /** `header` tells the node how to go on. It is null for a response that is whole. */
@@ -65,13 +70,13 @@ function parseMark(text: string): Mark {
   return {
     version: text.slice(0, VERSION_LENGTH),
     digest: text.slice(VERSION_LENGTH, end),
-    parts: Number(text.slice(end))
+    blocks: Number(text.slice(end))
   }
 }
 
 /** Leaves out the oldest marks if there is no room for them. */
 function encodeCursor({ length, start, sent, earlier }: Cursor): string {
-  const marks = [sent, ...earlier].map(({ version, digest, parts }) => `${version}${digest}${parts}`)
+  const marks = [sent, ...earlier].map(({ version, digest, blocks }) => `${version}${digest}${blocks}`)
   const text = [length ?? '', start, ...marks].join('.')
   return text.length > CURSOR_LENGTH_MAX ? text.slice(0, text.lastIndexOf('.', CURSOR_LENGTH_MAX)) : text
 }
@@ -84,24 +89,30 @@ function describe({ status, headers }: Received): Pick<Cursor, 'length' | 'start
   const validators = ['etag', 'last-modified'].flatMap((name) => headerOf(headers, name) ?? [])
   const isYoung = Math.abs(Date.now() - Date.parse(headerOf(headers, 'last-modified') ?? '')) < YOUNG_MS
   const hasVersion = takesRanges && length !== null && validators.length > 0 && !isYoung
+  // A cursor of an adapter that counts in other blocks must match no version.
   const version = hasVersion
-    ? hashOf(`${range?.[3] ?? length}`, JSON.stringify(validators), VERSION_LENGTH)
+    ? hashOf(`${BLOCK_BYTES} ${range?.[3] ?? length}`, JSON.stringify(validators), VERSION_LENGTH)
     : NO_VERSION
   return { length, start: Number(range?.[1] ?? 0), version }
 }
 
 /** @param version that of the response */
 function toPart(response: Received, version: string, cursor: Cursor, hasMore: boolean): Part {
-  const { parts, digest } = cursor.sent
+  let { blocks, digest } = cursor.sent
+  let [bytes, room] = [0, roomForAnswer() - 2 * HEAD_BYTES_MAX]
+  while (bytes < response.body.length) {
+    const block = response.body.subarray(bytes, bytes + BLOCK_BYTES)
+    room -= measureOutput(block)
+    if (room < 0) break
+    bytes += block.length
+    digest = hashOf(digest, block, DIGEST_LENGTH)
+    blocks++
+  }
   const earlier = [cursor.sent, ...cursor.earlier].filter((mark) => ![version, NO_VERSION].includes(mark.version))
-  const next = hasMore
-    ? encodeCursor({
-        ...cursor,
-        sent: { version, parts: parts + 1, digest: hashOf(digest, response.body, DIGEST_LENGTH) },
-        earlier
-      })
-    : null
-  return { response: { ...response, isCut: false }, header: encodePart({ length: cursor.length, next }) }
+  const isLast = !hasMore && bytes === response.body.length
+  const next = isLast ? null : encodeCursor({ ...cursor, sent: { version, blocks, digest }, earlier })
+  const body = response.body.subarray(0, bytes)
+  return { response: { ...response, body, isCut: false }, header: encodePart({ length: cursor.length, next }) }
 }
 
 /** Sends a request whose body begins at the mark `from`, and skips it up to `to`. `fits` tells if those bytes were sent. */
@@ -111,17 +122,17 @@ async function sendAndSkip(
   from: Mark,
   to: Mark
 ): Promise<{ response: Received | Miss; fits: boolean }> {
-  let position = from.parts * PART_BYTES
+  let position = from.blocks * BLOCK_BYTES
   let { digest } = from
   let hash = createHash('sha256').update(digest)
   const response = await send(request, (chunk) => {
     let rest = chunk
-    while (rest.length > 0 && position < to.parts * PART_BYTES) {
-      const piece = rest.subarray(0, PART_BYTES - (position % PART_BYTES))
+    while (rest.length > 0 && position < to.blocks * BLOCK_BYTES) {
+      const piece = rest.subarray(0, BLOCK_BYTES - (position % BLOCK_BYTES))
       rest = rest.subarray(piece.length)
       position += piece.length
       hash.update(piece)
-      if (position % PART_BYTES !== 0) continue
+      if (position % BLOCK_BYTES !== 0) continue
       digest = hash.digest('base64url').slice(0, DIGEST_LENGTH)
       hash = createHash('sha256').update(digest)
     }
@@ -141,11 +152,11 @@ async function fetchByRange(
   cursor: Cursor,
   from = cursor.sent
 ): Promise<Part | Miss | null> {
-  const sentBytes = cursor.sent.parts * PART_BYTES
+  const sentBytes = cursor.sent.blocks * BLOCK_BYTES
   const left = (cursor.length ?? 0) - sentBytes
   if (left <= 0 || (from.version === NO_VERSION && cursor.earlier.length === 0)) return null
-  const first = cursor.start + from.parts * PART_BYTES
-  const bytes = Math.min(left, PART_BYTES)
+  const first = cursor.start + from.blocks * BLOCK_BYTES
+  const bytes = Math.min(left, RESPONSE_BYTES_MAX)
   const headers = request.headers.filter(([name]) => name !== 'range' && !name.startsWith('if-'))
   headers.push(['range', `bytes=${first}-${cursor.start + sentBytes + bytes - 1}`])
   const { response, fits } = await sendAndSkip(send, { ...request, headers }, from, cursor.sent)
@@ -183,7 +194,7 @@ export async function fetchPart(
   }
   const response = await send(request)
   if (typeof response === 'string') return response
-  if (!response.isCut || cursorText === undefined) return { response, header: null }
+  if (cursorText === undefined || fitsLedger(response, request)) return { response, header: null }
   const { length, start, version } = describe(response)
-  return toPart(response, version, { length, start, sent: BEGINNING, earlier: [] }, true)
+  return toPart(response, version, { length, start, sent: BEGINNING, earlier: [] }, response.isCut)
 }

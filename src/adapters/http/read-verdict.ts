@@ -57,6 +57,15 @@ export function judgeRead(facts: ReadFacts, disposable: readonly string[]): Verd
   return { needsLedger: false, droppedBy: [...new Set(droppedBy)] }
 }
 
+/** Tells a refused caller what a read has written, and how the project can let it pass. */
+export function describeWrites(written: readonly string[]): string {
+  if (written.length === 0)
+    return 'If it never writes, its operators can list its path after a "!" in "writes" in "adapteroptions" of contract.json'
+  const entries = written.slice(0, 3).map((name) => JSON.stringify(name.slice(0, NAME_LENGTH_MAX)))
+  const key = written[0]?.startsWith('bin/') ? 'local' : 'disposable'
+  return `It writes to ${entries.join(', ')}. If no later request needs that, its operators can add it to "${key}" in "adapteroptions" of contract.json`
+}
+
 export function encodeNames(header: string, names: string[]): Header {
   const pairs = names.slice(0, NAMES_MAX).map((name): Header => ['n', name.slice(0, NAME_LENGTH_MAX)])
   return [header, String(new URLSearchParams(pairs)).slice(0, NAMES_MAX * NAME_LENGTH_MAX)]

@@ -29,6 +29,7 @@ import { fetchPart, type Part, type Send } from './parts.js'
 import { keepsAccessTimes, PassingWrites } from './passing-writes.js'
 import {
   DROPPED,
+  describeWrites,
   encodeAnsweredWrite,
   encodeNames,
   encodeNewCookie,
@@ -63,8 +64,7 @@ const STILL_STARTING = "the server is starting: ask again. If that lasts, the no
 const STAYS_BUSY =
   'The server stays busy after a read, which therefore takes a ledger. Turn its background work off, or list the paths that never write after a "!" in "writes".'
 const NEEDS_LEDGER = 'this request changes the state, which a read cannot: send a request'
-const TOO_LARGE =
-  'this request changes the state, and its response is too large for a ledger. Its operator can list what it writes in "disposable": the node\'s log/reads names that'
+const TOO_LARGE = 'this request needs a ledger, and its response is too large for one'
 
 /** The empty `WROTE` keeps these ledgers within the node's budget, from which only the paths of `writes` are exempt. */
 const refuseForPort = (): Buffer => ownResponse(405, NO_PORT, WRITES, encodeNames(WROTE, []))
@@ -228,10 +228,9 @@ export class ReadServer {
     this.#writesData ||= verdict.needsLedger
     // A ledger would undo the request for its size, which restarts the servers of all nodes.
     if (verdict.needsLedger && header !== null) {
-      console.error(
-        `[adapter] A large download is refused, because it writes to ${JSON.stringify(verdict.written.slice(0, 8))}`
-      )
-      return ownResponse(502, TOO_LARGE)
+      const text = `${TOO_LARGE}. ${describeWrites(verdict.written)}`
+      console.error(`[adapter] A download is refused: ${text}`)
+      return ownResponse(502, text, encodeNames(WROTE, verdict.written))
     }
     // The cookies of a failure say nothing about those of the program's pages.
     const isServed = !response.isCut && response.status < 500

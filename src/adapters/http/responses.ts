@@ -2,10 +2,12 @@
  * Builds the answer to an HTTP message: either the server's response with its headers filtered, or the adapter's own
  * error response.
  */
+import { measureOutput, roomForAnswer } from '../budget.js'
 import type { Miss, Received } from './exchange.js'
 import { agreeableHeaders, headerOf, hostOf } from './headers.js'
 import {
   encodeResponse,
+  HEAD_BYTES_MAX,
   HEAD_LENGTH,
   type Header,
   type HttpRequest,
@@ -45,4 +47,11 @@ export function toMessage(response: Received | Miss, request: HttpRequest, own: 
   } catch {
     return 'broken'
   }
+}
+
+/** Measures a read's response as a ledger would. The first test spares most pages the work. */
+export function fitsLedger(response: Received, request: HttpRequest): boolean {
+  if (2 * (response.body.length + HEAD_BYTES_MAX) <= roomForAnswer()) return true
+  const message = toMessage(response, request)
+  return message !== 'size' && (typeof message === 'string' || measureOutput(message) <= roomForAnswer())
 }

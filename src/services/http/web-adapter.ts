@@ -13,10 +13,12 @@
 
 import type { OutgoingHttpHeaders } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
+import { measureOutput, roomForAnswer } from '../../adapters/budget.js'
 import { headerOf, isFromCallers, OVER_TLS } from '../../adapters/http/headers.js'
 import {
   AS_HEAD,
   encodeRequest,
+  encodeResponse,
   FIRST_PART,
   findPart,
   HEAD_LENGTH,
@@ -33,7 +35,7 @@ import {
   STARTING,
   WRITES
 } from '../../adapters/http/message.js'
-import { readMarks, WROTE, withoutNewIds } from '../../adapters/http/read-verdict.js'
+import { describeWrites, readMarks, WROTE, withoutNewIds } from '../../adapters/http/read-verdict.js'
 import { CodecError } from '../../codec/error.js'
 import { decodeRequestBatch } from '../../codec/request-batch.js'
 import type { RequestAnswer } from '../../model/index.js'
@@ -70,6 +72,8 @@ const CLOSE_MS = 5000
 const KEY_END = '-read'
 const REPEATED: HttpResponse = { status: 405, headers: [WRITES, [WROTE, '']], body: NOTHING }
 const SIGNED_WRITE = 'this request changes the state, which a signed read cannot: send a signed request'
+const SIGNED_ONLY =
+  'this request needs a ledger, and the network takes only signed requests, unless a program with "onetimeusers": true is deployed'
 const TOO_MANY = 'pages that write have been asked for too often from this address: wait as long as Retry-After says'
 /** A program keeps the adapter with which it was deployed. That of release 0.3 refuses other methods and larger heads. */
 const OLD_ADAPTER = {
@@ -210,10 +214,13 @@ async function finishRead(
     headers: given.headers,
     isSigned,
     isSignedOnly: node.facts().signedOnly && !node.invitesOneTimeUsers(),
+    isLarge: measureOutput(encodeResponse(first)) > roomForAnswer(),
     leftBytes: budget.left
   })
   if (action === 'answer') return await sendResponse(exchange, withoutNewIds(first))
-  if (action === 'refuse signed') throw new HttpError(405, 'wrong_method', SIGNED_WRITE)
+  const explain = (text: string) => (marks.isUntried ? text : `${text}. ${describeWrites(marks.written)}`)
+  if (action === 'refuse signed') throw new HttpError(405, 'wrong_method', explain(SIGNED_WRITE))
+  if (action === 'refuse unsigned') throw new HttpError(403, 'signed_only', explain(SIGNED_ONLY))
   if (action === 'refuse many') throw new HttpError(429, 'too_many', TOO_MANY, { retryAfterMs: budget.debtMs + 1000 })
   // A mere cookie must not take from what is kept for writes, however large its page is.
   const charge = (bytes: number) =>

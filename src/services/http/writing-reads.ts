@@ -37,21 +37,27 @@ export interface ReadCase
   isSigned: boolean
   /** The network refuses unsigned requests. */
   isSignedOnly: boolean
+  /** The read's answer is too large for a ledger. Adapters up to release 0.7 measure it in another way. */
+  isLarge: boolean
   /** What is left of its address's budget. */
   leftBytes: number
 }
 
 /** After `try ledger`, the read's answer serves if no ledger does. */
-export type Course = { action: 'answer' | 'refuse signed' | 'refuse many' | 'ledger' | 'try ledger'; weight: number }
+export type Course = {
+  action: 'answer' | 'refuse signed' | 'refuse unsigned' | 'refuse many' | 'ledger' | 'try ledger'
+  weight: number
+}
 
 export function chooseCourse(read: ReadCase): Course {
-  const { cause, hasAnswer, isUntried, method, headers, isSigned, isSignedOnly, leftBytes } = read
+  const { cause, hasAnswer, isUntried, method, headers, isSigned, isSignedOnly, isLarge, leftBytes } = read
   const isBrowsing = headers.some(([name]) => OF_BROWSERS.includes(name))
   const weight = isBrowsing ? 1 : CRAWLER_WEIGHTS[cause === 'cookie' ? 'cookie' : 'write']
-  if (cause === null || (hasAnswer && (isSigned || isSignedOnly || WITHOUT_PAGE.includes(method))))
+  if (cause === null || (hasAnswer && (isSigned || isSignedOnly || isLarge || WITHOUT_PAGE.includes(method))))
     return { action: 'answer', weight }
   // Nobody has signed a request for a signed read, and a one-time user must not take the signer's place.
   if (isSigned) return { action: 'refuse signed', weight }
+  if (isSignedOnly && !isUntried) return { action: 'refuse unsigned', weight }
   // The project has asked for these ledgers, so they are limited only as those of POSTs are.
   if (isUntried) return { action: 'ledger', weight: 0 }
   if (cause === 'cookie') return { action: leftBytes > BUDGET.burst / 2 ? 'try ledger' : 'answer', weight }

@@ -4,10 +4,11 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { measureOutput, roomForAnswer } from '../../../src/adapters/budget.js'
 import { exchange } from '../../../src/adapters/http/exchange.js'
 import { headerOf } from '../../../src/adapters/http/headers.js'
 import { PART, parseRequest, RESPONSE_BYTES_MAX } from '../../../src/adapters/http/message.js'
-import { fetchPart, type Send } from '../../../src/adapters/http/parts.js'
+import { BLOCK_BYTES, fetchPart, type Send } from '../../../src/adapters/http/parts.js'
 import { ownResponse, toMessage } from '../../../src/adapters/http/responses.js'
 import { createAdapterFallback } from '../../../src/services/http/web-adapter.js'
 import { WritingReads } from '../../../src/services/http/writing-reads.js'
@@ -17,6 +18,8 @@ import type { HttpFallback } from '../../../src/users/http/types.js'
 import { startHttp } from '../../unit/users/http/helpers.js'
 
 const FILE = randomBytes(2 * RESPONSE_BYTES_MAX + 1000)
+/** Random bytes have a few that count twice. */
+const PART_BYTES = RESPONSE_BYTES_MAX - BLOCK_BYTES
 const OTHER = Buffer.concat([Buffer.of(~(FILE[0] as number)), FILE.subarray(1)])
 type Kind = 'ranges' | 'length' | 'chunks'
 
@@ -43,6 +46,7 @@ async function open(kind: Kind, fileAt = (_: number): [Buffer, string | Date] =>
     const request = parseRequest(message.subarray(0, -1))
     const part = await fetchPart(send, request, headerOf(request.headers, PART))
     const result = typeof part === 'string' ? part : toMessage(part.response, request, part.header ? [part.header] : [])
+    expect(typeof result === 'string' || measureOutput(result) <= roomForAnswer()).toBe(true)
     return [typeof result === 'string' ? ownResponse(502, result) : result]
   }
   const node = { facts: () => ({ wireVersion }), answerOfRead: (payload) => ({ kind: 'text', payload }) } as ApiNode
@@ -71,6 +75,13 @@ describe('a response that is larger than a message', () => {
     expect(asked.filter(Boolean).length).toBe(kind === 'ranges' ? 2 : 0)
   })
 
+  it.each<Kind>(['ranges', 'chunks'])('is measured with its line ends, at a server with %s', async (kind) => {
+    for (const file of [Buffer.alloc(7_200_000, '12,34\n'), Buffer.alloc(4_000_000, '\n')]) {
+      const { download } = await open(kind, () => [file, 'a'])
+      expect((await download()).body.equals(file)).toBe(true)
+    }
+  })
+
   it('takes one read for HEAD, and can be a range', async () => {
     const { download, asked } = await open('ranges')
     expect((await download({ method: 'HEAD' })).headers.get('content-length')).toBe(String(FILE.length))
@@ -93,11 +104,11 @@ describe('a response that is larger than a message', () => {
     const { download, asked } = await open('ranges', (count) => [FILE, count === 2 || count === 3 ? 'b' : 'a'])
     expect((await download()).body.equals(FILE)).toBe(true)
     expect(asked.map(Boolean)).toEqual([false, true, false, true, true])
-    expect(asked.at(-1)).toBe(`bytes=${RESPONSE_BYTES_MAX}-${FILE.length - 1}`)
+    expect(asked.at(-1)).toBe(`bytes=${PART_BYTES}-${FILE.length - 1}`)
   })
 
   it('breaks off if the file changes after its first part, and then changes back', async () => {
-    const edited = Buffer.concat([FILE.subarray(0, RESPONSE_BYTES_MAX)], FILE.length)
+    const edited = Buffer.concat([FILE.subarray(0, PART_BYTES)], FILE.length)
     const { download } = await open('ranges', (count) => (count === 2 || count === 3 ? [edited, 'b'] : [FILE, 'a']))
     await expect(download().then(({ status }) => status)).rejects.toThrow()
   })

@@ -38,8 +38,8 @@ describe('a sandboxed read', NEEDS_PYTHON.skip ? NEEDS_PYTHON : skipFor(findTrac
 
   it('withholds its answer after a write that no ledger could take', async () => {
     const { get } = await open()
-    const download = await get('fill("count", 0) or "x" * 7_000_000', ' HTTP/1.1\nhp-part: first\n\n')
-    expect.soft(brief(download)).toMatch(/^502 .*"disposable"/)
+    const download = await get('fill("count", 0) or "12,34\\n" * 950_000', ' HTTP/1.1\nhp-part: first\n\n')
+    expect.soft(brief(download)).toMatch(/^502 .*"state\/count".*"disposable"/)
     expect(await get('fill("café".encode("latin1"), 0)')).toContain('hp-adapter: writes')
     expect(brief(await get('os.listdir()'))).toBe('200 []')
   })

@@ -75,9 +75,17 @@ describe('a read that has changed the state', () => {
   ])('does the same in a network that takes no unsigned requests (%#)', async (read, status) => {
     const { node, ask } = await start(read)
     node.changedFacts = { signedOnly: true }
-    expect([(await ask('/book')).status, node.submitted.length]).toEqual([status, 0])
+    const refused = await ask('/book')
+    expect([refused.status, node.submitted.length]).toEqual([status, 0])
+    if (status === 403) expect(refused.text).toMatch(/state\/seats.*disposable/)
     node.invitesOneTimeUsers = () => true
     expect((await ask('/book')).text).toBe('ledger')
+  })
+
+  it('keeps its answer in a program of release 0.6 if its line ends make that too large for a ledger', async () => {
+    const { node, ask } = await start(WROTE_IN_0_6 + '12,34\n'.repeat(950_000))
+    const { status, text } = await ask('/table.csv')
+    expect([status, text.length, node.submitted.length]).toEqual([200, 5_700_004, 0])
   })
 
   it('is sent once more if it is void, as after the restart of one server, unless its caller has named it', async () => {
