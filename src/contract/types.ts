@@ -190,6 +190,8 @@ export interface RunnerCapabilities {
 
 export interface ReadRoom {
   dir: string
+  /** What a copy of the agreed state takes. */
+  stateBytes(): number
   /** Removes an entry, whatever modes, names and depth a program has given to what is in it. */
   remove(entry: string | Buffer): Promise<void>
 }

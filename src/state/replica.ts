@@ -47,6 +47,7 @@ const replicasDir = (store: StateStore): string => path.join(store.metaDir, 'rep
 /** A folder for a reader's own files, which is removed along with the replicas of an earlier process. */
 export const roomOfReader = (store: StateStore, name: string) => ({
   dir: path.join(replicasDir(store), `reader-${name}`),
+  stateBytes: (): number => costOfCopy(store),
   remove: (entry: string | Buffer): Promise<void> => removeTree(entry, store.metaDir)
 })
 

@@ -12,7 +12,7 @@ import { makePrivateFolder } from '../machine.js'
 import type { AdapterOptions } from '../options.js'
 import { loadVisitor, type SurveyVisitor } from '../survey.js'
 import { callerHeaders } from './callers.js'
-import { READ_ROOM } from './copy-layout.js'
+import { agreedStateDir, READ_ROOM } from './copy-layout.js'
 import { headerOf, headersForServer } from './headers.js'
 import {
   AS_HEAD,
@@ -43,8 +43,10 @@ function readRequest(bytes: Buffer): HttpRequest {
  * Lists the places for a read server's copy of the state. Without a sandbox, that is inside the working directory, which
  * the node cleans up. A node before release 0.7 offers no room on its disk.
  */
-const placeCopy = (folder: string): string[] =>
-  isWritable('.') ? ['adapter-copy'] : [folder, READ_ROOM].filter(isWritable).map((place) => `${place}/copy`)
+function placeCopy(folder: string): string[] {
+  if (agreedStateDir !== undefined) return [process.cwd()]
+  return isWritable('.') ? ['adapter-copy'] : [folder, READ_ROOM].filter(isWritable).map((place) => `${place}/copy`)
+}
 
 export class HttpAdapter {
   readonly #requestsMax: number

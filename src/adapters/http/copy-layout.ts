@@ -1,9 +1,16 @@
 /** Decides which files a read server's copy of the state has room for, and in which order its folders list them. */
+import { randomUUID } from 'node:crypto'
 import * as fs from 'node:fs'
 import { type Entries, roomIn } from '../files.js'
 import { IS_SANDBOXED } from '../machine.js'
 
-/** The folder on the node's disk in which a sandboxed read may write. */
+const AGREED_STATE = '/hp-agreed-state'
+/**
+ * Where a sandboxed read finds the agreed state. The usual place is then an empty folder for the copy, so that the server has
+ * the same paths as in ledgers. Undefined without a sandbox, and at a node of release 0.7 or earlier.
+ */
+export const agreedStateDir = IS_SANDBOXED && fs.existsSync(AGREED_STATE) ? AGREED_STATE : undefined
+/** The folder on the disk in which a node of release 0.7 lets a sandboxed read write. */
 export const READ_ROOM = '/hp-read-room'
 /** Each server for reads has a copy, so a large store of media is not copied whole. Databases always are. */
 const OTHER_BYTES_MAX = 1024 ** 3
@@ -14,6 +21,8 @@ const TMPFS = 0x01021994
 const RESERVE_BYTES = 512 * 1024 ** 2
 /** A copy of this size needs no reserve. */
 const SMALL_COPY_BYTES = 32 * 1024 ** 2
+
+export const isInMemory = (folder: string): boolean => fs.statfsSync(folder).type === TMPFS
 
 export const isInOwnTmp = (folder: string): boolean => IS_SANDBOXED && folder.startsWith('/tmp/')
 
@@ -51,8 +60,9 @@ function isSorted(folder: string, names: string[]): boolean {
  * Makes a tree in memory list its entries sorted by bytes, as the server for ledgers sees them. tmpfs lists entries in
  * the order in which they have got their names, or in the reverse of that, depending on the kernel.
  */
-export function sortListings(folder: string, aside = `${folder}.aside`): void {
-  if (fs.statfsSync(folder).type !== TMPFS) return
+export function sortListings(folder: string, isDeep = true): void {
+  if (!isInMemory(folder)) return
+  const aside = `${folder}/${randomUUID()}`
   const entries = fs.readdirSync(folder, { withFileTypes: true })
   const names = entries.map(({ name }) => name).sort((a, b) => Buffer.from(a).compare(Buffer.from(b)))
   for (const order of [names.toReversed(), names]) {
@@ -61,7 +71,7 @@ export function sortListings(folder: string, aside = `${folder}.aside`): void {
       fs.renameSync(aside, `${folder}/${name}`)
     }
   }
-  for (const entry of entries) if (entry.isDirectory()) sortListings(`${folder}/${entry.name}`, aside)
+  for (const entry of entries) if (isDeep && entry.isDirectory()) sortListings(`${folder}/${entry.name}`)
 }
 
 /** Nothing changes the order of a disk. The usual calls of Node.js, Go and PHP sort by themselves, and Python's do not. */
@@ -79,6 +89,6 @@ def sort_listings(listdir=os.listdir, scandir=os.scandir):
     os.listdir, os.scandir = Listdir(), Scandir
     os.supports_fd.update((os.listdir, os.scandir))
 
-if os.path.isdir("${READ_ROOM}/copy"):
+if os.environ.get("HP_SORT_LISTINGS"):
     sort_listings()
 `

@@ -12,6 +12,7 @@
  * No rule short of a restart can prove what a server remembers, which is why the option `restart` exists.
  * Access times tell what was read. With `relatime`, the first read of a file moves that time beyond its modification.
  */
+import { randomUUID } from 'node:crypto'
 import * as fs from 'node:fs'
 import { dirname } from 'node:path'
 import { nextFileTime } from '../changes.js'
@@ -39,7 +40,7 @@ const kindOf = ({ path, before }: Omit<Write, 'after'>): string => `${before ? '
 
 /** False on a file system that is mounted with `noatime`. */
 export async function keepsAccessTimes(folder: string): Promise<boolean> {
-  const probe = `${folder}/access-probe`
+  const probe = `${folder}/${randomUUID()}`
   fs.writeFileSync(probe, 'x')
   await nextFileTime()
   fs.readFileSync(probe)

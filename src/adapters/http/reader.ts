@@ -10,7 +10,6 @@
  * SQLite notices such a change. After any other change the server restarts, because it may have cached the file, unless
  * passing-writes.ts finds that it has not.
  */
-import { dirname } from 'node:path'
 import { nextFileTime } from '../changes.js'
 import type { Entries } from '../files.js'
 import { LocalFiles } from '../local.js'
@@ -19,6 +18,7 @@ import { Mirror } from '../mirror.js'
 import { type AdapterOptions, disposableOf } from '../options.js'
 import { asStart, markFailedStart } from '../program.js'
 import { whileStopped } from '../quiet.js'
+import { agreedStateDir } from './copy-layout.js'
 import { type Change, findEntry, nameOf } from './disposable.js'
 import { exchange, type Miss, type Received } from './exchange.js'
 import type { Write } from './folder-watch.js'
@@ -94,6 +94,7 @@ export class ReadServer {
   #writesData = false
   #clashEndsMs = 0
   #wasBusy = false
+  #seesReads = false
 
   /** @param copyDirs the places for the copy, the fastest first. They are replaced. */
   constructor(
@@ -103,7 +104,7 @@ export class ReadServer {
     private readonly folder: string,
     ...copyDirs: string[]
   ) {
-    this.#copy = new StateCopy(stateDir, copyDirs)
+    this.#copy = new StateCopy(agreedStateDir ?? stateDir, copyDirs)
     this.#local = new LocalFiles(options, stateDir)
     this.#mirror = new Mirror(options, stateDir, 'adapter-read-program')
     this.#disposable = disposableOf(options)
@@ -321,6 +322,7 @@ export class ReadServer {
     if (!(await this.#copy.rebuild(COPY_WAIT_MS)) || !this.#mirror.build(COPY_WAIT_MS)) return null
     const { dir, watch } = this.#copy
     this.#beforeStart = new Map(watch.entries)
+    this.#seesReads = await keepsAccessTimes(dir)
     this.#mirror.attach(dir)
     new LocalFiles(this.options, dir).prepare()
     await nextFileTime()
@@ -342,8 +344,7 @@ export class ReadServer {
     copy.watch.close()
     this.#changedByStart.clear()
     this.#changedByStart = new Set((await this.#observe(server)).changes.map(({ path }) => path))
-    const seesReads = await keepsAccessTimes(dirname(copy.dir))
-    this.#passing = new PassingWrites(copy, (path) => this.#isDisposable(path), seesReads, this.#beforeStart)
+    this.#passing = new PassingWrites(copy, (path) => this.#isDisposable(path), this.#seesReads, this.#beforeStart)
     this.#mapped = new MappedFiles(copy.dir, () => server.pids())
     this.#isMirrorChanged = false
     copy.writes.clear()

@@ -24,6 +24,7 @@ import { ANNOUNCEMENT, BUSY_START_FACTOR, START_FACTOR } from '../options.js'
 import { NOT_FOUND, startProgram, warnOperator } from '../program.js'
 import { endProcesses, Quiet } from '../quiet.js'
 import type { Address } from './connection.js'
+import { isInMemory } from './copy-layout.js'
 import { HEAD_BYTES_MAX } from './message.js'
 import { choosePort, findNamedPorts, PORT, type PortRule } from './port-choice.js'
 import { PRELOADS, readOpened } from './preloads.js'
@@ -117,11 +118,12 @@ export class WebServer {
       HP_SOCKET: this.#socketPath,
       HOST: '127.0.0.1',
       PORT: String(port ?? usualPort),
-      // These two are for preloads.ts.
+      // These three are for preloads.ts.
       HP_SWAP_BELOW: String(hasOwnNetwork() ? UNPRIVILEGED_PORTS : ALL_PORTS),
       HP_PORT: String(port ?? ''),
       // The adapter's own headers would take a large head beyond the default of Node.js.
       NODE_OPTIONS: `--require ${own}/preload.cjs --max-http-header-size=${2 * HEAD_BYTES_MAX}`,
+      ...(this.#isReader && IS_SANDBOXED && !isInMemory(stateDir) && { HP_SORT_LISTINGS: '1' }),
       PYTHONPATH: own,
       PYTHONUNBUFFERED: '1',
       // Express would put stack traces, with this node's paths, into its error pages.

@@ -19,7 +19,7 @@ import { type OpenFile, orElse } from '../machine.js'
 import { hasHotJournal } from '../rollback-journal.js'
 import { findChangedTables, readLog } from '../sqlite-rows.js'
 import { CHANGE_COUNTER_AT, canCheckpoint, checkpointInPlace, isLocked, journalModeOf, resetLog } from '../wal.js'
-import { findLeftOut, isInOwnTmp, roomForCopy, sortListings } from './copy-layout.js'
+import { agreedStateDir, findLeftOut, isInOwnTmp, roomForCopy, sortListings } from './copy-layout.js'
 import type { Change } from './disposable.js'
 import { FolderWatch, type Write } from './folder-watch.js'
 
@@ -64,7 +64,7 @@ export class StateCopy {
   #room = 0
   #isWhole = false
 
-  /** @param folders are replaced. The copy moves to the next when it outgrows one. */
+  /** @param folders are replaced, unless the node has made the copy's place. It moves to the next when it outgrows one. */
   constructor(
     stateDir: string,
     private readonly folders: string[]
@@ -258,11 +258,13 @@ export class StateCopy {
   /** Begins an empty copy. It may take half of the free space: the node restarts a program that nearly fills /tmp. */
   #move(): void {
     const folder = this.folders.shift() as string
-    for (const old of [this.dir, folder].filter(Boolean)) fs.rmSync(old, { recursive: true, force: true })
+    if (this.stateDir !== agreedStateDir) {
+      for (const old of [this.dir, folder].filter(Boolean)) fs.rmSync(old, { recursive: true, force: true })
+      fs.mkdirSync(folder, { mode: 0o700 })
+      fs.mkdirSync(`${folder}/state`)
+      fs.symlinkSync(resolve(this.stateDir, '../bin'), `${folder}/bin`)
+    }
     this.watch = new FolderWatch(`${folder}/state`)
-    fs.mkdirSync(folder, { mode: 0o700 })
-    fs.mkdirSync(this.dir)
-    fs.symlinkSync(resolve(this.stateDir, '../bin'), `${folder}/bin`)
     this.#room = roomForCopy(this.dir)
     for (const path of this.agreed.keys()) this.#noteStale(path)
   }

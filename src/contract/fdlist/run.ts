@@ -12,7 +12,7 @@ import { MessageChannel } from '../party-line/message-channel.js'
 import { describeExit, type Exit } from '../process/start.js'
 import { withAgreedPath } from '../run/agreed-world.js'
 import { linkOwnFiles } from '../run/own-files.js'
-import { hasRoom, makeRoom } from '../run/read-room.js'
+import { hasRoom, makeRoom, planStateCopy } from '../run/read-room.js'
 import type { RunContext, RunResult } from '../run/types.js'
 import { checkShebang } from '../shebang.js'
 import type { StartSpec } from '../start/types.js'
@@ -109,7 +109,9 @@ function usualSpecOf({ spec, options, execution, tools }: RunContext): StartSpec
   const binary = find(isInState ? join(stateDir, relative(usualState, usualBinary)) : spec.binary)
   if (tools.sandbox.fact.active) {
     const room = hasRoom(execution, options) ? makeRoom(options) : undefined
-    const view = { dirAt: dir, isReadOnly: true, room, mounts: [{ from: stateDir, at: usualState }], links: [] }
+    const stateCopy = room === undefined ? undefined : planStateCopy(spec, options)
+    const shown = stateCopy === undefined ? { mounts: [{ from: stateDir, at: usualState }] } : { mounts: [], stateCopy }
+    const view = { dirAt: dir, isReadOnly: true, room, ...shown, links: [] }
     return { ...spec, binary: isInState ? usualBinary : binary, view }
   }
   const workDir = dirname(stateDir)

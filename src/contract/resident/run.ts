@@ -15,7 +15,7 @@ import type { WrittenFile } from '../../system/file-writes.js'
 import { checkExit, specOf } from '../fdlist/run.js'
 import type { Exit } from '../process/start.js'
 import { adapterOf, needsCoordinatedRestart } from '../run/agreed-world.js'
-import { emptyRoom } from '../run/read-room.js'
+import { emptyRoom, fitsMemory } from '../run/read-room.js'
 import type { RunContext, RunResult } from '../run/types.js'
 import type { RunningContract, StartSpec } from '../start/types.js'
 import type { ReadRoom } from '../types.js'
@@ -35,7 +35,13 @@ export const RESIDENT_PARTY_LINE = { headerOf: (sender: string, size: number) =>
 
 /** Runs the executions of a resident program, in one process for as long as its memory can be trusted. */
 export class ResidentInterface {
-  #kept: { process: ResidentProcess; spec: StartSpec; period: number; room: ReadRoom | undefined } | null = null
+  #kept: {
+    process: ResidentProcess
+    spec: StartSpec
+    period: number
+    room: ReadRoom | undefined
+    hasCopyInMemory: boolean
+  } | null = null
   readonly #writeRoom = new WriteRoom()
 
   /** Throws ContractError. */
@@ -107,7 +113,8 @@ export class ResidentInterface {
       lifetimeOf(execution.config, adapterOf(execution.program ?? context.options))
     )
     const kept = this.#kept
-    const isSame = kept?.period === period && !execution.renews && isDeepStrictEqual(spec, kept.spec)
+    const isOutgrown = kept?.hasCopyInMemory && !fitsMemory(spec, kept.room)
+    const isSame = kept?.period === period && !execution.renews && !isOutgrown && isDeepStrictEqual(spec, kept.spec)
     // A program that began before requests had budgets lacks the descriptor for marks.
     const needsMarks = clock !== null
     if (kept !== null && kept.process.hasMarks !== needsMarks) await this.stop()
@@ -119,9 +126,11 @@ export class ResidentInterface {
     if (kept?.process.isUsable() && kept.process.hasMarks && execution.continues)
       await bidFarewell(kept.process, kept.spec, context)
     await this.stop()
-    const process = await ResidentProcess.start(context, specOf(context))
+    const started = specOf(context)
+    const process = await ResidentProcess.start(context, started)
     process.isAdapter = adapterOf(execution.program ?? context.options) !== null
-    this.#kept = { process, spec, period, room: context.options.readOnly?.room }
+    const hasCopyInMemory = started.view?.stateCopy?.isInMemory === true
+    this.#kept = { process, spec, period, room: context.options.readOnly?.room, hasCopyInMemory }
     return process
   }
 }

@@ -1,7 +1,31 @@
-/** The folder on the disk in which the http adapter's sandboxed reads keep their copy of a state too large for /tmp. */
-import { chmodSync, existsSync, mkdirSync, readdirSync } from 'node:fs'
+/**
+ * Where the http adapter's sandboxed reads keep their copy of the state. Programs show and store absolute paths, so the copy
+ * lies where ledgers have the state. It is in memory while it is small, and else in a folder on the disk, the room.
+ * An adapter of release 0.7 or earlier expects the agreed state in that place, and keeps its copy in /tmp or in the room.
+ */
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { View } from '../sandbox/layout.js'
+import type { StartSpec } from '../start/types.js'
 import type { Execution, ReadRoom, RunnerOptions } from '../types.js'
 import { adapterOf } from './agreed-world.js'
+
+/** An adapter that has this text looks there for the agreed state (src/adapters/http/copy-layout.ts). */
+const AGREED_STATE = '/hp-agreed-state'
+const MEMORY_BYTES_MAX = 32 * 2 ** 20
+
+let starts = 0
+
+/** The other half of the folder in memory is for what reads write. */
+export const fitsMemory = ({ limits }: StartSpec, room: ReadRoom | undefined): boolean =>
+  (room?.stateBytes() ?? 0) <= Math.min(MEMORY_BYTES_MAX, limits.tmpBytes / 2)
+
+/** Returns undefined for an older adapter. */
+export function planStateCopy(spec: StartSpec, { readOnly }: RunnerOptions): View['stateCopy'] {
+  const adapter = join(spec.dir, 'bin/hp-adapter.mjs')
+  if (readOnly === undefined || !existsSync(adapter) || !readFileSync(adapter).includes(AGREED_STATE)) return undefined
+  return { agreed: readOnly.stateDir, isInMemory: fitsMemory(spec, readOnly.room), start: ++starts }
+}
 
 export const hasRoom = ({ program }: Execution, options: RunnerOptions): boolean =>
   options.readOnly?.room !== undefined && adapterOf(program ?? options) === 'http'

@@ -34,6 +34,11 @@ export interface View {
   isReadOnly: boolean
   /** A folder of the host, which is shown writable at /hp-read-room. */
   room?: string | undefined
+  /**
+   * The state's place is an empty, writable folder, in memory or else `room`, and `agreed` is shown at /hp-agreed-state.
+   * What is in memory lasts as long as the sandbox, so each `start` has another number, and thus a sandbox of its own.
+   */
+  stateCopy?: { agreed: string; isInMemory: boolean; start: number }
   /** Further paths of the host, which are shown read-only. */
   mounts: { from: string; at: string }[]
   links: { to: string; at: string }[]
@@ -102,7 +107,7 @@ export function buildLayout(options: LayoutOptions): Layout {
     ...[isOpen ? '--bind' : '--ro-bind', dir, dirAt],
     ...[...own].filter(isMountable).flatMap((path) => ['--bind', path, inside(path)]),
     ...fixed.filter(isMountable).flatMap((path) => ['--ro-bind', path, inside(path)]),
-    ...(options.view?.room === undefined ? [] : ['--bind', options.view.room, '/hp-read-room']),
+    ...showRoom(options.view, size),
     ...mounts.flatMap(({ from, at }) => ['--ro-bind', from, at]),
     ...[...links, ...programLinks, ...oldPath].flatMap(({ to, at }) => ['--symlink', to, at])
   ]
@@ -139,6 +144,15 @@ function resolveLinks(args: string[]): string[] {
     const link = isPlace ? LINKS.find((each) => word.startsWith(`${each}/`)) : undefined
     return link === undefined ? word : `/tmp${word.slice(link.length)}`
   })
+}
+
+/** @param size bwrap's arguments that bound a folder in memory, if it has any */
+function showRoom(view: View | undefined, size: string[]): string[] {
+  if (view?.room === undefined) return []
+  const { room, stateCopy, dirAt } = view
+  if (stateCopy === undefined) return ['--bind', room, '/hp-read-room']
+  const kind = stateCopy.isInMemory && size.length > 0 ? [...size, '--tmpfs'] : ['--bind', room]
+  return [...kind, join(dirAt, 'state'), '--ro-bind', stateCopy.agreed, '/hp-agreed-state']
 }
 
 /** Lists the places other than `usual` at which the folders of `readable` show `path`. */

@@ -30,10 +30,20 @@ describe('a sandboxed read', NEEDS_PYTHON.skip ? NEEDS_PYTHON : skipFor(findTrac
   it("is held to the state's limit on the disk, and leaves nothing there that hinders the next", async () => {
     const { post, get, listRoom } = await open()
     await post('fill("large", 33)')
-    expect([brief(await get('os.listdir()')), listRoom()]).toEqual([expect.stringMatching(/^200 .*large/), ['copy']])
+    expect([brief(await get('os.listdir()')), listRoom()]).toEqual([expect.stringMatching(/^200 .*large/), ['large']])
     expect(await get('os.mkdir("out"), fill("out/export", 30), os.chmod("out", 0o555)')).toContain('disk limit')
     expect.soft(listRoom()).toEqual([])
     expect(brief(await get('os.path.exists("out")'))).toBe('200 False')
+  })
+
+  it('sees the state where ledgers do, also once that has outgrown the memory, and may write by a stored path', async () => {
+    const { post, get } = await open()
+    const place = brief((await post('fill("file", 0) or os.path.abspath("file")')).answers[0] ?? '')
+    expect(brief(await get('os.path.realpath("file")'))).toBe(place)
+    expect(await get(`os.remove("${place.slice(4)}")`)).toContain('hp-adapter: writes')
+    await post('fill("large", 33)')
+    expect(brief(await get('os.path.realpath("file")'))).toBe(place)
+    expect(brief(await get('os.path.islink("large"), os.listdir()'))).toBe("200 (False, ['file', 'large'])")
   })
 
   it('withholds its answer after a write that no ledger could take', async () => {
