@@ -104,6 +104,13 @@ export class FileChanges {
     return (path) => !before.has(path) || before.get(path) !== digestOf(path)
   }
 
+  /** Returns a function that lists the files, other than logs, which have got other content since now. */
+  async watchData(): Promise<() => string[]> {
+    const isChanged = this.watchContent()
+    const sinceNs = await nextFileTime()
+    return () => this.listSince(sinceNs).filter((path) => !path.endsWith('/') && !this.isLog(path) && isChanged(path))
+  }
+
   /** True for a text file that is named like a log. Databases such as LevelDB keep their data in a binary `.log`. */
   isLog(path: string): boolean {
     return LOG_NAME.test(path) && this.readText(path, LOG_SAMPLE_BYTES) !== null

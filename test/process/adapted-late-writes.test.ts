@@ -61,6 +61,16 @@ describe('an answered write, with a wrong setting,', NEEDS_WORLD, () => {
     expect(node.runner.lateSave).toMatch(/in ledger 3, the server wrote notes \d+ ms after its response/)
   })
 
+  it('is in its own ledger behind a session once one was late, also after a restart', async () => {
+    const files = notesServer('', "fs.writeFileSync('session', url); setTimeout(save, 300)")
+    const { send, fileOf } = await openAdapted(jsonOf({}), files)
+    await send(['POST /a'])
+    await send(['POST /b'])
+    expect(fileOf('notes')).toBe('/a/b')
+    await send(['POST /c'], { minutes: 1, continues: false })
+    expect([fileOf('notes'), fileOf('.hp-late-save')]).toEqual(['/a/b/c', '450\n'])
+  })
+
   it('survives a failed request of the ledger in which it is saved', async () => {
     const { send, fileOf, dir } = await openAdapted(jsonOf({ linger: 0 }), notesServer('setInterval(save, 20_000)'))
     await send(['POST /a'])

@@ -1,15 +1,17 @@
 /**
  * Waits for late writes: data that a server saves by a timer, after it has responded and gone quiet. Only a write within
  * its own ledger is as safe as the response. So a ledger's end waits for `linger`, and then for up to `overtime` if a
- * request with an unsafe method has succeeded without writing data.
+ * request with an unsafe method has succeeded without writing data. Once the server has saved later than that, a learned
+ * wait takes the place of `linger` (learned-wait.ts).
  *
- * Invariant: the wait depends only on the options and on its own ledger, so no earlier request can shorten it.
+ * Invariant: no earlier request can make a ledger's wait shorter than the options ask for.
  */
 
 import { fileClock, nextFileTime } from '../changes.js'
 import { type AdapterOptions, overtimeOf } from '../options.js'
 import { warnOperator } from '../program.js'
 import { world } from '../world.js'
+import type { LearnedWait } from './learned-wait.js'
 import { type HttpRequest, isSafe } from './message.js'
 
 const POLL_MS = 50
@@ -35,7 +37,8 @@ export class LateWrites {
 
   constructor(
     private readonly options: AdapterOptions,
-    private readonly writes: Writes
+    private readonly writes: Writes,
+    private readonly learned: Pick<LearnedWait, 'ms' | 'noteLateWrite' | 'takeSigns' | 'measure'>
   ) {}
 
   /** True if the wait depends on whether this request writes. An earlier write must then not pass for its own. */
@@ -52,15 +55,24 @@ export class LateWrites {
   /** Waits after a ledger's last request. */
   async linger(): Promise<void> {
     const { linger } = this.options
-    if (!this.#awaitsSave) return linger === undefined ? undefined : await world.pass(linger)
-    // The times of files decide on this wait, and they can differ between nodes.
+    const knownMs = Math.max(linger ?? 0, this.learned.ms)
+    const mostMs = Math.max(knownMs, (linger ?? 0) + overtimeOf(this.options))
+    const measures = this.learned.takeSigns()
+    if (!this.#awaitsSave && !measures)
+      return linger === undefined && knownMs === 0 ? undefined : await world.pass(knownMs)
+    // The times of files decide on these waits, and they can differ between nodes.
     world.noteGuess()
-    const mostMs = (linger ?? 0) + overtimeOf(this.options)
-    const late = await this.#watch(linger ?? mostMs, mostMs)
+    if (measures) {
+      const leftMs = (this.#awaitsSave ? mostMs : 0) - (await this.learned.measure(knownMs))
+      this.mayHoldUnsaved ||= this.#awaitsSave
+      return leftMs > 0 ? await world.pass(leftMs) : undefined
+    }
+    const late = await this.#watch(linger === undefined ? mostMs : knownMs, mostMs)
     if (late === null)
       console.error(`[adapter] Note: no save came in ${mostMs} ms. The option "overtime" sets that wait.`)
-    else if (late.afterMs > (linger ?? 0) && !this.hasSavedLate)
+    else if (late.afterMs > knownMs && !this.hasSavedLate)
       this.noteOverdue(late.path, `${late.afterMs} ms after its response`)
+    else if (late.afterMs > knownMs && !late.path.endsWith('/')) this.learned.noteLateWrite(late.path)
     this.mayHoldUnsaved = late === null
   }
 
@@ -73,6 +85,7 @@ export class LateWrites {
     warnOperator(`the server wrote ${path} ${when}. Such a write can be lost, or make the nodes differ: ${REMEDY}`)
     // A folder alone also changes when a job opens or closes a database, or makes a local file.
     if (path.endsWith('/')) return
+    this.learned.noteLateWrite(path)
     this.hasSavedLate = true
     this.mayHoldUnsaved = false
   }

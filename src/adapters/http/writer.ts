@@ -32,6 +32,7 @@ import { withAgreedSource } from './connection.js'
 import { exchange } from './exchange.js'
 import { LateCopy } from './late-copy.js'
 import { LateWrites } from './late-writes.js'
+import { LearnedWait } from './learned-wait.js'
 import { type HttpRequest, parseResponse } from './message.js'
 import { describeMiss, ownResponse, toMessage } from './responses.js'
 import { type Run, runOnNode } from './runs.js'
@@ -69,6 +70,7 @@ export class LedgerServer {
   readonly #changes: FileChanges
   readonly #local: LocalFiles
   readonly #late: LateWrites
+  readonly #learned: LearnedWait
   readonly #lateCopy: LateCopy
   readonly #run: Run
   readonly #logs: StateLogs
@@ -99,7 +101,9 @@ export class LedgerServer {
     this.#logs = new StateLogs(stateDir)
     // The server may be in the middle of a save, and must not replace a file between its copy and its link.
     const collect = async () => this.#mirror.isChanged() && (await this.#whilePaused(() => this.#collect()))
-    this.#late = new LateWrites(options, { findDataSince: (timeNs) => this.#changes.findDataSince(timeNs), collect })
+    this.#learned = new LearnedWait(options, stateDir, { collect, watchData: () => this.#changes.watchData() })
+    const findDataSince = (timeNs: bigint) => this.#changes.findDataSince(timeNs)
+    this.#late = new LateWrites(options, { findDataSince, collect }, this.#learned)
     this.#lateCopy = new LateCopy(stateDir)
     this.#run = options.survey
       ? new SurveyRun(options, {
@@ -137,6 +141,7 @@ export class LedgerServer {
   /** Starts the server without a request. Many servers migrate their data then, and one that cannot must fail its trial. */
   async prove(): Promise<void> {
     this.#lateCopy.begin(retries.isRepeated)
+    this.#learned.forget()
     const server = this.#server ?? (await this.#start())
     if (typeof server === 'string') failLedger(server)
   }
