@@ -61,6 +61,15 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
     expect(stderr).toMatch(/^\[step 1 of 4, .*^\[step 3 of 4, [^\]]* starts\] comparing two machines$/ms)
   })
 
+  it('takes back `local` for a file that is named like a log, once that has lost its orders', async () => {
+    const app = serverOf(
+      "const file = __dirname + '/orders.log'",
+      "if (body) fs.appendFileSync(file, body + ' '); return load(file)"
+    )
+    const { settings, okWithSettings, leaks } = await check(await makeProject(['POST / bread', 'GET /'], app))
+    expect([settings, okWithSettings, leaks]).toEqual([{ data: ['bin/orders.log'] }, true, []])
+  })
+
   it('passes a search by POST with the default wait for a save, and says how to turn that off', async () => {
     const report = await check(await makeProject(['POST /search milk'], serverOf('', "return 'nothing found'")))
     expect([report.ok, report.notes.join()]).toEqual([true, expect.stringContaining('"overtime": 0')])

@@ -13,7 +13,7 @@
  * change one thing at a time decide what is reported (server-memory.ts and server-reads.ts), however many starts they take.
  */
 import { compareWorlds, type Experiment } from './compare-worlds.js'
-import { judgeConstantWrites, listWritten } from './disposable.js'
+import { judgeConstantWrites, listStored, listWritten } from './disposable.js'
 import type { Lab } from './lab.js'
 import type { CheckReport } from './report.js'
 import { ROUNDS } from './scenario.js'
@@ -54,7 +54,7 @@ export async function checkServer(
   const written = listWritten(visits, visit ?? [])
   const agreed = [...inputs.keys()].filter((input) => !reads.has(input) || asking.has(input))
   const plan = new ServerPlan(visits, agreed, rounds ?? ROUNDS)
-  const common = { isFramed: true, web: { inputs, reads, asking, written } }
+  const common = { isFramed: true, web: { inputs, reads, asking, written, stored: listStored(visit ?? []) } }
   const noteUnsteady = (input: number) => asking.has(input) && visits.voided.add(input)
 
   progress.enter(3, STEPS)

@@ -18,6 +18,7 @@ import { adaptedCommandOf, describeLimits, type Lab } from './lab.js'
 import { proposeLocal } from './needs.js'
 import type { CheckedLedger, CheckReport } from './report.js'
 import { idOf, type Step } from './scenario.js'
+import { withoutKept } from './take-back.js'
 import { checkServerStatus, describeUnchecked } from './web-notes.js'
 import type { World } from './world.js'
 
@@ -41,6 +42,8 @@ export interface Experiment {
     asking: ReadonlySet<number>
     /** The reads that get an error if their ledger is void, with what they have written. */
     written: ReadonlyMap<number, string[]>
+    /** All paths that the visit's ledgers have written. */
+    stored: string[]
   }
 }
 
@@ -116,14 +119,15 @@ export async function compareWorlds(lab: Lab, { worlds, plan, isFramed, earlier,
     }
     if (web !== undefined) {
       const files = await listDifferingFiles(first, second)
-      const needs = proposeLocal(files, options ?? {}, 'differ between nodes', true)
+      const needs = withoutKept(proposeLocal(files, options ?? {}, 'differ between nodes', true), lab.subject.kept)
       const { input = -1 } = step
       // The first ledger also has the writes of the start, and a log must not make a read's ledger void.
       const isOwn = (index > 0 || files.length === 0) && !(web.asking.has(input) && needs.length > 0)
       const written = web.written.get(input)
       if (written !== undefined && needs.length === 0) {
-        needs.push(...proposeDisposable(written, options ?? {}, `input ${input + 1} differs between nodes`))
-        if (written.length > 0) warning ??= describeWritten(input, written)
+        const trouble = `input ${input + 1} differs between nodes`
+        needs.push(...withoutKept(proposeDisposable(written, options ?? {}, trouble, web.stored), lab.subject.kept))
+        if (written.length > 0) warning ??= describeWritten(input, written, lab.subject.kept)
       }
       if (sent > 0 && web.reads.has(input) && isOwn && written === undefined)
         return { report: cutShort(), runs: firstRuns, unsteadyRead: input }

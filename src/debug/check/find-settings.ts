@@ -8,6 +8,7 @@
  * 1. A survey, or profiling run, finds where and when the program writes (survey.ts). If the program fails, likely
  *    settings are tried (guesses.ts). Surveys are repeated until one asks for no further setting.
  * 2. The check proper runs (check.ts). If it finds a setting, it runs again.
+ * 3. If it loses data, the proposals that throw writes away are tried without (take-back.ts).
  *
  * Invariant: the report describes the program with exactly the settings that are proposed.
  */
@@ -20,6 +21,7 @@ import { judgeLateSaves } from './late-saves.js'
 import { type Need, type Settings, settingsFor } from './needs.js'
 import type { CheckReport } from './report.js'
 import { judgeSurvey, type Surveyed, surveyProgram } from './survey.js'
+import { isWhole, listRetreats, showsLoss, withoutKept } from './take-back.js'
 
 /** Bounds the search for a program that asks for something new in every run. */
 const CHANGES_MAX = 16
@@ -76,6 +78,8 @@ export class SettingsSearch {
   readonly #notes = new Set<string>()
   /** Needs that were found, but could not be applied. */
   #unmet: Need[] = []
+  /** The entries of `local` and `disposable` that have lost data. */
+  readonly #kept: string[] = []
 
   /** @param inputs whole messages */
   constructor(
@@ -88,7 +92,7 @@ export class SettingsSearch {
 
   /** The program with the settings that were found. */
   get subject(): Subject {
-    return this.#current.subject
+    return { ...this.#current.subject, kept: this.#kept }
   }
 
   async find(): Promise<SettingsReport> {
@@ -97,11 +101,32 @@ export class SettingsSearch {
       // Further rounds would show nothing new of a program that cannot keep its data.
       const rounds = this.#unmet.length > 0 ? 1 : this.run.rounds
       const report = await checkContract(this.subject, this.inputs, { ...this.run, rounds, isHotPocket: false })
+      if (showsLoss(report) && (await this.#takeBack())) {
+        surveyed = await this.#settle()
+        continue
+      }
       const needs = report.needs ?? this.#explain(report, surveyed)
       if (!(await this.#adopt(needs))) return this.#conclude(report, surveyed)
       // A temporary file that a request writes can pass for its data, and so hide a late write.
       if (needs.some(({ key }) => key === 'local')) surveyed = await this.#settle()
     }
+  }
+
+  /** Takes back the first proposed entry without which nothing is lost. Returns false if there is none. */
+  async #takeBack(): Promise<boolean> {
+    const { given } = this.project
+    for (const { entry, needs } of listRetreats(this.#current.needs, given)) {
+      const subject = await this.project.amend(settingsFor(needs, given))
+      if (typeof subject === 'string') continue
+      const candidate = candidateOf(needs, subject)
+      const tried = { ...candidate.subject, kept: [...this.#kept, entry] }
+      if (!isWhole(await checkContract(tried, this.inputs, { ...this.run, rounds: 1, isHotPocket: false }))) continue
+      this.#kept.push(entry)
+      this.#notes.add(`${entry} is named like a log or a cache, but later answers depend on it, so it must be kept`)
+      this.#accept(candidate)
+      return true
+    }
+    return false
   }
 
   /** Surveys the program until no survey asks for more, and returns the last. */
@@ -145,7 +170,7 @@ export class SettingsSearch {
   #judge({ survey }: Surveyed): Need[] {
     if (survey === null) return []
     const { command } = this.#current
-    const { needs } = judgeSurvey(survey, command.options, command.name === 'http')
+    const needs = withoutKept(judgeSurvey(survey, command.options, command.name === 'http').needs, this.#kept)
     const slowestMs = Math.max(survey.requestMs ?? 0, (survey.startMs ?? 0) / BUSY_START_FACTOR)
     if (slowestMs < NEAR_LIMIT * 1000 * (command.options.timeout ?? DEFAULT_OPTIONS.timeout)) return needs
     const problem = 'a request or the start took nearly all the time that it may, so it would fail on a slower node'
@@ -164,7 +189,7 @@ export class SettingsSearch {
     if (timedOut !== undefined) return wasTried || crashes ? [] : proposeTimeout(command, timedOut)
     if (command.name !== 'http' || !leaks.some(({ cause }) => cause === 'memory')) return []
     // What a restart loses may only have waited for a long timer. Such a wait is too dear to propose without that loss.
-    return survey === null ? [] : judgeLateSaves(survey, command.options, true).needs
+    return survey === null ? [] : withoutKept(judgeLateSaves(survey, command.options, true).needs, this.#kept)
   }
 
   /** Returns false if there is nothing to apply, or if it cannot be applied. */

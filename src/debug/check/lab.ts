@@ -32,6 +32,8 @@ export type Site = (dir: string, node: number) => Promise<NodeConfig>
 
 /** The contract under test. */
 export interface Subject extends Command {
+  /** Places that hold data although their names say otherwise (take-back.ts). */
+  kept?: readonly string[]
   /** The user of each input, if the developer has named any. */
   senders?: readonly PublicKey[]
   /** Puts the program and the first state into a new contract directory. */
@@ -41,7 +43,7 @@ export interface Subject extends Command {
 }
 
 /** The contract of an existing node, which gets stored ledgers as they are. */
-interface StoredSubject extends Command, Pick<Subject, 'senders'> {
+interface StoredSubject extends Command, Pick<Subject, 'senders' | 'kept'> {
   site: Site
 }
 

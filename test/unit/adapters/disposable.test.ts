@@ -12,7 +12,7 @@ import {
   toArguments
 } from '../../../src/adapters/options.js'
 import { inheritList, withDisposableRule } from '../../../src/cli/project/adapters/disposable-rule.js'
-import { proposeDisposable } from '../../../src/debug/check/disposable.js'
+import { describeWritten, proposeDisposable } from '../../../src/debug/check/disposable.js'
 import type { ContractManifest } from '../../../src/programs/manifest.js'
 import { makeTempDir } from '../../helpers/cluster.js'
 import { NEEDS_LINUX, NEEDS_PYTHON } from '../../helpers/needs.js'
@@ -64,12 +64,15 @@ describe('the option disposable', () => {
 
   it('is proposed for logs and caches, and not beside data', () => {
     const propose = (...written: string[]) => proposeDisposable(written, {}, '')[0]?.value
-    expect(propose('table:AccessLog', 'state/var/tmp/a')).toEqual([
-      ...DEFAULT_DISPOSABLE,
-      'table:AccessLog',
-      'state/var/tmp/'
-    ])
+    expect(propose('table:AccessLog', 'state/var/tmp/a')).toEqual(['table:AccessLog', 'state/var/tmp/'])
     for (const data of ['table:room_temp', 'state/tmp/sess_1']) expect(propose('table:log', data)).toBeUndefined()
+  })
+
+  it('is never offered for sessions or tokens, also not for a folder in which a login has put them', () => {
+    expect(proposeDisposable(['state/tmp/page'], {}, '', ['state/tmp/sess_1'])).toEqual([])
+    for (const name of ['table:django_session', 'state/tokens.json'])
+      expect(describeWritten(0, [name])).not.toContain('disposable')
+    expect(describeWritten(0, ['table:hits'])).toContain('disposable')
   })
 })
 
