@@ -52,7 +52,7 @@ export const AREAS: Area[] = [
   },
   {
     files: ['src/adapters/', 'test/gallery/', 'test/differential/'],
-    tests: ['adapters/', ...words('adapt old-adapters agreed-world world-probes differential gallery check')]
+    tests: ['adapters/', ...words('adapt old-adapters agreed-world world-probes differential oracle gallery check')]
   },
   {
     files: ['src/native/'],

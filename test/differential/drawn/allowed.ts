@@ -1,0 +1,105 @@
+/**
+ * How an adapted server may differ from the bare one. docs/adapters.md has the same table, and a test compares the two.
+ * Whatever else differs is a fault, and so is any difference in the files.
+ */
+import type { IncomingHttpHeaders } from 'node:http'
+
+const MIB = 2 ** 20
+
+export interface Reply {
+  status: number
+  headers: IncomingHttpHeaders
+  body: Buffer
+}
+
+export interface Exchange {
+  method: string
+  requestBytes: number
+  /** A ledger has answered. */
+  isAgreed: boolean
+  /** The bare server's origin and folder. */
+  origin: string
+  folder: string
+  /** What the bare server would answer to this method. Its files stay as they are. */
+  rehearse(method: string): Promise<Reply & { writes: boolean }>
+}
+
+interface Difference {
+  bare: string
+  adapted: string
+  /** True if this refusal is due. The bare server then never gets the request. */
+  refuses?(exchange: Exchange, status: number): Promise<boolean>
+  /** Turns the bare server's reply into the one that is due. */
+  adapt?(reply: Reply, exchange: Exchange): Reply | Promise<Reply>
+}
+
+const withHeaders = (reply: Reply, headers: IncomingHttpHeaders): Reply => ({
+  ...reply,
+  headers: { ...reply.headers, ...headers }
+})
+const countLines = (body: Buffer): number => body.reduce((sum, byte) => sum + Number(byte === 0x0a), 0)
+
+export const ALLOWED: Difference[] = [
+  {
+    bare: 'Takes a body of any size',
+    adapted: "Status 413 beyond the node's limit. The request has no effect.",
+    refuses: async ({ requestBytes }, status) => status === 413 && requestBytes > 4 * MIB
+  },
+  {
+    bare: 'Sends more than about 6 MiB for a POST, or for a GET that writes. Line ends and backslashes count twice.',
+    adapted: 'Status 502 or 503. The request has no effect.',
+    async refuses({ method, isAgreed, rehearse }, status) {
+      if (status !== 502 && status !== 503) return false
+      const { body, writes } = await rehearse(method)
+      // A GET is refused by its read, which spares all nodes a restart.
+      const isDue = ['GET', 'OPTIONS', 'PROPFIND'].includes(method) ? writes && !isAgreed : isAgreed
+      return isDue && body.length + countLines(body) > 6 * MIB - 512
+    }
+  },
+  {
+    bare: 'Refuses HEAD with status 405 or 501',
+    adapted: 'The headers of a GET, unless that would write',
+    async adapt(reply, { method, rehearse }) {
+      if (method !== 'HEAD' || ![405, 501].includes(reply.status)) return reply
+      const { writes, ...page } = await rehearse('GET')
+      return writes ? reply : { ...page, body: Buffer.alloc(0) }
+    }
+  },
+  {
+    bare: 'Sends `Last-Modified`, with or without an `ETag`',
+    adapted: 'Neither, because they come from the times of files. In a read, an `ETag` of 40 hex digits or more stays.',
+    adapt(reply, { isAgreed }) {
+      const { etag, 'last-modified': date } = reply.headers
+      const isKept = date === undefined || (!isAgreed && /^"[\da-f]{40,}"$/.test(etag ?? ''))
+      return withHeaders(reply, { 'last-modified': undefined, etag: isKept ? etag : undefined })
+    }
+  },
+  {
+    bare: 'Redirects to `http://` and its own host',
+    adapted: 'A redirect to that path',
+    adapt: (reply, { origin }) => withHeaders(reply, { location: reply.headers.location?.replace(origin, '') })
+  },
+  {
+    bare: 'Shows the path of its working directory',
+    adapted: '`/hp-contract/state`, on every node that has a sandbox',
+    adapt(reply, { folder }) {
+      // The bare server's folder has a path of the same length, so that lengths and ranges are equal.
+      const [, first = 0] = /^bytes (\d+)-/.exec(reply.headers['content-range'] ?? '') ?? []
+      const [from, to] = [Number(first), Number(first) + reply.body.length]
+      const isPlace = reply.body.length > 0 && reply.body.equals(Buffer.from(folder).subarray(from, to))
+      return isPlace ? { ...reply, body: Buffer.from(AGREED_FOLDER).subarray(from, to) } : reply
+    }
+  },
+  {
+    bare: 'Sends a body without a type',
+    adapted: 'The type `application/octet-stream`',
+    adapt: (reply) =>
+      withHeaders(reply, {
+        'content-type':
+          reply.headers['content-type'] ??
+          (Number(reply.headers['content-length']) > 0 ? 'application/octet-stream' : undefined)
+      })
+  }
+]
+
+export const AGREED_FOLDER = '/hp-contract/state'

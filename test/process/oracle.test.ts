@@ -1,0 +1,25 @@
+/** A short piece of `npm run oracle`. The adapter of release 0.7 fails each of these seeds. */
+import { readFileSync } from 'node:fs'
+import { expect, it } from 'vitest'
+import { ALLOWED } from '../differential/drawn/allowed.js'
+import { drawScene } from '../differential/drawn/draw.js'
+import { withOracle } from '../differential/drawn/run.js'
+import { makeTempDir } from '../helpers/cluster.js'
+import { NEEDS_PYTHON, skipFor } from '../helpers/needs.js'
+import { findTracingLack } from '../helpers/tracing-lack.js'
+import { Random } from '../sim/random.js'
+
+const SEEDS = [2, 7, 17, 35]
+const NEEDS = NEEDS_PYTHON.skip ? NEEDS_PYTHON : skipFor(findTracingLack())
+
+it('drawn servers answer and store under the adapter as they do alone', NEEDS, async () => {
+  await withOracle(await makeTempDir(), async (oracle) => {
+    for (const seed of SEEDS) expect(await oracle.visit(drawScene(new Random(seed), 16)), `seed ${seed}`).toBeNull()
+    expect(oracle.counts.equal).toBeGreaterThan(50)
+  })
+})
+
+it('the manual lists the same differences as the oracle allows', () => {
+  const rows = ALLOWED.map(({ bare, adapted }) => `| ${bare} | ${adapted} |\n`)
+  expect(readFileSync('docs/adapters.md', 'utf8')).toContain(`|---|---|\n${rows.join('')}\n`)
+})
