@@ -49,12 +49,23 @@ groups:
           description: "The node may be too slow. Check whether its CPU, disk or network connection is slower than on the other nodes."
 
       - alert: HpQuorumAtRisk
-        expr: hp_p2p_validators_present == hp_p2p_validators_needed < hp_p2p_validators
+        # The second line serves nodes that lack the first metric.
+        expr: |
+          (hp_p2p_indispensable_nodes{as="voter"} > 0 and ignoring (as) hp_p2p_validators_needed < hp_p2p_validators)
+          or (hp_p2p_validators_present == hp_p2p_validators_needed < hp_p2p_validators unless ignoring (as) hp_p2p_indispensable_nodes)
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} is connected to just enough validators to close ledgers"
-          description: "If one more validator fails, the network halts. Start or reconnect the validators that `hp-p2p status` lists as missing."
+          summary: "{{ $labels.instance }} sees just enough validators vote to close ledgers"
+          description: "If one more validator fails, the network halts. Start or reconnect the validators that `hp-p2p status` lists as not voting."
+
+      - alert: HpOnlyRelay
+        expr: hp_p2p_indispensable_nodes{as="relay"} > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} sees that the network depends on one relay"
+          description: "If that node fails, the network halts. `hp-p2p status` names it. Run a second node that the others can dial."
 
       - alert: HpValidatorAbsent
         expr: hp_p2p_validator_connected == 0

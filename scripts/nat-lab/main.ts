@@ -5,7 +5,7 @@
  */
 import { mkdtemp, realpath, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import Table from 'cli-table3'
 import { parseOptions, readCount } from '../options.js'
 import { formatFigures, measureDirectness, measureLedgers, spreadOf } from './figures.js'
@@ -24,14 +24,16 @@ const NODES: NodePlan[] = [
 ]
 const LEDGERS = 100
 const USAGE = `usage: npx tsx scripts/nat-lab/main.ts [--delay MS] [--ledgers N] [--keep]
-       npx tsx scripts/nat-lab/main.ts --seed N [--seeds N] [--patience S] [--list]
+       npx tsx scripts/nat-lab/main.ts --seed N [--seeds N] [--patience S] [--mix FILE] [--list]
 
   --delay MS   delay of the internet each way, default 0
   --ledgers N  ledgers to close with inputs from users at each node, default ${LEDGERS}
   --keep       leave everything running until Ctrl-C, to look around in it
-  --seed N     draw a topology from this seed, and check that the nodes use every path in it
+  --seed N     draw a topology from this seed, check that the nodes use every path in it, and
+               that they predict what the loss and the removal of each node do
   --seeds N    how many seeds to play from there, one at a time, default 1
   --patience S seconds that one step may take, default 120
+  --mix FILE   every other node runs this dist/cli/bin.cjs, such as that of the last release
   --list       only describe the topologies
 
 HP_P2P_MAIN names another build's dist/cli/bin.cjs.`
@@ -91,6 +93,7 @@ async function run(interrupted: Promise<void>): Promise<void> {
       seed: { type: 'string' },
       seeds: { type: 'string', default: '1' },
       patience: { type: 'string', default: '120' },
+      mix: { type: 'string' },
       list: { type: 'boolean', default: false },
       keep: { type: 'boolean', default: false }
     }
@@ -103,7 +106,7 @@ async function run(interrupted: Promise<void>): Promise<void> {
   if (values.list) return console.log(seeds.map(describeSeed).join('\n'))
   if (obstacle !== null) throw new Error(obstacle)
   if (values.seed !== undefined || seeds.length > 1) {
-    const playing = playSeeds(seeds, 1000 * readCount(values.patience, 'patience', 1))
+    const playing = playSeeds(seeds, 1000 * readCount(values.patience, 'patience', 1), values.mix)
     return await Promise.race([playing, interrupted.then(() => Promise.reject(new Error('interrupted')))])
   }
   const dir = await realpath(await mkdtemp(join(tmpdir(), 'hp-nat-lab-')))
@@ -128,14 +131,18 @@ function describeSeed(seed: number): string {
   return `seed ${seed}: ${describeTopology(drawTopology(seed))}`
 }
 
-async function playSeeds(seeds: number[], patienceMs: number): Promise<void> {
+async function playSeeds(seeds: number[], patienceMs: number, mix?: string): Promise<void> {
   const failed: number[] = []
   for (const seed of seeds) {
     console.log(describeSeed(seed))
     const startMs = performance.now()
     try {
-      await playTopology(drawTopology(seed), { patienceMs })
-      console.log(`seed ${seed} passed in ${Math.round((performance.now() - startMs) / 1000)} s`)
+      const topology = drawTopology(seed)
+      const names = topology.machines.filter((_, index) => (index + seed) % 2 === 0).map(({ name }) => name)
+      const mixed = mix === undefined ? {} : { otherBuild: { main: resolve(mix), names } }
+      const tally = await playTopology(topology, { patienceMs, checksPredictions: true, ...mixed })
+      const figures = `${tally?.trials} stops and removals, of which ${tally?.halts} halt; ${tally?.forecasts} predictions, of which ${tally?.unknown} unknown`
+      console.log(`seed ${seed} passed in ${Math.round((performance.now() - startMs) / 1000)} s: ${figures}`)
     } catch (error) {
       failed.push(seed)
       console.log(`seed ${seed} FAILED: ${(error as Error).message}`)

@@ -8,10 +8,11 @@ import { once } from 'node:events'
 import { mkdtemp, realpath, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { adminRequest, type NodeStatus } from '../../src/admin/index.js'
+import { adminRequest, type DoctorReport, type NodeStatus, type PeerRow } from '../../src/admin/index.js'
 import { MAIN } from '../../test/helpers/node-process.js'
 import { waitUntil } from '../../test/helpers/wait.js'
 import { Internet } from './internet.js'
+import { Predictions, readJson, type Tally } from './predictions.js'
 import { canDial, commonRelays, isStranded, type Machine, pathBetween, type Topology, waysTo } from './topology.js'
 
 const POLL_MS = 500
@@ -39,15 +40,20 @@ export interface StoryOptions {
   patienceMs?: number
   /** Is called while the formed network runs, for further checks. */
   whenFormed?: (story: Story) => Promise<void>
+  /** Stops and removes each node at the end, and compares what happens with the nodes' predictions. */
+  checksPredictions?: boolean
+  /** These machines run another build's dist/cli/bin.cjs. */
+  otherBuild?: { main: string; names: string[] }
 }
 
 /** Rejects with the first thing that contradicts the oracle. */
-export async function playTopology(topology: Topology, options: StoryOptions = {}): Promise<void> {
+export async function playTopology(topology: Topology, options: StoryOptions = {}): Promise<Tally | null> {
   const internet = await Internet.create()
   const dir = await realpath(await mkdtemp(join(tmpdir(), 'hp-nat-lab-')))
   const story = new Story(internet, dir, topology, options)
   try {
     await story.play()
+    return options.checksPredictions ? await new Predictions(story).check() : null
   } catch (error) {
     throw new Error(`${(error as Error).message}\n${await story.describe()}`, { cause: error })
   } finally {
@@ -63,35 +69,59 @@ export class Story {
   constructor(
     private readonly internet: Internet,
     private readonly dir: string,
-    private readonly topology: Topology,
+    readonly topology: Topology,
     private readonly options: StoryOptions
   ) {}
 
-  get #running(): Machine[] {
+  get running(): Machine[] {
     return [...this.#nodes.keys()]
+  }
+
+  get patienceMs(): number {
+    return this.options.patienceMs ?? 120_000
+  }
+
+  get isMixed(): boolean {
+    return this.options.otherBuild !== undefined
+  }
+
+  isOfOtherBuild({ name }: Pick<Machine, 'name'>): boolean {
+    return this.options.otherBuild?.names.includes(name) ?? false
+  }
+
+  keyOf(machine: Machine): string {
+    return this.#ids.get(machine)?.publicKey ?? ''
+  }
+
+  dirOf({ name }: Machine): string {
+    return join(this.dir, name)
+  }
+
+  #mainOf(name: string): string {
+    return (this.isOfOtherBuild({ name }) && this.options.otherBuild?.main) || MAIN
   }
 
   async play(): Promise<void> {
     const { machines, isClosed, event } = this.topology
     const [founder, ...newcomers] = machines as [Machine, ...Machine[]]
     await this.#build()
-    await this.#succeed(founder, 'init', 'project')
+    await this.succeed(founder, 'init', 'project')
     await writeFile(join(this.dir, 'project/bin/contract.mjs'), CONTRACT)
-    await this.#succeed(founder, 'new', founder.name, '--binary', 'project', ...(isClosed ? ['--closed'] : []))
-    await this.#start(founder, 'run', founder.name)
+    await this.succeed(founder, 'new', founder.name, '--binary', 'project', ...(isClosed ? ['--closed'] : []))
+    await this.start(founder, 'run', founder.name)
     for (const machine of newcomers) await this.#join(machine)
     await this.#checkAnswers()
     await this.options.whenFormed?.(this)
     if (event === undefined) return
     const machine = this.#machine(event.name)
-    await (event.kind === 'move' ? this.#move(machine) : this.#restart(machine))
+    await (event.kind === 'move' ? this.move(machine) : this.#restart(machine))
     await this.#checkAnswers()
-    await this.#checkPaths()
+    await this.checkPaths()
   }
 
   /** Runs `hp-p2p` on a machine to its end. */
   async type(name: string, ...args: string[]): Promise<Command> {
-    const command = this.#spawn(name, [process.execPath, MAIN, ...args], COMMAND_TIMEOUT_MS)
+    const command = this.#spawn(name, [process.execPath, this.#mainOf(name), ...args], COMMAND_TIMEOUT_MS)
     await command.ended
     return command
   }
@@ -99,10 +129,12 @@ export class Story {
   async describe(): Promise<string> {
     const parts = [...this.#nodes].map(async ([machine, { printed }]) => {
       const { name } = machine
-      const { sync, role, seq, publicKey, addresses = [] } = (await this.#status(machine)) ?? {}
+      const { sync, role, seq, publicKey, resilience, notVoting, addresses = [] } = (await this.status(machine)) ?? {}
       const peers = await this.type(name, 'peers', name)
       const head = `--- ${name} (${publicKey?.slice(0, 12)}): ${sync}, ${role}, ledger ${seq}`
-      return [head, ...addresses, peers.printed, printed.slice(-1500)].join('\n')
+      return [head, JSON.stringify({ resilience, notVoting }), ...addresses, peers.printed, printed.slice(-1500)].join(
+        '\n'
+      )
     })
     return (await Promise.all(parts)).join('\n')
   }
@@ -131,7 +163,7 @@ export class Story {
 
   async #join(machine: Machine): Promise<void> {
     const inviter = this.#machine(machine.inviter)
-    const present = this.#running
+    const present = this.running
     if (!canDial(machine, inviter)) await this.#waitForRelay(inviter, commonRelays(machine, inviter, present))
     const needsLine = !machine.isObserver || this.topology.isClosed
     const given = await (needsLine ? this.#invite(inviter, machine) : this.#readAddress(inviter, machine))
@@ -140,21 +172,21 @@ export class Story {
       if (code === EXIT_NOT_REACHABLE) return
       throw new Error(`${machine.name} has no path, but its join ends with ${code}: ${printed}`)
     }
-    await this.#start(machine, 'join', machine.name, given)
-    await this.#checkPaths()
+    await this.start(machine, 'join', machine.name, given)
+    await this.checkPaths()
     if (machine.isObserver) return
-    for (const each of present) if (each !== inviter) await this.#succeed(each, 'unl', 'add', each.name, given)
-    for (const each of this.#running) {
-      const counts = async () => (await this.#status(each))?.quorum.validators === present.length + 1
-      await this.#waitFor(`${each.name} to count ${machine.name} as a validator`, counts)
+    for (const each of present) if (each !== inviter) await this.succeed(each, 'unl', 'add', each.name, given)
+    for (const each of this.running) {
+      const counts = async () => (await this.status(each))?.quorum.validators === present.length + 1
+      await this.waitFor(`${each.name} to count ${machine.name} as a validator`, counts)
     }
   }
 
   /** No operator invites within seconds of the node's own start. */
   async #waitForRelay(machine: Machine, relays: Machine[]): Promise<void> {
     if (relays.length === 0) return
-    await this.#waitFor(`${machine.name} to use the relay ${relays.map(({ name }) => name).join(' or ')}`, async () => {
-      const status = await this.#status(machine)
+    await this.waitFor(`${machine.name} to use the relay ${relays.map(({ name }) => name).join(' or ')}`, async () => {
+      const status = await this.status(machine)
       const addresses = String(status?.reach?.relayed ?? status?.addresses)
       return relays.some((relay) => addresses.includes(`${this.#ids.get(relay)?.peerId}/p2p-circuit`))
     })
@@ -164,48 +196,54 @@ export class Story {
     const byName = inviter.isNamed && waysTo(invited, inviter).some((way) => way !== 'lan')
     const address = byName ? ['--address', `${inviter.name}.example:22860`] : []
     const role = invited.isObserver ? ['--observer'] : []
-    const printed = await this.#succeed(inviter, 'invite', inviter.name, ...address, ...role)
+    const printed = await this.succeed(inviter, 'invite', inviter.name, ...address, ...role)
     return /hpinvite1_\S+/.exec(printed)?.[0] ?? ''
   }
 
   /** Of the addresses that a node prints, the first that begins at a machine which `reader` can dial. */
   async #readAddress(node: Machine, reader: Machine): Promise<string> {
-    const hosts = this.#running.flatMap((each) => {
+    const hosts = this.running.flatMap((each) => {
       const { publicAddress: ip4, ip6, lan } = this.internet.host(each.name)
       return waysTo(reader, each).map((way) => ({ ip4, ip6, lan })[way])
     })
     const find = (text: string) => text.match(/\/ip[46]\/\S+/g)?.find((each) => hosts.includes(each.split('/')[2]))
     const what = `${node.name} to print an address for ${reader.name}`
-    await this.#waitFor(what, async () => find((await this.#status(node))?.addresses.join(' ') ?? ''))
-    return find(await this.#succeed(node, 'id', node.name)) ?? ''
+    await this.waitFor(what, async () => find((await this.status(node))?.addresses.join(' ') ?? ''))
+    return find(await this.succeed(node, 'id', node.name)) ?? ''
+  }
+
+  /** Returns what `stop` has printed. */
+  async stop(machine: Machine): Promise<string> {
+    const node = this.#nodes.get(machine)
+    this.#nodes.delete(machine)
+    const printed = await this.succeed(machine, 'stop', machine.name)
+    await node?.ended
+    return printed
   }
 
   async #restart(machine: Machine): Promise<void> {
-    const node = this.#nodes.get(machine)
-    this.#nodes.delete(machine)
-    await this.#succeed(machine, 'stop', machine.name)
-    await node?.ended
-    await this.#checkPaths()
-    await this.#start(machine, 'run', machine.name)
-    await this.#checkPaths()
+    await this.stop(machine)
+    await this.checkPaths()
+    await this.start(machine, 'run', machine.name)
+    await this.checkPaths()
   }
 
-  async #move({ name, ip4, ip6 }: Machine): Promise<void> {
+  async move({ name, ip4, ip6 }: Machine): Promise<void> {
     if (ip4 !== null) await this.internet.changePublicAddress(name)
     if (ip6) await this.internet.changeIpv6(name)
     await this.#publishNames()
   }
 
   /** Each pair with a path is connected. Each validator without one is explained, by `peers` and by `doctor`. */
-  async #checkPaths(): Promise<void> {
-    const running = this.#running
+  async checkPaths(): Promise<void> {
+    const running = this.running
     for (const one of running) {
       const unreached: string[] = []
       for (const [other, { publicKey }] of this.#ids) {
         const path = running.includes(other) ? pathBetween(one, other, running) : 'none'
         if (other === one || path === 'maybe' || (path === 'none' && other.isObserver)) continue
         const what = path === 'none' ? 'say why it misses' : `use its ${path} path to`
-        await this.#waitFor(`${one.name} to ${what} ${other.name}`, async () => {
+        await this.waitFor(`${one.name} to ${what} ${other.name}`, async () => {
           const rows = await adminRequest(join(this.dir, one.name), '/v1/peers').catch(() => [])
           const row = rows.find((each) => each.publicKey === publicKey)
           if (path === 'none') return row?.connected === false && (row.diagnosis?.tried.length ?? 0) > 0
@@ -219,35 +257,36 @@ export class Story {
 
   async #checkExplained(machine: Machine, keys: string[]): Promise<void> {
     const { name } = machine
-    const peers = await this.#succeed(machine, 'peers', name)
-    const { printed: doctor } = await this.type(name, 'doctor', name)
+    const peers = readJson<PeerRow[]>(await this.succeed(machine, 'peers', name, '--json'))
+    const { checks } = readJson<DoctorReport>((await this.type(name, 'doctor', name, '--json')).printed)
+    const found = checks.find((check) => check.name === 'validators')?.found ?? ''
     for (const key of keys) {
-      const entry = peers.split(/\n(?! )/).find((each) => each.startsWith(`${key.slice(0, 12)}…: `)) ?? ''
-      if (!/\n {2}tried .*\n {2}-> .*both\s+can\s+dial/s.test(entry))
-        throw new Error(`peers on ${name} does not say that no path leads to ${key}:\n${peers}`)
-      if (!new RegExp(`validators .*missing.*${key.slice(0, 8)}`).test(doctor))
-        throw new Error(`doctor on ${name} does not miss ${key}:\n${doctor}`)
+      const diagnosis = peers.find(({ publicKey }) => publicKey === key)?.diagnosis
+      if (!diagnosis?.tried.length || !diagnosis.remedy.includes('both can dial'))
+        throw new Error(`peers on ${name} does not say that no path leads to ${key}: ${JSON.stringify(diagnosis)}`)
+      if (!new RegExp(`missing.*${key.slice(0, 8)}`).test(found))
+        throw new Error(`doctor on ${name} does not miss ${key}: ${found}`)
     }
   }
 
   async #checkAnswers(): Promise<void> {
-    const request = ['http://127.0.0.1:8080/v1/request', '--data-binary']
-    const asking = this.#running.map(({ name }) =>
-      this.#waitFor(`an answer at ${name}`, async () => {
-        const curl = this.#spawn(name, ['curl', '-sf', '--noproxy', '*', '-m', '30', ...request, name])
-        await curl.ended
-        return curl.code === 0 && curl.printed.trim() === `Welcome, ${name}`
-      })
-    )
-    await Promise.all(asking)
+    await Promise.all(this.running.map(({ name }) => this.waitFor(`an answer at ${name}`, () => this.isAnswered(name))))
   }
 
-  async #start(machine: Machine, ...args: string[]): Promise<void> {
-    this.#nodes.set(machine, this.#spawn(machine.name, [process.execPath, MAIN, ...args]))
-    this.#ids.set(machine, await this.#waitFor(`${machine.name} to ${args[0]}`, () => this.#status(machine)))
+  /** Sends a request that needs a ledger. */
+  async isAnswered(name: string, timeoutS = 30): Promise<boolean> {
+    const request = ['http://127.0.0.1:8080/v1/request', '--data-binary', name]
+    const curl = this.#spawn(name, ['curl', '-sf', '--noproxy', '*', '-m', String(timeoutS), ...request])
+    await curl.ended
+    return curl.code === 0 && curl.printed.trim() === `Welcome, ${name}`
   }
 
-  async #succeed({ name }: Machine, ...args: string[]): Promise<string> {
+  async start(machine: Machine, ...args: string[]): Promise<void> {
+    this.#nodes.set(machine, this.#spawn(machine.name, [process.execPath, this.#mainOf(machine.name), ...args]))
+    this.#ids.set(machine, await this.waitFor(`${machine.name} to ${args[0]}`, () => this.status(machine)))
+  }
+
+  async succeed({ name }: Machine, ...args: string[]): Promise<string> {
     const { code, printed } = await this.type(name, ...args)
     if (code !== 0) throw new Error(`hp-p2p ${args[0]} fails on ${name}: ${printed}`)
     return printed
@@ -269,16 +308,16 @@ export class Story {
     return command
   }
 
-  #waitFor<T>(what: string, condition: () => Promise<T>): Promise<NonNullable<T>> {
+  waitFor<T>(what: string, condition: () => Promise<T>): Promise<NonNullable<T>> {
     const whileAllRun = (): Promise<T> => {
       for (const [{ name }, { code, printed }] of this.#nodes)
         if (code !== undefined) throw new Error(`${name} has ended with ${code}: ${printed.slice(-1500)}`)
       return condition()
     }
-    return waitUntil(what, whileAllRun, { everyMs: POLL_MS, timeoutMs: this.options.patienceMs ?? 120_000 })
+    return waitUntil(what, whileAllRun, { everyMs: POLL_MS, timeoutMs: this.patienceMs })
   }
 
-  #status({ name }: Machine): Promise<NodeStatus | null> {
+  status({ name }: Machine): Promise<NodeStatus | null> {
     return adminRequest(join(this.dir, name), '/v1/status').catch(() => null)
   }
 

@@ -31,7 +31,7 @@ export interface NodeId {
 export type NodeRole = 'validator' | 'observer'
 /**
  * `synced`: the node has the newest ledger that it knows of. `catching-up`: it fetches or executes missed ledgers.
- * `waiting-for-quorum`: too few validators are connected. `stalled`: a quorum is connected, but no ledger closes.
+ * `waiting-for-quorum`: no path leads to a quorum. `stalled`: a quorum is within reach, but no ledger closes.
  * `diverged`: the node's results differ from the agreed results. `forked`: the validators have gone on with another
  * chain, and the node serves no users.
  */
@@ -46,6 +46,22 @@ export interface QuorumStatus {
   validators: number
   /** The validators that are not connected. */
   missing: PublicKey[]
+}
+
+/** What the network withstands, judged from who reaches whom. */
+export interface Resilience {
+  /** Whether ledgers can close; null if that is not known. While it is false, nothing is predicted. */
+  closes: boolean | null
+  /** How many nodes may fail, whichever they are. The bounds differ where something is not known. */
+  survives: { least: number; most: number }
+  /** The loss of any of these halts the network. Without a `relay`, enough validators vote, but do not hear each other. */
+  needs: { publicKey: PublicKey; as: 'voter' | 'relay' }[]
+  /** The nodes for which that is not known. */
+  mayNeed: PublicKey[]
+  /** The validators whose removal halts the network. */
+  unremovable: PublicKey[]
+  /** The validators that have not told this node which of their links are relayed. */
+  unreported: PublicKey[]
 }
 
 /** What is wrong with a validator, as far as this node can tell. */
@@ -106,6 +122,8 @@ export interface NodeStatus {
   /** Set while the network may have ledgers of which this node knows nothing. `ageMs` is the age of ledger `seq`. */
   cutOff?: { seq: number; ageMs: number; reason: string }
   quorum: QuorumStatus
+  /** Nodes up to release 0.7 do not send this field. */
+  resilience?: Resilience
   /** The last connection error of each missing validator, by key. Older nodes do not send this field. */
   whyMissing?: Record<PublicKey, string>
   /** The validators that do not vote, which may include this node. Older nodes do not send this field. */

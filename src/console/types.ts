@@ -63,6 +63,7 @@ export interface Overview
     | 'seq'
     | 'sync'
     | 'quorum'
+    | 'resilience'
     | 'pace'
     | 'users'
     | 'pendingInputs'

@@ -24,11 +24,13 @@ import { GossipMonitor } from './gossip/monitor.js'
 import { BanStore } from './peers/ban-store.js'
 import { Contacts } from './peers/contacts.js'
 import { openPeerStore } from './peers/database.js'
+import { Losses } from './peers/losses.js'
 import { Peers } from './peers/peers.js'
 import { isFromStranger } from './peers/restriction.js'
 import { Greeter } from './protocols/greeter.js'
 import { ENTRY_PROTOCOL, INTRODUCE_PROTOCOL, Inviter, JOIN_PROTOCOL } from './protocols/invitation.js'
 import { PeerExchange } from './protocols/peer-exchange.js'
+import { RelayReport } from './protocols/relay-report.js'
 import { StatusExchange } from './protocols/status-exchange.js'
 import { CommonRelays } from './reach/common-relays.js'
 import { NatStatus } from './reach/nat-status.js'
@@ -98,7 +100,8 @@ async function buildParts(context: Context, store: LevelDatastore, privateKey: P
   const connected = { ...base, client, server, dialer, upgrades, liveness, portMapper, reachability }
 
   // The protocols of the network layer itself.
-  const selfInfo = new SelfInfo(connected)
+  const relayReport = new RelayReport(connected)
+  const selfInfo = new SelfInfo({ ...connected, relayReport })
   const admission = new Admission(connected)
   const peerExchange = new PeerExchange({ ...connected, commonRelays: new CommonRelays(connected) })
   const statusExchange = new StatusExchange({ ...connected, selfInfo })
@@ -125,6 +128,8 @@ async function buildParts(context: Context, store: LevelDatastore, privateKey: P
     trustedIps,
     sockets,
     selfInfo,
+    relayReport,
+    losses: new Losses(known),
     admission,
     peerExchange,
     statusExchange,

@@ -38,6 +38,7 @@ export type {
   PublishOptions,
   ReachabilityInfo,
   RelayInfo,
+  RelayUse,
   Role,
   SelfDescription,
   Topic,

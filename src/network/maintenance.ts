@@ -32,6 +32,7 @@ function check(parts: Parts, localAddresses: LocalAddresses): void {
   parts.peers.abortFrom(localAddresses.isGone)
   parts.gossipMonitor.check()
   if (parts.liveness.check()) parts.statusExchange.announceStatus()
+  if (parts.relayReport.check()) parts.statusExchange.announceStatus()
   parts.statusExchange.checkClocks()
   parts.reachability.check()
   parts.relays.check()

@@ -30,6 +30,7 @@ import type {
   PeerStatus,
   PublishOptions,
   ReachabilityInfo,
+  RelayUse,
   Topic
 } from './types.js'
 
@@ -231,6 +232,16 @@ export class Network {
 
   peer(key: PublicKey): PeerInfo {
     return describePeer(key, this.#parts)
+  }
+
+  /** The relays of this node's links to validators, and the spare ones, as it reports them to its peers. */
+  relayUses(): RelayUse[] {
+    return this.#parts.relayReport.current ?? []
+  }
+
+  /** The time since the link to this validator ended, or that to any validator. It is infinite if none has. */
+  sinceLossMs(validator?: PublicKey): number {
+    return this.#parts.losses.ageMs(validator)
   }
 
   bans(): Ban[] {

@@ -47,6 +47,7 @@ function describeConnection(peer: Peer) {
     lcl: status.lcl,
     offersRelay: status.relay,
     unreached: status.unreached,
+    ...(status.relays && { relays: status.relays }),
     connectedSince: peer.connectedSinceMs
   }
 }

@@ -9,6 +9,7 @@ import { toPeerId } from './addresses/peer-id.js'
 import type { Context } from './context.js'
 import type { Liveness } from './dialing/liveness.js'
 import type { Endpoint } from './endpoint.js'
+import type { RelayReport } from './protocols/relay-report.js'
 import type { NatStatus } from './reach/nat-status.js'
 import type { PortMapper } from './reach/port-mapping.js'
 import type { Reachability } from './reach/reachability.js'
@@ -29,6 +30,7 @@ export interface SelfInfoParts extends Context {
   portMapper: PortMapper
   reachability: Reachability
   liveness: Liveness
+  relayReport: RelayReport
 }
 
 /** What this node reports about itself. */
@@ -77,7 +79,7 @@ export class SelfInfo {
   }
 
   status(): PeerStatus {
-    const { options, nat, liveness } = this.#parts
+    const { options, nat, liveness, relayReport } = this.#parts
     const { seq, lcl, role, nonVotingReasons, fullHistory } = options.node.describe()
     return {
       seq,
@@ -87,6 +89,7 @@ export class SelfInfo {
       addresses: this.addresses(),
       relay: nat.offersRelay,
       unreached: liveness.unreached,
+      ...(relayReport.current && { relays: relayReport.current }),
       ...(nonVotingReasons && { nonVotingReasons }),
       fullHistory
     }

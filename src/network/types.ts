@@ -62,6 +62,15 @@ export interface HelloInfo extends SelfDescription {
   observed: string
 }
 
+/** A relay to which a node is connected. */
+export interface RelayUse {
+  relay: PublicKey
+  /** The validators that the node reaches through it. A spare relay carries none. */
+  carries: PublicKey[]
+  /** The node's settings let it take calls through this relay. */
+  isUsable: boolean
+}
+
 export interface PeerStatus {
   seq: number
   lcl: Hash
@@ -73,6 +82,8 @@ export interface PeerStatus {
   relay: boolean
   /** Members of the UNL to which the node has no working connection. */
   unreached: PublicKey[]
+  /** Empty if all its links to validators are direct, and absent if it has not said. */
+  relays?: RelayUse[]
   nonVotingReasons?: NonVotingReason[]
   fullHistory?: boolean
 }
@@ -122,6 +133,8 @@ export interface PeerInfo {
   offersRelay: boolean | null
   /** Members of the UNL that it says it cannot reach. */
   unreached: PublicKey[]
+  /** The relays of its links to validators; absent unless it is connected and has said. */
+  relays?: RelayUse[]
   /** A well-behaved peer has 0. At -100 it is disconnected and banned. */
   score: number
   /** Gossip and requests, without what libp2p itself sends; since the start of this node. */

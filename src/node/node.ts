@@ -193,7 +193,11 @@ async function assemble(
   approvals.guardWith(
     (approval, carried) =>
       (approval.kind === 'program' ? programs.faults.checkProgram(approval.hash) : null) ??
-      checkProposalSafety({ ...base, publicKey, closes, driver, nonVotingReasons, approvals }, approval, carried)
+      checkProposalSafety(
+        { ...base, publicKey, closes, driver, nonVotingReasons, approvals, guests },
+        approval,
+        carried
+      )
   )
 
   // Inputs

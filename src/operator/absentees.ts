@@ -7,6 +7,7 @@
 import type { Absentee } from '../admin/index.js'
 import { explainAbstention, isAbstentionCause } from '../consensus/abstention.js'
 import type { NonVotingReason } from '../network/index.js'
+import { IF_MOVED, mayLackPath } from './missing-peers.js'
 import { quorumNeeded } from './node-view.js'
 import { type Obstacle, Voters, type VotersView } from './voters.js'
 
@@ -14,6 +15,9 @@ import { type Obstacle, Voters, type VotersView } from './voters.js'
  * The reasons for which a validator abstains because it may have lost its earlier votes. `forget-votes` clears them.
  */
 const LOST_VOTES: readonly NonVotingReason[] = ['journal-lost', 'ledgers-lost', 'parent-replaced']
+
+/** The causes of a validator that runs, and lacks only a connection. */
+const APART: readonly Obstacle['cause'][] = ['unreachable', 'cut-off', 'banned', 'shut-out']
 
 const ASK_IT = '`hp-p2p doctor` on that node'
 
@@ -40,11 +44,15 @@ export function findAbsentees(node: VotersView, isStalled: boolean, mayLackLedge
   const isComplete = absent.every(({ obstacle }) => obstacle.cause === 'self-reported')
   if (withLostVotes.length > spare)
     outlook = isStuck && isComplete ? 'halted-until-votes-are-forgotten' : 'too-few-remember'
+  // A restore or a recovery beside validators that still run may fork the chain, and a path would have been enough.
+  const mayRun = ({ publicKey, obstacle }: (typeof absent)[number]): boolean =>
+    obstacle.cause === 'down' ? mayLackPath(voters.peer(publicKey), node.network) : APART.includes(obstacle.cause)
+  const isHaltSure = isStuck && node.driver.isValidator && absent.filter((each) => !mayRun(each)).length > spare
   return absent.map(({ publicKey, obstacle }) => ({
     publicKey,
     cause: nameCause(obstacle),
     found: describeObstacle(obstacle),
-    remedy: adviseOn(obstacle, outlook, isStuck && node.driver.isValidator)
+    remedy: adviseOn(obstacle, outlook, isHaltSure)
   }))
 }
 
@@ -100,12 +108,12 @@ function describeNonVotingReason(reason: NonVotingReason): string {
   }[reason]
 }
 
-/** @param isHaltSure false while ledgers may soon close, and on an observer, which may merely be cut off */
+/** @param isHaltSure false while ledgers may soon close, while a missing path may explain the halt, and on an observer */
 function adviseOn(obstacle: Obstacle, outlook: Outlook, isHaltSure: boolean): string {
   switch (obstacle.cause) {
     case 'down': {
       const start = 'start it with `hp-p2p run`; if it runs, check its address and firewall'
-      if (outlook !== 'closes' && !isHaltSure) return start
+      if (outlook !== 'closes' && !isHaltSure) return `${start}; ${IF_MOVED}`
       const ifGone =
         outlook === 'closes'
           ? '`hp-p2p unl remove` it'

@@ -26,7 +26,8 @@ import { isQuiet } from '../model/pace.js'
 import { checkExecTimeout, prepareApproval } from './deploys.js'
 import { describeLostGuests } from './guests.js'
 import { type NodeView, quorumNeeded, quorumStatus } from './node-view.js'
-import { checkApprovalSafety } from './quorum-guard.js'
+import { checkApprovalSafety, describeUnknownPaths } from './quorum-guard.js'
+import { reachesQuorum } from './resilience/survey.js'
 
 function roleOf(node: NodeView): 'validator' | 'observer' {
   return node.driver.isValidator ? 'validator' : 'observer'
@@ -49,6 +50,7 @@ export function viewConfig(node: NodeView): ConfigView {
     agreed,
     hash: configHashOf(agreed),
     quorum: quorumStatus(node),
+    reachesQuorum: reachesQuorum(node),
     pending: pendingChanges(node)
   }
 }
@@ -118,7 +120,8 @@ export async function approve(
     const danger = wanted.kind === 'program' ? null : checkApprovalSafety(node, wanted, next)
     if (danger !== null && !force) throw new AdminError('refused', danger)
     if (danger !== null) notes.push(danger)
-    if (wanted.kind === 'remove-validator') notes.push(...describeLostGuests(node, wanted.key))
+    if (wanted.kind === 'remove-validator')
+      notes.push(...describeLostGuests(node, wanted.key), ...describeUnknownPaths(node, next))
   }
   // The approval that this one replaces may already be in a signed proposal, so its program must stay in the store.
   const replaced = node.approvals.program

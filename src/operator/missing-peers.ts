@@ -6,7 +6,7 @@
 import type { PeerDiagnosis } from '../admin/index.js'
 import { needsRelay } from '../network/addresses/addresses.js'
 import { realmOf } from '../network/addresses/realms.js'
-import type { DialOutcome, FailedDial, PeerInfo } from '../network/index.js'
+import type { DialOutcome, FailedDial, Network, PeerInfo } from '../network/index.js'
 
 const FOUND: Record<Exclude<DialOutcome, 'no-route'>, string> = {
   self: 'the address leads to this node itself',
@@ -23,6 +23,8 @@ const FOUND: Record<Exclude<DialOutcome, 'no-route'>, string> = {
 
 const CONNECT = '`hp-p2p peers connect <dir> <host:port>`'
 const MAKE_PATH = 'open the peer port of either node to the other, or run a node that both can dial, which then relays'
+/** A node that has moved calls the others, but cannot call one behind NAT. */
+export const IF_MOVED = `if either node has a new address, give it to the other one with ${CONNECT}, and \`announce\` a DNS name for the future`
 
 /** Remedies for a single address, with the most telling outcome first. */
 const REMEDIES: [DialOutcome, string][] = [
@@ -30,7 +32,10 @@ const REMEDIES: [DialOutcome, string][] = [
   ['not-a-node', `its peer port is "peerport" in its hp.cfg: try that one with ${CONNECT}`],
   ['unknown-name', `check the name and this machine's DNS, or try its IP address with ${CONNECT}`],
   ['wrong-node', `it has moved or has a new key: compare \`hp-p2p id\` there, and give its address with ${CONNECT}`],
-  ['port-closed', `start it with \`hp-p2p run\`; if it runs, it has another port or a firewall: ${MAKE_PATH}`],
+  [
+    'port-closed',
+    `start it with \`hp-p2p run\`; if it runs, it has another port or a firewall: ${MAKE_PATH}; ${IF_MOVED}`
+  ],
   ['broken-off', 'read its log with `hp-p2p logs`: it may be overloaded, or have banned this node']
 ]
 
@@ -66,5 +71,18 @@ function advise(peer: PeerInfo, dials: FailedDial[], all: readonly PeerInfo[]): 
     ({ address, outcome }) => !needsRelay(address) && !(outcome === 'wrong-node' && realmOf(address) === 'private')
   )
   const remedy = REMEDIES.find(([outcome]) => telling.some((dial) => dial.outcome === outcome))
-  return remedy?.[1] ?? `check that it runs; if it does, no path leads there: ${MAKE_PATH}`
+  return remedy?.[1] ?? `check that it runs; if it does, no path leads there: ${MAKE_PATH}; ${IF_MOVED}`
+}
+
+/**
+ * True if a peer that is not connected may well run. Its absence shows that it does not only if it would have called
+ * this node from any new address, and needs no relay, or if its port on this very machine is closed.
+ */
+export function mayLackPath(peer: PeerInfo, network: Pick<Network, 'reachability' | 'peers'>): boolean {
+  const isClosedHere = ({ address, outcome }: FailedDial): boolean =>
+    outcome === 'port-closed' && !needsRelay(address) && realmOf(address) === 'loopback'
+  if (peer.failedDials?.some(isClosedHere)) return false
+  const { state, source } = network.reachability()
+  const isDialled = source === 'peers' || network.peers().some((each) => each.direction === 'inbound' && !each.relayed)
+  return state !== 'public' || !isDialled || peer.addresses.some(needsRelay)
 }

@@ -94,15 +94,6 @@ function validatorsPresent(node: NodeView): number {
   return node.peers.validators().length + (node.chain.agreed.unl.includes(node.publicKey) ? 1 : 0)
 }
 
-export function reachesQuorum(node: NodeView): boolean {
-  return validatorsPresent(node) >= quorumNeeded(node)
-}
-
-/** What the operator must do about a recovery. */
-export function recoveryWarnings(node: NodeView): string[] {
-  return node.recoveries.warnings(reachesQuorum(node))
-}
-
 /** Lists the validators that are not connected to this node. */
 export function missingValidators(node: Pick<NodeView, 'chain' | 'peers' | 'publicKey'>): PublicKey[] {
   const present = new Set([...node.peers.validators(), node.publicKey])

@@ -4,16 +4,20 @@
  * raise the quorum above the number of validators that vote.
  *
  * The check runs twice: when the operator gives an approval, and again for every proposal that would carry it, because
- * validators may fail while the approval waits for other operators. voters.ts judges who would vote.
+ * validators may fail while the approval waits for other operators. voters.ts judges who would vote, and
+ * resilience/judge.ts whether they would hear each other: a removed validator may have been their only relay.
  */
 
 import { NOT_READY_YET } from '../admin/index.js'
+import { SECOND_RELAY } from '../admin/resilience-words.js'
 import { abbreviate } from '../base/format.js'
 import { applyApprovals, isFulfilled } from '../consensus/approvals.js'
 import { quorumOf } from '../consensus/quorum.js'
 import type { ConfigApproval, ConsensusConfig, PublicKey } from '../model/index.js'
 import { describeObstacle } from './absentees.js'
-import { type UnlSize, Voters, type VotersView } from './voters.js'
+import { judgeChange, listRelays, type NetworkMap } from './resilience/judge.js'
+import { type SurveyView, surveyNetwork } from './resilience/survey.js'
+import { type UnlSize, Voters } from './voters.js'
 
 type Unl = Pick<ConsensusConfig, 'unl' | 'threshold'>
 
@@ -28,10 +32,10 @@ function changesQuorum(approval: ConfigApproval): boolean {
 }
 
 /** Returns why the operator should not approve this, or null. `next` is the config that would result. */
-export function checkApprovalSafety(node: VotersView, approval: ConfigApproval, next: Unl): string | null {
+export function checkApprovalSafety(node: SurveyView, approval: ConfigApproval, next: Unl): string | null {
   const voters = new Voters(node)
   const unready = checkCandidate(voters, approval, next)
-  if (unready === null || approval.kind !== 'add-validator') return checkQuorum(voters, next)
+  if (unready === null || approval.kind !== 'add-validator') return checkQuorum(node, voters, next)
   // The last error may quote the peer. `checkProposalSafety` omits it, because the console shows its result to anybody.
   const { lastError } = node.network.peer(approval.key)
   return lastError === null ? unready : `${unready} (last error: ${lastError})`
@@ -42,7 +46,7 @@ export function checkApprovalSafety(node: VotersView, approval: ConfigApproval, 
  * fulfil it together with any part of the `carried` approvals. A quorum must vote after each of these outcomes.
  */
 export function checkProposalSafety(
-  node: VotersView,
+  node: SurveyView,
   approval: ConfigApproval,
   carried: readonly ConfigApproval[]
 ): string | null {
@@ -53,19 +57,24 @@ export function checkProposalSafety(
   const unready = checkCandidate(voters, approval, next)
   if (unready !== null) return unready
   const open = carried.filter((other) => changesQuorum(other) && !isFulfilled(other, next))
-  for (const outcome of listWorstOutcomes(voters, next, open)) {
-    const lost = checkQuorum(voters, outcome)
+  for (const outcome of listWorstOutcomes(voters, next, open, listRelays(surveyNetwork(node, voters)))) {
+    const lost = checkQuorum(node, voters, outcome)
     if (lost !== null) return lost
   }
   return null
 }
 
-/** For each number of additions and removals, the worst outcome adds those that do not vote and removes those that do. */
-function* listWorstOutcomes(voters: Voters, { unl, threshold }: Unl, approvals: ConfigApproval[]): Generator<Unl> {
+/** For each number of additions and removals, the worst outcome adds those that do not vote and removes those that do, relays first. */
+function* listWorstOutcomes(
+  voters: Voters,
+  { unl, threshold }: Unl,
+  approvals: ConfigApproval[],
+  relays: PublicKey[]
+): Generator<Unl> {
   const keysOf = (kind: ConfigApproval['kind']): PublicKey[] =>
     approvals.flatMap((approval) => (approval.kind === kind && 'key' in approval ? [approval.key] : []))
   const joining = keysOf('add-validator')
-  const leaving = keysOf('remove-validator')
+  const leaving = keysOf('remove-validator').sort((a, b) => Number(relays.includes(b)) - Number(relays.includes(a)))
   for (const percent of [
     threshold,
     ...approvals.flatMap((approval) => (approval.kind === 'set' ? [approval.value] : []))
@@ -95,16 +104,48 @@ function checkCandidate(voters: Voters, approval: ConfigApproval, { unl, thresho
     : `${found}; ${NOT_READY_YET}`
 }
 
-/** Returns an error message if too few of these validators would vote, or null. */
-function checkQuorum(voters: Voters, { unl, threshold }: Unl): string | null {
+/** Returns an error message if too few of these validators would vote and hear each other, or null. */
+function checkQuorum(node: SurveyView, voters: Voters, next: Unl): string | null {
+  const { unl, threshold } = next
+  const map = surveyForChange(node, voters, next)
+  const { closes, together } = judgeChange(map, next)
+  if (closes !== false) return null
   const size = sizeOf(unl.length, threshold)
   const absent = unl.flatMap((key) => {
     const obstacle = voters.findObstacle(key, size)
     return obstacle === null ? [] : [`${abbreviate(key)} ${describeObstacle(obstacle)}`]
   })
   const voting = unl.length - absent.length
-  if (voting >= size.quorum) return null
+  const halt = `the network would halt: it would need ${size.quorum} of ${unl.length} validators to close a ledger`
+  if (voting >= size.quorum) return `${halt}, and only ${together} would be in touch${explainLostPaths(map, next)}`
   const more = absent.length > NAMED_MAX ? [`and ${absent.length - NAMED_MAX} more`] : []
-  const names = [...absent.slice(0, NAMED_MAX), ...more].join('; ')
-  return `the network would halt: it would need ${size.quorum} of ${unl.length} validators to close a ledger, and only ${voting} would vote (${names})`
+  return `${halt}, and only ${voting} would vote (${[...absent.slice(0, NAMED_MAX), ...more].join('; ')})`
+}
+
+/** A halt cannot be undone, so a validator counts only if it is known to vote. */
+function surveyForChange(node: SurveyView, voters: Voters, { unl }: Unl): NetworkMap {
+  const map = surveyNetwork(node, voters, unl)
+  return { ...map, votes: (...question) => map.votes(...question) ?? false }
+}
+
+function explainLostPaths(map: NetworkMap, { unl }: Unl): string {
+  const shutOut = map.shutOut(unl)
+  const relays = listRelays(map).filter((key) => shutOut.includes(key))
+  const names = (keys: PublicKey[]): string =>
+    keys
+      .slice(0, NAMED_MAX)
+      .map((key) => abbreviate(key))
+      .join(', ')
+  if (relays.length > 0)
+    return `, because the closed network would shut out their relay ${names(relays)}: first ${SECOND_RELAY}`
+  return `, because they lack links to each other, and only validators forward messages: first ${SECOND_RELAY}`
+}
+
+/** Returns a note if it is not known whether the validators would still hear each other after a removal. */
+export function describeUnknownPaths(node: SurveyView, next: Unl): string[] {
+  const { closes } = judgeChange(surveyForChange(node, new Voters(node), next), next)
+  if (closes !== null) return []
+  return [
+    'it is not known whether the other validators need this one as their relay: `hp-p2p peers` on each shows that'
+  ]
 }

@@ -24,10 +24,11 @@ import { examineNode } from './doctor/running.js'
 import { listLedgers, searchLedgers, showLedger } from './ledger-reads.js'
 import { pendingChanges, viewConfig, viewUnl } from './membership.js'
 import { diagnose } from './missing-peers.js'
-import { type NodeView, quorumStatus, reachesQuorum, recoveryWarnings } from './node-view.js'
+import { type NodeView, quorumStatus } from './node-view.js'
 import { createOperations } from './operations.js'
 import { Queries } from './queries.js'
 import { searchRequests } from './requests/search.js'
+import { judgeNode, reachesQuorum, recoveryWarnings } from './resilience/survey.js'
 import { describeDiverged, setupWarnings } from './setup-warnings.js'
 import { findSlow } from './slow-validators.js'
 import { describeStandstill, findStandstill, type Standstill } from './standstill.js'
@@ -95,6 +96,7 @@ function statusOf(node: NodeView): NodeStatus {
     sync: syncState(node, standstill !== null),
     ...(cutOff && { cutOff }),
     quorum: quorumStatus(node),
+    ...(!isAbandoned && { resilience: judgeNode(node, standstill !== null) }),
     whyMissing: Object.fromEntries(
       network
         .peers()

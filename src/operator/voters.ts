@@ -46,6 +46,7 @@ export class Voters {
   readonly #node: VotersView
   readonly #isStalled: boolean
   readonly #peers = new Map<PublicKey, PeerInfo>()
+  #answeringPeers: PeerInfo[] | undefined
 
   /** @param isStalled true if no ledger closes, in which case every working validator keeps resending its messages */
   constructor(node: VotersView, isStalled = false) {
@@ -56,8 +57,8 @@ export class Voters {
   /** Returns why the node would not vote in a UNL of this size, or null if it probably would. */
   findObstacle(key: PublicKey, size: UnlSize): Obstacle | null {
     if (key === this.#node.publicKey) return findNonVotingReason(this.#node.nonVotingReasons.current, size)
-    const peer = this.#peer(key)
-    if (!peer.connected) return this.#explainAbsence(peer)
+    const peer = this.peer(key)
+    if (!peer.connected) return this.#votesThroughOthers(key) ? null : this.#explainAbsence(peer)
     if (!peer.isResponsive) return { cause: 'frozen' }
     const reported = findNonVotingReason(peer.nonVotingReasons ?? [], size)
     if (reported !== null) return reported
@@ -70,6 +71,31 @@ export class Voters {
     return this.#shouldBeHeard(peer) ? { cause: 'unheard' } : null
   }
 
+  /** Returns null for a validator that only others reach, and of which nothing has been heard. */
+  votes(key: PublicKey, size: UnlSize): boolean | null {
+    if (this.findObstacle(key, size) === null) return true
+    return key !== this.#node.publicKey && this.isReachedByOthers(key) ? null : false
+  }
+
+  /** True for a validator that is not connected to this node, while another one still reports a link to it. */
+  isReachedByOthers(key: PublicKey): boolean {
+    const { connected, inUnl } = this.peer(key)
+    // If it has just stopped, the others have yet to say so.
+    if (connected || !inUnl || this.#node.network.sinceLossMs(key) < REACH_REPORTED_MS) return false
+    return this.#witnesses().some(({ unreached }) => !unreached.includes(key))
+  }
+
+  /** Other validators forward its proposals, and so its votes. */
+  #votesThroughOthers(key: PublicKey): boolean {
+    const { approvals, network } = this.#node
+    if (this.#isStalled || !this.isReachedByOthers(key)) return false
+    return approvals.hasHeard(key, Math.min(this.#windowMs, network.sinceLossMs(key)))
+  }
+
+  #witnesses(): PeerInfo[] {
+    return this.#answering().filter((peer) => connectedMs(peer) > REACH_REPORTED_MS)
+  }
+
   #explainAbsence({ publicKey, bannedUntil, lastWireVersion: wireVersion, refusal }: PeerInfo): Obstacle {
     const { agreed } = this.#node.chain
     if (bannedUntil !== null) return { cause: 'banned' }
@@ -79,7 +105,7 @@ export class Voters {
     if (wireVersion !== null && wireVersion < needed) return { cause: 'too-old', wireVersion, needed }
     if (refusal !== undefined) return { cause: 'refused', by: refusal.by, isOverRecovery: false }
     if (!agreed.unl.includes(publicKey)) return { cause: 'down' }
-    const witnesses = this.#answering().filter((peer) => connectedMs(peer) > REACH_REPORTED_MS)
+    const witnesses = this.#witnesses()
     const reaching = witnesses.filter(({ unreached }) => !unreached.includes(publicKey))
     return { cause: 2 * reaching.length > witnesses.length ? 'unreachable' : 'down' }
   }
@@ -94,8 +120,11 @@ export class Voters {
 
   /** The other validators that are connected and answer. */
   #answering(): PeerInfo[] {
-    const others = this.#node.chain.agreed.unl.filter((key) => key !== this.#node.publicKey)
-    return others.map((key) => this.#peer(key)).filter(({ isResponsive }) => isResponsive)
+    this.#answeringPeers ??= this.#node.chain.agreed.unl
+      .filter((key) => key !== this.#node.publicKey)
+      .map((key) => this.peer(key))
+      .filter(({ isResponsive }) => isResponsive)
+    return this.#answeringPeers
   }
 
   /**
@@ -128,7 +157,7 @@ export class Voters {
     return hasMissed && connectedMs(peer) > this.#windowMs
   }
 
-  #peer(key: PublicKey): PeerInfo {
+  peer(key: PublicKey): PeerInfo {
     const peer = this.#peers.get(key) ?? this.#node.network.peer(key)
     this.#peers.set(key, peer)
     return peer

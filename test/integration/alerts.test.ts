@@ -20,6 +20,17 @@ const CASES: [alert: string, series: Record<string, [healthy: string, faulty?: s
     'HpQuorumAtRisk',
     { hp_p2p_validators_present: ['3+0'], hp_p2p_validators_needed: ['3+0'], hp_p2p_validators: ['3+0', '4+0'] }
   ],
+  [
+    'HpQuorumAtRisk',
+    {
+      'hp_p2p_indispensable_nodes{as="voter"}': ['0+0', '3+0'],
+      // The fourth validator votes through the others, or not at all.
+      hp_p2p_validators_present: ['3+0'],
+      hp_p2p_validators_needed: ['3+0'],
+      hp_p2p_validators: ['4+0']
+    }
+  ],
+  ['HpOnlyRelay', { 'hp_p2p_indispensable_nodes{as="relay"}': ['0+0', '1+0'] }],
   ['HpValidatorAbsent', { hp_p2p_validator_connected: ['1+0', '0+0'] }],
   ['HpValidatorSilent', { hp_p2p_validator_not_voting: ['0+0', '1+0'], hp_p2p_validator_connected: ['1+0'] }],
   [

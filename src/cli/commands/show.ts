@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { describeExecution } from '../../admin/execution-words.js'
 import { AdminError, adminRequest, answerProbe, type Finding, type NodeStatus } from '../../admin/index.js'
+import { describeResilience } from '../../admin/resilience-words.js'
 import { formatCount } from '../../base/format.js'
 import { loadConfig } from '../../config/index.js'
 import type { NodeNames } from '../../config/names.js'
@@ -73,6 +74,12 @@ function formatReason(reason: string | undefined): string {
   return reason === undefined ? '' : ` (${reason})`
 }
 
+function formatResilience({ resilience, quorum }: NodeStatus, label: (key: string) => string): string[] {
+  if (resilience === undefined) return []
+  const { found, remedy } = describeResilience(resilience, quorum, label)
+  return remedy === null ? [found] : [found, `-> ${remedy}`]
+}
+
 function formatStatus(status: NodeStatus, names: NodeNames): string {
   const { quorum, pace } = status
   const label = (key: string) => `${key}${formatReason(key === status.publicKey ? 'this node' : names[key])}`
@@ -89,6 +96,7 @@ function formatStatus(status: NodeStatus, names: NodeNames): string {
         ...(quorum.missing ?? []).map((key) => `missing: ${label(key)}${formatReason(status.whyMissing?.[key])}`)
       ]
     ],
+    ['survives', formatResilience(status, label)],
     ['not voting', (status.notVoting ?? []).flatMap(formatFinding)],
     ['slow', (status.slow ?? []).flatMap(formatFinding)],
     ['peers', String(status.peers)],

@@ -2,7 +2,8 @@
 import { resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
-import { adminRequest } from '../../admin/index.js'
+import { adminRequest, type NodeStatus } from '../../admin/index.js'
+import { SECOND_RELAY } from '../../admin/resilience-words.js'
 import { errorCodeOf } from '../../base/thrown.js'
 import { findNodeProcess } from '../../system/directory-lock.js'
 import { closedError, hasLedgers } from '../../system/directory-owner.js'
@@ -32,17 +33,31 @@ async function signalAndWait(dir: string, pid: number, signal: NodeJS.Signals, t
 }
 
 /**
- * Warns if the network loses its quorum without this node. A hung node must be stoppable too, so the query has a short
+ * Warns if no ledger closes without this node. A hung node must be stoppable too, so the query has a short
  * timeout and may fail.
  */
 export async function warnOfStandstill(dir: string, timeoutS = STATUS_WAIT_S): Promise<void> {
   const timeoutMs = Math.ceil(1000 * Math.min(timeoutS, STATUS_WAIT_S)) || 1
   const status = await adminRequest(dir, '/v1/status', { timeoutMs }).catch(() => null)
-  if (status?.role !== 'validator' || status.notVoting === undefined) return
-  const { notVoting, publicKey, quorum } = status
-  const isVoting = notVoting.every((absentee) => absentee.publicKey !== publicKey)
-  if (isVoting && quorum.validators > 1 && quorum.validators - notVoting.length === quorum.needed)
-    printNote('note: the quorum needs this validator: no ledger closes until it runs again')
+  const role = status === null ? null : findNeededRole(status)
+  if (role === 'voter') printNote('note: the quorum needs this validator: no ledger closes until it runs again')
+  if (role === 'relay')
+    printNote(
+      `note: this node is the only relay between validators: no ledger closes until it runs again. To avoid that, ${SECOND_RELAY}`
+    )
+  if (role === 'unknown') printNote('note: it is not known whether ledgers close without this node')
+}
+
+function findNeededRole(status: NodeStatus): 'voter' | 'relay' | 'unknown' | null {
+  const { resilience, notVoting, publicKey, quorum, role } = status
+  if (quorum.validators === 1) return null
+  if (resilience !== undefined) {
+    const need = resilience.needs.find((each) => each.publicKey === publicKey)
+    return need?.as ?? (resilience.mayNeed.includes(publicKey) ? 'unknown' : null)
+  }
+  // A node that has not been restarted since an update can only count.
+  const isVoting = role === 'validator' && notVoting?.every((absentee) => absentee.publicKey !== publicKey)
+  return isVoting && quorum.validators - (notVoting?.length ?? 0) === quorum.needed ? 'voter' : null
 }
 
 async function runStop(dir: string, { timeout, force }: { timeout: number; force?: boolean }): Promise<void> {

@@ -120,6 +120,18 @@ export const PeerList = new MessageType<PeerList>(() => ({ peers: [] }), [
   [1, 'peers', PeerAddresses, 'repeated']
 ])
 
+export interface RelayUse {
+  relay: Uint8Array
+  carries: Uint8Array[]
+  isUsable: boolean
+}
+
+export const RelayUse = new MessageType<RelayUse>(() => ({ relay: NO_BYTES, carries: [], isUsable: false }), [
+  [1, 'relay', 'bytes'],
+  [2, 'carries', 'bytes', 'repeated'],
+  [3, 'isUsable', 'bool']
+])
+
 export interface Status {
   seq: number
   lcl: Uint8Array
@@ -131,9 +143,11 @@ export interface Status {
   handicaps: number
   fullHistory?: boolean
   timeMs?: number
+  tellsRelays: boolean
+  relays: RelayUse[]
 }
 
-export const Status = new MessageType<Status>(() => ({ seq: 0, lcl: NO_BYTES, role: 0, agent: '', addresses: [], relay: false, unreached: [], handicaps: 0 }), [
+export const Status = new MessageType<Status>(() => ({ seq: 0, lcl: NO_BYTES, role: 0, agent: '', addresses: [], relay: false, unreached: [], handicaps: 0, tellsRelays: false, relays: [] }), [
   [1, 'seq', 'uint64'],
   [2, 'lcl', 'bytes'],
   [3, 'role', 'uint32'],
@@ -143,7 +157,9 @@ export const Status = new MessageType<Status>(() => ({ seq: 0, lcl: NO_BYTES, ro
   [7, 'unreached', 'bytes', 'repeated'],
   [8, 'handicaps', 'uint32'],
   [9, 'fullHistory', 'bool', 'optional'],
-  [10, 'timeMs', 'uint64', 'optional']
+  [10, 'timeMs', 'uint64', 'optional'],
+  [11, 'tellsRelays', 'bool'],
+  [12, 'relays', RelayUse, 'repeated']
 ])
 
 export interface DialBack {

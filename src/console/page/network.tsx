@@ -3,6 +3,7 @@
  * connect to a peer, ban one, and approve adding or removing a validator.
  */
 import { useState } from 'preact/hooks'
+import { describeResilience } from '../../admin/resilience-words.js'
 import { formatBytes } from '../../base/format.js'
 import type { Member, Snapshot } from '../types.js'
 import { Checks, needsAttention } from './health.js'
@@ -47,6 +48,16 @@ function Legend({ names }: { names: string[] }) {
         </span>
       ))}
     </>
+  )
+}
+
+function Survival({ overview: { resilience, quorum }, details }: Snapshot) {
+  if (resilience === undefined) return null
+  const { found, remedy } = describeResilience(resilience, quorum, namerOf(details))
+  return (
+    <p class="survival">
+      The network survives {found}.{remedy !== null && ` To change that, ${remedy.replaceAll('`', '')}.`}
+    </p>
   )
 }
 
@@ -168,6 +179,7 @@ export function Network(snapshot: Snapshot) {
         </div>
         <Card title="Links" tools={<Legend names={['direct', 'relayed']} />}>
           <LinkMap members={members} isHalted={isHalted} nameOf={nameOf} />
+          <Survival {...snapshot} />
           {outcome}
           {details !== null && (
             <footer>

@@ -266,7 +266,8 @@ export class Peers {
     const status = statusOf(hello)
     if (known !== undefined) {
       this.#addLink(known, link, hello)
-      known.status = { ...status, unreached: known.status.unreached }
+      const { unreached, relays } = known.status
+      known.status = { ...status, unreached, ...(relays && { relays }) }
       link.settle(publicKey)
       return null
     }

@@ -1,6 +1,6 @@
 /**
  * The `status` protocol, which keeps peers informed of this node's last ledger, its addresses, the validators that it
- * cannot reach, and its reasons for not voting. Peers use that to catch up, to forward gossip, and for diagnosis. An answer
+ * cannot reach or reaches through relays, and its reasons for not voting. Peers use that to catch up, to forward gossip, and for diagnosis. An answer
  * also carries the sender's time, which keeps the comparison of the clocks up to date.
  *
  * A full status is a request, which the peer acknowledges with its own status. Usually only the last ledger has
@@ -29,6 +29,7 @@ import type { ScoreRule } from '../scores.js'
 import type { SelfInfo } from '../self-info.js'
 import type { PeerStatus } from '../types.js'
 import { decodeLenient, fromHex, printable, wellFormed } from '../wire/decode.js'
+import { decodeRelayUses, encodeRelayUses, MAX_RELAYED, MAX_REPORTED_RELAYS } from './relay-report.js'
 
 export interface StatusExchangeParts extends Context {
   peers: Peers
@@ -53,9 +54,11 @@ const TIMEOUTS = { dialMs: 5000, firstByteMs: 5000, totalMs: 10_000 }
 
 /** A peer is asked for its status at least this often, unless there are more peers than seconds in this time. */
 const CLOCK_AGE_MAX_MS = 30_000
+/** Hello names no relays, so a new peer is asked after this time. */
+const FIRST_ASK_MS = 2000
 
-function encodeStatus(status: PeerStatus, timeMs?: number): Uint8Array {
-  const { seq, lcl, role, agent, addresses, relay, unreached, nonVotingReasons, fullHistory } = status
+export function encodeStatus(status: PeerStatus, timeMs?: number): Uint8Array {
+  const { seq, lcl, role, agent, addresses, relay, unreached, relays, nonVotingReasons, fullHistory } = status
   return Status.encode({
     timeMs,
     seq,
@@ -65,6 +68,8 @@ function encodeStatus(status: PeerStatus, timeMs?: number): Uint8Array {
     addresses: addresses.slice(0, MAX_STATUS_ADDRESSES),
     relay,
     unreached: unreached.slice(0, MAX_UNREACHED).map(fromHex),
+    tellsRelays: relays !== undefined,
+    relays: encodeRelayUses(relays ?? []),
     handicaps: encodeNonVotingReasons(nonVotingReasons),
     fullHistory
   })
@@ -72,13 +77,13 @@ function encodeStatus(status: PeerStatus, timeMs?: number): Uint8Array {
 
 /** @throws CodecError */
 export function decodeStatus(body: Uint8Array): PeerStatus {
-  const limits = { addresses: MAX_STATUS_ADDRESSES, unreached: MAX_UNREACHED }
-  const { seq, lcl, role, agent, addresses, relay, unreached, handicaps, fullHistory } = decodeLenient(
-    Status,
-    body,
-    'status',
-    limits
-  )
+  const status = decodeLenient(Status, body, 'status', {
+    addresses: MAX_STATUS_ADDRESSES,
+    unreached: MAX_UNREACHED,
+    relays: MAX_REPORTED_RELAYS,
+    relays$: { carries: MAX_RELAYED }
+  })
+  const { seq, lcl, role, agent, addresses, relay, unreached, tellsRelays, relays, handicaps, fullHistory } = status
   return {
     seq: checkInteger(seq, 0, Number.MAX_SAFE_INTEGER, 'seq'),
     lcl: bytesToHex(lcl, 32, 'lcl'),
@@ -87,14 +92,15 @@ export function decodeStatus(body: Uint8Array): PeerStatus {
     addresses: addresses.map(wellFormed),
     relay,
     unreached: unreached.map((key) => bytesToHex(key, 32, 'unreached')),
+    ...(tellsRelays && { relays: decodeRelayUses(relays) }),
     ...decodeNonVotingReasons(handicaps),
     fullHistory
   }
 }
 
-/** Everything that a tip does not carry, in a comparable form. */
-function withoutTip({ seq, lcl, ...rest }: PeerStatus): string {
-  return JSON.stringify(rest)
+/** Everything that a tip does not carry, in a comparable form. An empty list of relays is worth no request. */
+function withoutTip({ seq, lcl, relays = [], ...rest }: PeerStatus): string {
+  return JSON.stringify([rest, relays])
 }
 
 /**
@@ -172,7 +178,7 @@ export class StatusExchange {
     const nowMs = performance.now()
     let due: { peer: Peer; askedMs: number } | undefined
     for (const peer of peers.all()) {
-      const askedMs = this.#askedMs.get(peer) ?? nowMs
+      const askedMs = this.#askedMs.get(peer) ?? nowMs - CLOCK_AGE_MAX_MS + FIRST_ASK_MS
       this.#askedMs.set(peer, askedMs)
       if (askedMs < (due?.askedMs ?? nowMs - CLOCK_AGE_MAX_MS)) due = { peer, askedMs }
     }

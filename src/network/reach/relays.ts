@@ -123,12 +123,20 @@ export class Relays {
     return this.#hasRoomFor(relay) || (this.#further.has(relay) && !this.#store?.hasReservation(toPeerId(relay)))
   }
 
+  /** Whether the operator's settings allow a reservation at this relay. */
+  mayUse(relay: PublicKey): boolean {
+    const { options } = this.#parts
+    return options.relayCount > 0 && (options.relays.length === 0 || this.#isConfigured(relay))
+  }
+
   #mayAsk({ publicKey, status, primary }: Peer): boolean {
-    const { options, members } = this.#parts
     if (primary.relayed || this.#held.has(publicKey)) return false
     if ((this.#retryAtMs.get(publicKey) ?? 0) > performance.now()) return false
-    if (options.relays.length === 0) return status.relay
-    return this.configured.some(({ transport }) => members.configuredAddresses(publicKey).includes(transport))
+    return this.#parts.options.relays.length === 0 ? status.relay : this.#isConfigured(publicKey)
+  }
+
+  #isConfigured(relay: PublicKey): boolean {
+    return this.configured.some(({ transport }) => this.#parts.members.configuredAddresses(relay).includes(transport))
   }
 
   /** A validator replaces a stranger, who might relay nothing. */

@@ -56,6 +56,7 @@ function viewOverview(node: NodeView, admin: AdminSource, activity: Activity, ch
   const { files, bytes } = admin.state()
   return {
     ...{ version, publicKey, contractId, role, seq, sync, quorum, pace, users, pendingInputs, uptimeS },
+    ...(status.resilience && { resilience: status.resilience }),
     silenceMs: node.closes.silenceMs,
     state: { files, bytes },
     members: listMembers(node, admin, activity, status),

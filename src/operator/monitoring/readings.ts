@@ -45,6 +45,7 @@ export function createSampler(node: NodeView, admin: AdminSource): () => Promise
     return [
       ...readProgress(node, status),
       ...readValidators(node, status),
+      ...readResilience(status),
       ...readPeers(node),
       ...readUsers(node),
       ['disk_free_bytes', 'Available space on the file system of hist/.', disk?.freeBytes ?? null],
@@ -158,6 +159,22 @@ function readValidators(node: NodeView, { quorum, notVoting = [], slow = [] }: N
       'clock_offset_seconds',
       "The median of the other validators' clocks, minus this node's.",
       toSeconds(offsets[Math.floor(offsets.length / 2)] ?? null)
+    ]
+  ]
+}
+
+function readResilience({ resilience }: NodeStatus): Reading[] {
+  const count = (role: string): Value => resilience?.needs.filter((need) => need.as === role).length ?? null
+  return [
+    [
+      'survivable_failures',
+      'How many nodes may fail before the network halts. Absent while that is not known.',
+      resilience && resilience.survives.least === resilience.survives.most ? resilience.survives.least : null
+    ],
+    [
+      'indispensable_nodes',
+      'Nodes whose loss would halt the network. voter: the quorum needs its vote. relay: validators reach each other only through it.',
+      by('as', { voter: count('voter'), relay: count('relay') })
     ]
   ]
 }

@@ -2,7 +2,7 @@ import { pino } from 'pino'
 import { quorumOf } from '../../../src/consensus/quorum.js'
 import { Approvals } from '../../../src/governance/approvals.js'
 import type { ConfigApproval, ConsensusConfig, PublicKey } from '../../../src/model/index.js'
-import type { NonVotingReason, PeerInfo } from '../../../src/network/index.js'
+import type { NonVotingReason, PeerInfo, RelayUse } from '../../../src/network/index.js'
 import type { NodeView } from '../../../src/operator/node-view.js'
 import { checkProposalSafety } from '../../../src/operator/quorum-guard.js'
 
@@ -53,6 +53,7 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
         connectedSince: Date.now() - 600_000
       },
       ...{ lastError: null, lastWireVersion: null, bannedUntil: null, relayed: false, latencyMs: 2 },
+      ...{ relay: null, relays: [], addresses: [] },
       unreached: agreed.unl.filter((other) => other !== SELF && !(other in peers)),
       ...facts[publicKey]
     }
@@ -64,11 +65,20 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
     driver: {
       isValidator: unl.includes(SELF),
       quorum: quorumOf(unl.length, threshold),
-      tip: { seq: TIP },
+      tip: { seq: TIP, timeMs: Date.now() },
       slowValidators: [] as PublicKey[],
       heardWithin: (ms: number) => validators().filter((each) => (facts[each]?.heardAgoMs ?? 0) < ms)
     },
-    network: { connected: () => Object.keys(peers), peer },
+    network: {
+      connected: () => Object.keys(peers),
+      peer,
+      peers: () => Object.keys(peers).map(peer),
+      relayUses: () => [] as RelayUse[],
+      sinceLossMs: () => 0,
+      reachability: () => ({ state: 'public', source: 'peers' })
+    },
+    config: { network: { restrict: false, observers: [] as PublicKey[] } },
+    guests: { lists: { list: () => [] as { key: PublicKey; host: PublicKey }[] } },
     peers: { validators },
     ledgers: { tip: () => ({ seq: TIP }) },
     invitations: { revoke: async () => 0 },
@@ -81,7 +91,6 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
   const restart = async (): Promise<NodeView> => {
     const node = {
       ...parts,
-      config: { network: { restrict: false } },
       approvals: await Approvals.load(store, agreed)
     } as unknown as NodeView
     node.approvals.guardWith((approval, carried) => checkProposalSafety(node, approval, carried))

@@ -1,0 +1,27 @@
+/** Remembers when links to validators were lost, so that what was heard before that is not taken for news. */
+
+import { BoundedMap } from '../../base/collections/index.js'
+import type { PublicKey } from '../../model/index.js'
+import type { Context } from '../context.js'
+import type { Peers } from './peers.js'
+
+export class Losses {
+  /** By `performance.now`. */
+  readonly #lostMs: BoundedMap<PublicKey, number>
+  #lastMs = Number.NEGATIVE_INFINITY
+
+  constructor({ peers, members, limits }: Context & { peers: Peers }) {
+    this.#lostMs = new BoundedMap(limits.maxKnownPeers)
+    peers.events.on('disconnect', ({ publicKey }) => {
+      if (!members.isValidator(publicKey)) return
+      this.#lastMs = performance.now()
+      this.#lostMs.set(publicKey, this.#lastMs)
+    })
+  }
+
+  /** The time since this validator was last connected, or since any validator's link ended. Infinite if none has. */
+  ageMs(validator?: PublicKey): number {
+    const atMs = validator === undefined ? this.#lastMs : this.#lostMs.get(validator)
+    return performance.now() - (atMs ?? Number.NEGATIVE_INFINITY)
+  }
+}
