@@ -165,7 +165,7 @@ const parts = [
   },
   {
     name: 'operator',
-    job: "Status, doctor and warnings; `monitoring/` feeds metrics and console, `requests/` lists users' requests, and `offline/` works on a stopped node",
+    job: "Status, doctor and warnings; `resilience/` judges which failures the network survives, `monitoring/` feeds metrics and console, `requests/` lists users' requests, and `offline/` works on a stopped node",
     imports: [
       'crypto',
       'codec',

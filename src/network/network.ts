@@ -239,7 +239,7 @@ export class Network {
     return this.#parts.relayReport.current ?? []
   }
 
-  /** The time since the link to this validator ended, or that to any validator. It is infinite if none has. */
+  /** The time since this validator's link ended. By default, that since any validator's did, or since the start. */
   sinceLossMs(validator?: PublicKey): number {
     return this.#parts.losses.ageMs(validator)
   }

@@ -8,7 +8,8 @@ import type { Peers } from './peers.js'
 export class Losses {
   /** By `performance.now`. */
   readonly #lostMs: BoundedMap<PublicKey, number>
-  #lastMs = Number.NEGATIVE_INFINITY
+  /** A node that has just started knows nothing of the links before. */
+  #lastMs = performance.now()
 
   constructor({ peers, members, limits }: Context & { peers: Peers }) {
     this.#lostMs = new BoundedMap(limits.maxKnownPeers)
@@ -19,7 +20,7 @@ export class Losses {
     })
   }
 
-  /** The time since this validator was last connected, or since any validator's link ended. Infinite if none has. */
+  /** The time since this validator's link ended, which is infinite if it had none. By default, that of the last link. */
   ageMs(validator?: PublicKey): number {
     const atMs = validator === undefined ? this.#lastMs : this.#lostMs.get(validator)
     return performance.now() - (atMs ?? Number.NEGATIVE_INFINITY)

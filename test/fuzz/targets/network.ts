@@ -10,7 +10,12 @@ import type { Contacts } from '../../../src/network/peers/contacts.js'
 import { readGoodbye } from '../../../src/network/peers/goodbye.js'
 import { decodeHello, decodeHelloDecision, encodeHello, judgeHello } from '../../../src/network/peers/hello.js'
 import { PeerExchange, type PeerExchangeParts } from '../../../src/network/protocols/peer-exchange.js'
-import { StatusExchange, type StatusExchangeParts } from '../../../src/network/protocols/status-exchange.js'
+import { MAX_RELAYED, MAX_REPORTED_RELAYS } from '../../../src/network/protocols/relay-report.js'
+import {
+  decodeStatus,
+  StatusExchange,
+  type StatusExchangeParts
+} from '../../../src/network/protocols/status-exchange.js'
 import { RequestClient } from '../../../src/network/requests/client.js'
 import type { RequestHandler } from '../../../src/network/requests/server.js'
 import { RequestServer } from '../../../src/network/requests/server.js'
@@ -18,6 +23,7 @@ import type { RequestParts } from '../../../src/network/requests/shared.js'
 import type { HelloInfo, NetworkOptions } from '../../../src/network/types.js'
 import { Deadline } from '../../../src/network/wire/deadline.js'
 import { FRAME_END, FRAME_ERROR, FRAME_MESSAGE, FrameReader } from '../../../src/network/wire/frames.js'
+import { judgeNetwork } from '../../../src/operator/resilience/judge.js'
 import { MemoryStream } from '../../helpers/memory-stream.js'
 import { pushVarint } from '../engine/mutate/bytes.js'
 import { claim, target } from '../engine/target.js'
@@ -236,6 +242,52 @@ export const networkTargets = [
       }
     }
   }),
+  target(
+    'relay-report',
+    "a validator's report of its relays is bounded, and cannot make the others look halted",
+    () => {
+      const [self, liar, ...others] = ['a', 'b', 'c', 'd'].map(hashHex) as [string, string, ...string[]]
+      const validators = [self, liar, ...others]
+      const use = (relay: string, ...carries: string[]) => ({
+        relay: hashBytes(relay),
+        carries: carries.map(hashBytes)
+      })
+      return {
+        shape: 'protobuf',
+        errors: [CodecError],
+        seeds: [[use('c', 'a', 'd')], [use('x', 'c'), use('y', 'd'), use('z')]].map((relays) =>
+          Status.encode({ lcl: hashBytes('ledger 9'), unreached: [hashBytes('d')], tellsRelays: true, relays })
+        ),
+        run: (input) => {
+          const { unreached, relays = null } = decodeStatus(input)
+          const keys = (relays ?? []).flatMap(({ relay, carries }) => [relay, ...carries])
+          claim(keys.length <= MAX_REPORTED_RELAYS + MAX_RELAYED, 'a report is not bounded')
+          claim(
+            keys.every((key) => /^[0-9a-f]{64}$/.test(key)),
+            'a report has text that is no key'
+          )
+          const reports = new Map(
+            validators.map((key) => [key, key === liar ? { unreached, relays } : { unreached: [], relays: [] }])
+          )
+          const map = {
+            self,
+            validators,
+            threshold: 67,
+            reports,
+            down: new Set<string>(),
+            votes: () => true,
+            shutOut: () => []
+          }
+          const { closes, needs } = mustWork('judging the network', () => judgeNetwork(map, null))
+          claim(closes === true, 'one validator has made the network look halted')
+          claim(
+            needs.every(({ publicKey }) => publicKey === self),
+            'one validator has put the blame on another node'
+          )
+        }
+      }
+    }
+  ),
   target('peers', 'a list of peers is taken in part, or reported', async () => {
     const told: string[][] = []
     const { peerExchange, state } = makeExchanges((_teller, about, addresses) => {

@@ -10,7 +10,13 @@ import { blake3 } from '../../../src/crypto/index.js'
 import { ProgramStore } from '../../../src/governance/deploy/store.js'
 import { servePrograms } from '../../../src/governance/deploy/transfer.js'
 import { decodeGuestList, encodeGuestList } from '../../../src/governance/guests.js'
-import { createClaim, encodeClaim, openClaim } from '../../../src/governance/join/claims.js'
+import {
+  createClaim,
+  decodeIntroduction,
+  encodeClaim,
+  encodeIntroduction,
+  openClaim
+} from '../../../src/governance/join/claims.js'
 import { type Network, RequestError } from '../../../src/network/index.js'
 import { decodeManifest, encodeManifest, linkEntry, manifestHash, targetOf } from '../../../src/programs/manifest.js'
 import { claim, type Target, target } from '../engine/target.js'
@@ -131,6 +137,12 @@ export const rolloutTargets = [
       encodeGuestList({ guests: keys.map((key, untilMs) => ({ key, untilMs })), seq: 9, since: 3, isClosed: true })
     ),
     run: canonical(decodeGuestList, encodeGuestList)
+  })),
+  target('introduction', 'an introduction is refused, or has exactly one encoding', () => ({
+    shape: 'protobuf',
+    errors: [CodecError],
+    seeds: [encodeIntroduction(OTHER, encodeClaim(createClaim(SECRET, NETWORK_ID, HOLDER), 'check'))],
+    run: canonical(decodeIntroduction, ({ node, claim }) => encodeIntroduction(node, claim))
   })),
   target(
     'claim',

@@ -74,7 +74,7 @@ export async function createRig({ unl, peers = {}, threshold = 67 }: Setting) {
       peer,
       peers: () => Object.keys(peers).map(peer),
       relayUses: () => [] as RelayUse[],
-      sinceLossMs: () => 0,
+      sinceLossMs: (_validator?: PublicKey): number => 0,
       reachability: () => ({ state: 'public', source: 'peers' })
     },
     config: { network: { restrict: false, observers: [] as PublicKey[] } },
