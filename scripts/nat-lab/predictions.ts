@@ -61,6 +61,7 @@ export class Predictions {
     if (!story.isOfOtherBuild(machine) && this.#validators.length > 0)
       forecasts.set('`stop`', readForecast(printed, /no\s+ledger\s+closes/))
     await this.#compare(`${machine.name} stops`, forecasts, this.#validators)
+    if (story.topology.event?.name === machine.name) await story.checkPaths()
     await story.start(machine, 'run', machine.name)
   }
 
@@ -111,14 +112,15 @@ export class Predictions {
       const host = staying[0] as Machine
       await story.succeed(host, 'peers', 'admit', host.name, publicKey)
     }
+    const asked = new Set(staying)
     await story.waitFor(`${machine.name} to be a validator again`, async () => {
-      if ((await this.#countValidators(all)).every((count) => count === all.length)) return true
       // A node refuses the approval until the candidate is connected and in sync.
-      for (const each of staying)
-        await adminPost(story.dirOf(each), '/v1/wishes', { wish: { kind: 'add-validator', key: publicKey } }).catch(
+      for (const each of asked)
+        await adminPost(story.dirOf(each), '/v1/wishes', { wish: { kind: 'add-validator', key: publicKey } }).then(
+          () => asked.delete(each),
           () => {}
         )
-      return false
+      return (await this.#countValidators(all)).every((count) => count === all.length)
     })
   }
 

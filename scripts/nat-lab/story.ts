@@ -15,7 +15,7 @@ import { Internet } from './internet.js'
 import { Predictions, readJson, type Tally } from './predictions.js'
 import { canDial, commonRelays, isStranded, type Machine, pathBetween, type Topology, waysTo } from './topology.js'
 
-const POLL_MS = 500
+const POLL_MS = 1000
 const COMMAND_TIMEOUT_MS = 180_000
 const EXIT_NOT_REACHABLE = 3
 /** `ip netns exec` gives each command its own mounts, so the machine's hosts file stays as it is. */
@@ -112,7 +112,8 @@ export class Story {
     for (const machine of newcomers) await this.#join(machine)
     await this.#checkAnswers()
     await this.options.whenFormed?.(this)
-    if (event === undefined) return
+    // The test of the predictions restarts every node anyway.
+    if (event === undefined || (event.kind === 'restart' && this.options.checksPredictions)) return
     const machine = this.#machine(event.name)
     await (event.kind === 'move' ? this.move(machine) : this.#restart(machine))
     await this.#checkAnswers()
