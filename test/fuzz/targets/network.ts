@@ -250,7 +250,8 @@ export const networkTargets = [
       const validators = [self, liar, ...others]
       const use = (relay: string, ...carries: string[]) => ({
         relay: hashBytes(relay),
-        carries: carries.map(hashBytes)
+        carries: carries.map(hashBytes),
+        isUsable: true
       })
       return {
         shape: 'protobuf',
