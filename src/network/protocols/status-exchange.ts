@@ -23,13 +23,13 @@ import { remoteOf } from '../patches/socket.js'
 import type { Contacts } from '../peers/contacts.js'
 import type { Link, Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
+import { decodeRelayUses, encodeRelayUses, MAX_RELAYED, MAX_REPORTED_RELAYS } from '../reach/relay-report.js'
 import type { RequestClient } from '../requests/client.js'
 import type { RequestServer } from '../requests/server.js'
 import type { ScoreRule } from '../scores.js'
 import type { SelfInfo } from '../self-info.js'
 import type { PeerStatus } from '../types.js'
 import { decodeLenient, fromHex, printable, wellFormed } from '../wire/decode.js'
-import { decodeRelayUses, encodeRelayUses, MAX_RELAYED, MAX_REPORTED_RELAYS } from './relay-report.js'
 
 export interface StatusExchangeParts extends Context {
   peers: Peers

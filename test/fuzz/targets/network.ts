@@ -10,12 +10,12 @@ import type { Contacts } from '../../../src/network/peers/contacts.js'
 import { readGoodbye } from '../../../src/network/peers/goodbye.js'
 import { decodeHello, decodeHelloDecision, encodeHello, judgeHello } from '../../../src/network/peers/hello.js'
 import { PeerExchange, type PeerExchangeParts } from '../../../src/network/protocols/peer-exchange.js'
-import { MAX_RELAYED, MAX_REPORTED_RELAYS } from '../../../src/network/protocols/relay-report.js'
 import {
   decodeStatus,
   StatusExchange,
   type StatusExchangeParts
 } from '../../../src/network/protocols/status-exchange.js'
+import { MAX_RELAYED, MAX_REPORTED_RELAYS } from '../../../src/network/reach/relay-report.js'
 import { RequestClient } from '../../../src/network/requests/client.js'
 import type { RequestHandler } from '../../../src/network/requests/server.js'
 import { RequestServer } from '../../../src/network/requests/server.js'

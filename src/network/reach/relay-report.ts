@@ -15,9 +15,9 @@ import { toPublicKey } from '../addresses/peer-id.js'
 import type { Context } from '../context.js'
 import type { Peer } from '../peers/link.js'
 import type { Peers } from '../peers/peers.js'
-import type { Relays } from '../reach/relays.js'
 import type { RelayUse } from '../types.js'
 import { fromHex } from '../wire/decode.js'
+import type { Relays } from './relays.js'
 
 export const MAX_REPORTED_RELAYS = 32
 /** In all entries together. */
