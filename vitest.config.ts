@@ -12,6 +12,11 @@ import { TIERS, tierOf } from './test/helpers/tiers.js'
 // that installs packages needs them, behind a registry with its own authority.
 process.env.HP_REGISTRY_CA_CERTS ??= process.env.NODE_EXTRA_CA_CERTS ?? ''
 delete process.env.NODE_EXTRA_CA_CERTS
+// Nodes and clients of a test must never call this machine's proxy. Only the package managers keep it.
+const proxy = process.env.https_proxy || process.env.HTTPS_PROXY
+if (proxy) for (const name of ['npm_config_https_proxy', 'PIP_PROXY', 'CARGO_HTTP_PROXY']) process.env[name] ??= proxy
+delete process.env.https_proxy
+delete process.env.HTTPS_PROXY
 // A real node logs a stray error and goes on. In a test it must fail.
 process.env.HP_P2P_STRICT = '1'
 // Tests compare paths, and on macOS the temporary directory lies behind a symlink.

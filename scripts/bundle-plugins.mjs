@@ -106,6 +106,22 @@ const unchangedHost = [
   replacing(/mortice\/dist\/src\/mortice\.js$/, 'implementation = impl(opts)', 'implementation = new EventTarget()')
 ]
 
-export const PLUGINS = [lazyBuiltins, sharedBuiltins, lazyLibraries, levelBinding, ...sodium()]
-export const LIBRARY_PLUGINS = [...sodium(), ...unchangedHost]
+/**
+ * The proxy's agent runs without two of its dependencies. One imports Kerberos, for which users' bundlers would search in vain,
+ * and the other edits `process.env` as it loads.
+ */
+const plainProxyAgent = {
+  name: 'plain-proxy-agent',
+  setup(bundler) {
+    bundler.onResolve({ filter: /^(debug|proxy-agent-negotiate)$/ }, ({ path, importer }) =>
+      importer.includes('https-proxy-agent') ? { path, namespace: 'unused' } : undefined
+    )
+    bundler.onLoad({ filter: /./, namespace: 'unused' }, () => ({
+      contents: 'export default () => () => {}; export const createNegotiateAuth = undefined'
+    }))
+  }
+}
+
+export const PLUGINS = [plainProxyAgent, lazyBuiltins, sharedBuiltins, lazyLibraries, levelBinding, ...sodium()]
+export const LIBRARY_PLUGINS = [plainProxyAgent, ...sodium(), ...unchangedHost]
 export const VERIFIER_PLUGINS = sodium(keepOnlyVerification)

@@ -7,26 +7,32 @@ import dns, { type LookupAddress } from 'node:dns'
 import type { ClientRequestArgs } from 'node:http'
 import { connect, isIP, type Socket, type TcpNetConnectOpts } from 'node:net'
 import { connect as connectTls } from 'node:tls'
+import { connectOrTunnel, layerOver } from './proxy-tunnel.js'
 
 const ATTEMPT_DELAY_MS = 250
 /** Whoever owns a name chooses its addresses, and each attempt takes a descriptor. */
 const ATTEMPTS_MAX = 8
 
 /**
- * Returns the option `createConnection` for a WebSocket of the ws library.
+ * Returns the option `createConnection` for a WebSocket of the ws library. It falls back to the proxy in `HTTPS_PROXY`.
  *
  * @param signal ends the attempts that are still open
  * @param onStep is called when the name is resolved, and when TCP has connected
  */
-export function happyEyeballs(url: string, signal: AbortSignal, onStep = (): void => {}) {
+export function happyEyeballs(url: string, signal: AbortSignal, onStep = (): void => {}, mayUseProxy = true) {
   const open = async (options: TcpNetConnectOpts): Promise<Socket> => {
     const { host = 'localhost' } = options
-    const addresses = await resolve(host, options)
+    const directly = async (ending: AbortSignal): Promise<Socket> => {
+      const addresses = await resolve(host, options)
+      onStep()
+      const attempt = (address: string) => connect({ ...options, host: address })
+      return await connectFirst(alternate(addresses).slice(0, ATTEMPTS_MAX), attempt, ending)
+    }
+    const target = { ...options, host, port: Number(options.port) }
+    const socket = await (mayUseProxy ? connectOrTunnel(target, directly, signal) : directly(signal))
     onStep()
-    const attempt = (address: string) => connect({ ...options, host: address })
-    const socket = await connectFirst(alternate(addresses).slice(0, ATTEMPTS_MAX), attempt, signal)
-    onStep()
-    return /^wss:/i.test(url) ? connectTls({ servername: isIP(host) ? '' : host, ...options, socket }) : socket
+    if (!/^wss:/i.test(url)) return socket
+    return layerOver(socket, connectTls({ servername: isIP(host) ? '' : host, ...options, socket }))
   }
   // The net module would take the path of the URL for that of a unix socket.
   const create = ({ path: _, ...options }: ClientRequestArgs, done: (error: Error | null, socket?: Socket) => void) =>

@@ -52,6 +52,8 @@ export function createContext(options: NetworkOptions): Context {
   const { log, keyPair } = options
   const unset = Object.entries(DEFAULT_OPTIONS).filter(([name]) => Reflect.get(options, name) === undefined)
   const limits = fitToOpenFiles({ ...DEFAULT_LIMITS, ...options.limits }, openFilesMax())
+  const dialGate = new DialGate(limits.maxAddressLength)
+  for (const address of [options.peers ?? [], options.relays ?? []].flat()) dialGate.noteConfigured(address)
   return {
     self: keyPair.publicKey,
     // The defaults overlay the caller's object, which stays live: its functions may be replaced later.
@@ -60,7 +62,7 @@ export function createContext(options: NetworkOptions): Context {
     log,
     events: createEmitter(log),
     members: new Members(options.node),
-    dialGate: new DialGate(limits.maxAddressLength),
+    dialGate,
     tasks: new Tasks(log)
   }
 }

@@ -9,11 +9,9 @@ import type { GossipSubComponents } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'
 import type { ConnectionGater, Libp2p, Logger, PeerId, PrivateKey } from '@libp2p/interface'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
-import { tcp } from '@libp2p/tcp'
 import { createLibp2p, dnsaddrResolver } from 'libp2p'
 import { errorCodeOf } from '../base/thrown.js'
 import { isRelayed, listenAddress } from './addresses/addresses.js'
-import { TCP_DIAL_OPTIONS } from './addresses/dns-lookup.js'
 import { toPublicKey } from './addresses/peer-id.js'
 import type { Context } from './context.js'
 import { type BoundService, createBoundService } from './endpoint.js'
@@ -28,6 +26,7 @@ import { repairedNoise } from './patches/noise.js'
 import { createPingService } from './patches/ping.js'
 import { createRelayServer } from './patches/relay.js'
 import { closeLingeringSockets } from './patches/socket.js'
+import { repairedTcp } from './patches/tcp.js'
 import { repairedWebSockets } from './patches/websockets.js'
 import { provideWithResolvers } from './patches/with-resolvers.js'
 import { repairedYamux } from './patches/yamux.js'
@@ -98,8 +97,8 @@ export async function createNode(
     addresses: { listen, ...(options.announce.length > 0 ? { announce: options.announce } : {}) },
     nodeInfo: { name: 'hp-p2p', version: options.agentVersion, userAgent: options.agentVersion },
     transports: [
-      keepingAddresses(repairedWebSockets()),
-      keepingAddresses(tcp({ dialOpts: TCP_DIAL_OPTIONS, ...NO_SOCKET_TIMEOUTS })),
+      keepingAddresses(repairedWebSockets(dialGate.mayUseProxy)),
+      keepingAddresses(repairedTcp(dialGate.mayUseProxy, NO_SOCKET_TIMEOUTS)),
       parts.relays.createTransport,
       ...webrtc
     ],

@@ -3,6 +3,8 @@
  * messages, so the cause is read from the text.
  */
 
+import { splitFailure } from '../base/proxy-tunnel.js'
+
 const CAUSES = [
   ['self', /can not dial self|tried to dial self/i],
   ['wrong-node', /UnexpectedPeerError|peer id|Payload identity key/i],
@@ -17,8 +19,8 @@ const CAUSES = [
   ['not-a-node', /Unexpected server response|Parse Error|EPROTO/]
 ] as const
 
-/** `broken-off`: any other failure before hello was complete. */
-export type DialOutcome = (typeof CAUSES)[number][0] | 'broken-off'
+/** `proxy-failed`: there is no direct path, and none through the proxy. `broken-off`: any other failure before hello was complete. */
+export type DialOutcome = (typeof CAUSES)[number][0] | 'proxy-failed' | 'broken-off'
 
 /** The last failed dial of one address. */
 export interface FailedDial {
@@ -30,5 +32,8 @@ export interface FailedDial {
 }
 
 export function classifyDialError(message: string): DialOutcome {
-  return CAUSES.find(([, pattern]) => pattern.test(message))?.[0] ?? 'broken-off'
+  const [direct = '', byProxy] = splitFailure(message)
+  const cause = CAUSES.find(([, pattern]) => pattern.test(direct))?.[0] ?? 'broken-off'
+  // A closed port is the answer of the peer's own machine.
+  return byProxy === undefined || cause === 'port-closed' ? cause : 'proxy-failed'
 }

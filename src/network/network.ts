@@ -221,11 +221,15 @@ export class Network {
     return this.#parts.peers.keys()
   }
 
-  /** Describes the connected peers, all trusted peers, and the peers that were refused or are banned. */
+  /**
+   * Describes the connected peers, all trusted peers, and the peers that were refused or are banned. A removed
+   * validator is not missing, even if hp.cfg still has its address.
+   */
   peers(): PeerInfo[] {
     const bans = this.#parts.scores.bans().map(({ publicKey }) => publicKey)
-    const { members, peers } = this.#parts
-    const keys = new Set([...peers.keys(), ...members.trusted(), ...peers.notes.refused(), ...bans])
+    const { members, peers, options } = this.#parts
+    const awaited = [...members.trusted(), ...peers.notes.refused()].filter((key) => !options.node.wasRemoved?.(key))
+    const keys = new Set([...peers.keys(), ...awaited, ...bans])
     keys.delete(this.publicKey)
     return [...keys].sort().map((key) => this.peer(key))
   }
@@ -264,6 +268,7 @@ export class Network {
     this.#parts.tasks.throwIfStopped()
     const parsed = parseAddress(address, this.limits.maxAddressLength)
     const target = parsed.peerId === null ? parsed.transport : `${parsed.transport}/p2p/${parsed.peerId}`
+    this.#parts.dialGate.noteConfigured(target)
     let key: PublicKey | null
     try {
       // libp2p would take any connection to the relay, whatever address is given for it.

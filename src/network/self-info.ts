@@ -103,6 +103,7 @@ export class SelfInfo {
       observed: reachability.observed(),
       natKind: reachability.natKind(),
       addresses: this.addresses(),
+      dialledAt: reachability.dialledAt(),
       relays: relays.held().map(({ publicKey, since, addresses }) => ({
         publicKey,
         peerId: toPeerId(publicKey).toString(),

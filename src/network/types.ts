@@ -190,6 +190,8 @@ export interface ReachabilityInfo {
   natKind: 'none' | 'cone' | 'symmetric' | 'unknown'
   /** Full multiaddrs that others are told. */
   addresses: string[]
+  /** For each peer that has dialled this node directly, the address by which it says that it came in. */
+  dialledAt: string[]
   /** Reservations at relays. */
   relays: RelayInfo[]
   /** This node serves as relay now. */
@@ -247,6 +249,8 @@ export interface LocalNode {
   invitation?(): Uint8Array
   /** Whether `restrict` lets this peer in, although it is neither a validator nor in `observers`. */
   isGuest?(peer: PublicKey): boolean
+  /** Whether the peer was a validator, and has been removed. */
+  wasRemoved?(peer: PublicKey): boolean
   /** Makes a stranger a guest if its claim to an invitation holds. Returns the reason of a refusal, or null. */
   enter?(claim: Uint8Array, from: PublicKey): string | null
   /** Passes a stranger's claim on to an inviter for which this node relays. */

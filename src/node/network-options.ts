@@ -52,6 +52,7 @@ export function networkOptions(
       isBusy: () => users.isBusy,
       invitation: () => invitationOf(genesis, ledgers.tip().seq),
       isGuest: (peer) => guests.has(peer),
+      wasRemoved: (peer) => !chain.isValidator(peer) && chain.dates.removedAt(peer) > 0,
       enter: (claim, from) => guests.enter(claim, from),
       introduce: (request, from) => guests.introduce(request, from)
     },

@@ -18,6 +18,7 @@ const FOUND: Record<Exclude<DialOutcome, 'no-route'>, string> = {
   'no-answer': 'no answer: the machine is off, or a firewall or NAT is in the way',
   certificate: 'its TLS certificate is not accepted',
   'not-a-node': 'another service answers on that port',
+  'proxy-failed': 'there is no direct path, and none through the proxy in HTTPS_PROXY',
   'broken-off': 'the connection failed before the handshake was complete'
 }
 
@@ -36,6 +37,7 @@ const REMEDIES: [DialOutcome, string][] = [
     'port-closed',
     `start it with \`hp-p2p run\`; if it runs, it has another port or a firewall: ${MAKE_PATH}; ${IF_MOVED}`
   ],
+  ['proxy-failed', 'check that it runs, and that the proxy allows its host and port: many allow only port 443'],
   ['broken-off', 'read its log with `hp-p2p logs`: it may be overloaded, or have banned this node']
 ]
 

@@ -200,6 +200,7 @@ describe('a closed network with a web server', { timeout: 300_000 }, () => {
     expect(removal.stdout + removal.stderr).toContain(`shuts out its guest ${observer.publicKey}`)
     await waitUntil('their exclusion', async () => (await first.peers()).every(({ connected }) => !connected))
     for (const { dir } of [second, observer]) await fail('peers', 'connect', dir, `${HOST}:${first.ports.peerport}`)
+    expect((await first.peers()).map(({ publicKey }) => publicKey)).not.toContain(second.publicKey)
   })
 
   it('warns once it is open', async () => {

@@ -23,7 +23,15 @@ import { type JsonOption, requireContractDir, wholeNumber } from '../options.js'
 import { isServiceBackup, isServiceDir, serviceOf } from '../service/places.js'
 import { mayAccess } from '../sudo/become.js'
 import { isBeyondNode, requireNewFile } from '../sudo/operator-files.js'
-import { formatRange, formatTime, printFields, printLine, printNote, printValue } from '../terminal/output.js'
+import {
+  formatRange,
+  formatTime,
+  printable,
+  printFields,
+  printLine,
+  printNote,
+  printValue
+} from '../terminal/output.js'
 
 const loadPrograms = () => import('../../governance/deploy/store.js')
 
@@ -125,6 +133,13 @@ function printNextStep(file: string, dir: string): void {
   else printLine(`Next: \`${run}\`${hasLeftRoot() ? `, or as a service \`${install}\`` : ''}.`)
 }
 
+async function noteAnnounced(dir: string): Promise<void> {
+  const { announce } = parseConfigText((await readConfigText(dir)).text)
+  if (!Array.isArray(announce) || announce.length === 0) return
+  const named = printable(announce.join(', '))
+  printNote(`hp.cfg tells other nodes to dial ${named}. If that does not lead here, change \`announce\` in it.`)
+}
+
 async function runRestore(file: string, dir: string, options: JsonOption & { replay?: boolean }): Promise<void> {
   if (isServiceBackup(file) && !hasLeftRoot() && process.getuid?.() !== 0 && !mayAccess(file, constants.R_OK))
     throw new CliError(`${file} belongs to a service: put \`sudo\` before the command`)
@@ -150,6 +165,7 @@ async function runRestore(file: string, dir: string, options: JsonOption & { rep
     'The ledgers and the state are verified. Not checked: that the program runs on this machine, and whether other nodes have later ledgers.'
   )
   for (const line of await adviceOf(report)) printNote(line)
+  await noteAnnounced(report.dir)
   for (const line of describeUnrenewed(report.approvals, dir)) printNote(line)
   printNextStep(file, dir)
 }

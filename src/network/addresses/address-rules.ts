@@ -11,7 +11,8 @@
 import type { MultiaddrResolver } from '@libp2p/interface'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { PublicKey } from '../../model/index.js'
-import { type DialAddress, isLoopback, parseAddress } from './addresses.js'
+import { type DialAddress, ipOf, isLoopback, parseAddress } from './addresses.js'
+import { isPublicIp } from './ip.js'
 import { toPeerId } from './peer-id.js'
 
 /** The peer that has named an address. */
@@ -72,6 +73,8 @@ export class DialGate {
   readonly #maxLength: number
   /** For each running dial of this node, its first hop, and the hops to which a /dnsaddr name has expanded. */
   readonly #ownDials = new Set<Set<string>>()
+  /** The IP addresses that the operator has named. */
+  readonly #configuredIps = new Set<string | null>()
 
   constructor(maxLength: number) {
     this.#maxLength = maxLength
@@ -92,6 +95,19 @@ export class DialGate {
     if (this.#dialsOf(address).length > 0) return true
     const parsed = parseOrNull(address.toString(), this.#maxLength)
     return parsed !== null && mayName(STRANGER, parsed)
+  }
+
+  noteConfigured(address: string): void {
+    this.#configuredIps.add(ipOf(address))
+  }
+
+  /**
+   * The proxy in `HTTPS_PROXY` reaches private networks that this machine does not, and no peer may send it there.
+   * libp2p's own dials never use it, because a hole cannot be punched through a proxy.
+   */
+  readonly mayUseProxy = (address: Multiaddr): boolean => {
+    const ip = ipOf(address.toString())
+    return this.#dialsOf(address).length > 0 && (ip === null || isPublicIp(ip) || this.#configuredIps.has(ip))
   }
 
   /** libp2p expands a /dnsaddr name before it asks `allows`. With this resolver, only the node's own dials do that. */

@@ -126,6 +126,7 @@ function familyNumberOf(family: dns.LookupOptions['family']): 0 | 4 | 6 {
 const names = new NameResolver()
 /** The `lookup` option for `net.connect`. */
 export const { lookup } = names
+export const findAddresses = (name: string): Promise<Address[]> => names.find(name)
 /**
  * @libp2p/tcp passes these on to `net.connect`, although its type omits them. It cannot race a name's addresses, so
  * each gets the round trip of the slowest link, in place of 250 ms.

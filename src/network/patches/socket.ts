@@ -6,6 +6,7 @@
 import type { Socket } from 'node:net'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { internalsOf } from '../../base/internals.js'
+import { isTunnel } from '../../base/proxy-tunnel.js'
 import { needsRelay } from '../addresses/addresses.js'
 import { plainIp } from '../addresses/ip.js'
 
@@ -50,7 +51,7 @@ const found = new WeakMap<Connection, string>()
  */
 export function remoteOf(connection: Connection): string {
   const dialled = connection.remoteAddr.toString()
-  if (!dialled.startsWith('/dns') || needsRelay(dialled)) return dialled
+  if (!dialled.startsWith('/dns') || needsRelay(dialled) || isThroughProxy(connection)) return dialled
   const known = found.get(connection)
   if (known !== undefined) return known
   const address = socketOf(connection)?.remoteAddress
@@ -59,6 +60,12 @@ export function remoteOf(connection: Connection): string {
   const remote = dialled.replace(/^\/dns[46]?\/[^/]+/, `/ip${ip.includes(':') ? 6 : 4}/${ip}`)
   found.set(connection, remote)
   return remote
+}
+
+/** True if this node has dialled the connection through the proxy in `HTTPS_PROXY`. */
+export function isThroughProxy(connection: Connection): boolean {
+  const socket = socketOf(connection)
+  return socket !== null && isTunnel(socket)
 }
 
 export function localPortOf(connection: Connection): number | null {

@@ -5,6 +5,7 @@
  */
 
 import { once } from 'node:events'
+import type { Socket } from 'node:net'
 import {
   ConnectionFailedError,
   type Listener,
@@ -61,17 +62,19 @@ interface Dialer {
   _connect(address: Multiaddr, options: DialSteps): Promise<WebSocket>
 }
 
-export function repairedWebSockets(): (components: WebSocketsComponents) => Transport {
+export function repairedWebSockets(
+  mayUseProxy: (address: Multiaddr) => boolean = () => false
+): (components: WebSocketsComponents) => Transport {
   const create = webSockets()
   return (components) => {
     const transport = create(components)
     const dialer = internalsOf<Dialer>(LIBRARY, transport, ['_connect'])
-    dialer._connect = (address, options) => connect(multiaddrToUri(address), options)
+    dialer._connect = (address, options) => connect(multiaddrToUri(address), options, mayUseProxy(address))
     const dial = transport.dial.bind(transport)
     transport.dial = (address, options) => dial(address, { ...options, upgrader: abortOnFailure(options.upgrader) })
     const createListener = transport.createListener.bind(transport)
     transport.createListener = (options) =>
-      limitAccepted(createListener({ ...options, upgrader: abortOnFailure(options.upgrader) }))
+      noteForwarded(limitAccepted(createListener({ ...options, upgrader: abortOnFailure(options.upgrader) })))
     return transport
   }
 }
@@ -82,9 +85,10 @@ export function repairedWebSockets(): (components: WebSocketsComponents) => Tran
  * Upstream: https://github.com/libp2p/js-libp2p/pull/3625 for the open socket.
  * Repair: this function opens the socket.
  */
-async function connect(url: string, { signal, onProgress }: DialSteps): Promise<WebSocket> {
+async function connect(url: string, { signal, onProgress }: DialSteps, mayUseProxy: boolean): Promise<WebSocket> {
   signal.throwIfAborted()
-  const createConnection = happyEyeballs(url, signal, () => onProgress?.(new Event('websockets:open-connection')))
+  const onStep = () => onProgress?.(new Event('websockets:open-connection'))
+  const createConnection = happyEyeballs(url, signal, onStep, mayUseProxy)
   const socket = new PeerSocket(url, [], { ...LIMITS, perMessageDeflate: false, lookup, createConnection })
   socket.binaryType = 'arraybuffer'
   try {
@@ -123,5 +127,24 @@ function limitAccepted(listener: Listener): Listener {
   const options = { ...LIMITS, WebSocket: PeerSocket }
   // ws would silently ignore options that it does not know.
   Object.assign(internalsOf<Record<string, unknown>>('ws', wsServer.options, Object.keys(options)), options)
+  return listener
+}
+
+const PROXY_HEADERS = ['x-forwarded-for', 'x-forwarded-host', 'x-forwarded-proto', 'x-real-ip', 'forwarded', 'via']
+const forwarded = new WeakSet<Socket>()
+
+/** True for an accepted socket whose request has passed a reverse proxy. */
+export const isForwarded = (socket: Socket): boolean => forwarded.has(socket)
+
+/**
+ * Fault: a listener drops the request's headers, which show that the socket is a reverse proxy's.
+ * Repair: such sockets are noted.
+ * Test: origin.test.ts.
+ */
+function noteForwarded(listener: Listener): Listener {
+  const { wsServer } = internalsOf<{ wsServer: WebSocketServer }>(LIBRARY, listener, ['wsServer'])
+  wsServer.on('headers', (_, { headers, socket }) => {
+    if (PROXY_HEADERS.some((name) => name in headers)) forwarded.add(socket)
+  })
   return listener
 }

@@ -11,8 +11,8 @@ import { checkToldAddresses } from '../addresses/address-rules.js'
 import { ipOf, isLoopback, isRelayed, needsRelay, parseAddress, relayOf, throughRelay } from '../addresses/addresses.js'
 import { toPeerId } from '../addresses/peer-id.js'
 import type { Context } from '../context.js'
-import { remoteOf } from '../patches/socket.js'
 import type { Peer } from './link.js'
+import { originOf } from './origin.js'
 import type { Peers } from './peers.js'
 
 export interface ContactsParts extends Context {
@@ -46,7 +46,7 @@ export class Contacts {
 
   #onConnect({ publicKey, hello, primary: { connection } }: Peer): void {
     const { book, limits } = this.#parts
-    this.remember(publicKey, remoteOf(connection), hello.addresses)
+    this.remember(publicKey, originOf(this.#parts, connection), hello.addresses)
     if (connection.direction !== 'outbound') return
     try {
       book.worked(publicKey, parseAddress(connection.remoteAddr.toString(), limits.maxAddressLength).transport)
@@ -73,7 +73,7 @@ export class Contacts {
     const used = connection.direction === 'outbound' ? [connection.remoteAddr.toString()] : []
     const { maxAddressLength } = this.#parts.limits
     const dialled = checkToldAddresses(used, publicKey, { isTrusted: true, isLocal: true }, 1, maxAddressLength)
-    const reported = this.#check(told, publicKey, publicKey, remoteOf(connection))
+    const reported = this.#check(told, publicKey, publicKey, originOf(this.#parts, connection))
     const good = [...new Set([...dialled.filter((transport) => !needsRelay(transport)), ...reported])]
     return good.length > 0 ? good : this.#parts.book.addresses(publicKey).filter((transport) => !needsRelay(transport))
   }
@@ -95,7 +95,7 @@ export class Contacts {
 
   /** Stores the addresses reported for another node. Returns whether any is new, or null if none is usable. */
   hear(reporter: Peer, about: PublicKey, addresses: readonly string[]): boolean | null {
-    const good = this.#check(addresses, about, reporter.publicKey, remoteOf(reporter.primary.connection))
+    const good = this.#check(addresses, about, reporter.publicKey, originOf(this.#parts, reporter.primary.connection))
     if (good.length === 0 || !this.#mayReport(reporter.publicKey, about)) return null
     const isNews = this.#add(about, good)
     return this.#parts.book.has(about) ? isNews : null

@@ -49,6 +49,8 @@ export interface Link {
   saidAlone: boolean
   /** The status that this node sent in its hello on the link, until a status request replaces it. */
   greeting: PeerStatus | null
+  /** The field `observed` of the peer's hello on this link. */
+  observed: string
   /** Cancels the hello timeout. */
   cancelTimer: () => void
 }
@@ -72,6 +74,7 @@ export function createLink(connection: Connection, publicKey: PublicKey): Link {
     settle,
     saidAlone: false,
     greeting: null,
+    observed: '',
     cancelTimer: () => {}
   }
 }

@@ -262,6 +262,7 @@ export class Peers {
     const { publicKey, connection } = link
     link.cancelTimer()
     link.verifiedMs = activeNow()
+    link.observed = hello.observed
     const known = this.#peers.get(link.publicKey)
     const status = statusOf(hello)
     if (known !== undefined) {

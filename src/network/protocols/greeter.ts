@@ -26,6 +26,7 @@ import {
   judgeHello
 } from '../peers/hello.js'
 import { type Link, statusOf } from '../peers/link.js'
+import { originOf } from '../peers/origin.js'
 import type { Peers } from '../peers/peers.js'
 import { helloForStranger, NO_LONGER_ADMITTED, RESTRICTED } from '../peers/restriction.js'
 import { describeOutdated, newestOf, offerTo } from '../peers/versions.js'
@@ -147,7 +148,7 @@ export class Greeter {
         stream,
         dialled,
         (theirs) => {
-          const own = this.#parts.selfInfo.hello(alone(), remoteOf(link.connection))
+          const own = this.#parts.selfInfo.hello(alone(), originOf(this.#parts, link.connection))
           const hello = { ...own, ...offerTo(publicKey, this.#parts.options.node) }
           return isStranger && theirs !== null ? helloForStranger(hello, theirs) : hello
         },

@@ -6,7 +6,6 @@
  */
 
 import type { Connection, Stream, StreamHandler } from '@libp2p/interface'
-import { tcp } from '@libp2p/tcp'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import type { Logger } from 'pino'
@@ -17,11 +16,11 @@ import { LIMITS } from '../../codec/limits.js'
 import type { KeyPair } from '../../crypto/index.js'
 import type { PublicKey } from '../../model/index.js'
 import { ipOf, parseAddress } from '../addresses/addresses.js'
-import { TCP_DIAL_OPTIONS } from '../addresses/dns-lookup.js'
 import { toPrivateKey, toPublicKey } from '../addresses/peer-id.js'
 import { NetworkError } from '../errors.js'
 import { limitHandshakes } from '../patches/negotiation.js'
 import { repairedNoise } from '../patches/noise.js'
+import { repairedTcp } from '../patches/tcp.js'
 import { repairedWebSockets } from '../patches/websockets.js'
 import { provideWithResolvers } from '../patches/with-resolvers.js'
 import { repairedYamux } from '../patches/yamux.js'
@@ -158,7 +157,7 @@ export async function askForInvitation(
   const node = await createLibp2p({
     privateKey: toPrivateKey(keyPair),
     addresses: { listen: [] },
-    transports: [repairedWebSockets(), tcp({ dialOpts: TCP_DIAL_OPTIONS })],
+    transports: [repairedWebSockets(() => true), repairedTcp(() => true)],
     connectionEncrypters: [repairedNoise()],
     streamMuxers: [repairedYamux()],
     connectionGater: { denyDialMultiaddr: () => false },

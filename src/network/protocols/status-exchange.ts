@@ -19,9 +19,9 @@ import type { Liveness } from '../dialing/liveness.js'
 import type { Upgrades } from '../dialing/upgrades.js'
 import type { Gossip } from '../gossip/gossip.js'
 import { decodeNonVotingReasons, encodeNonVotingReasons } from '../non-voting-reasons.js'
-import { remoteOf } from '../patches/socket.js'
 import type { Contacts } from '../peers/contacts.js'
 import type { Link, Peer } from '../peers/link.js'
+import { originOf } from '../peers/origin.js'
 import type { Peers } from '../peers/peers.js'
 import { decodeRelayUses, encodeRelayUses, MAX_RELAYED, MAX_REPORTED_RELAYS } from '../reach/relay-report.js'
 import type { RequestClient } from '../requests/client.js'
@@ -287,7 +287,8 @@ export class StatusExchange {
     const { peers, contacts, upgrades } = this.#parts
     const connected = peers.get(peer)
     if (connected === undefined) return status
-    if (contacts.remember(peer, remoteOf(connected.primary.connection), status.addresses)) upgrades.retry(peer)
+    if (contacts.remember(peer, originOf(this.#parts, connected.primary.connection), status.addresses))
+      upgrades.retry(peer)
     peers.setStatus(connected, status)
     return status
   }

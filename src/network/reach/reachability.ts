@@ -16,9 +16,10 @@ import { ownAddresses } from '../addresses/local-address.js'
 import type { Context } from '../context.js'
 import type { Endpoint } from '../endpoint.js'
 import { RequestError } from '../errors.js'
-import { localPortOf, remoteOf } from '../patches/socket.js'
+import { isThroughProxy, localPortOf } from '../patches/socket.js'
 import { slackOf } from '../peers/delay.js'
 import type { Peer } from '../peers/link.js'
+import { originOf } from '../peers/origin.js'
 import type { Peers } from '../peers/peers.js'
 import type { RequestClient } from '../requests/client.js'
 import type { RequestServer } from '../requests/server.js'
@@ -176,6 +177,19 @@ export class Reachability {
     return [...new Set(this.#observations().map(({ observed }) => ipOf(observed) as string))]
   }
 
+  /** A dialler sees this node at the address that it has dialled. */
+  dialledAt(): string[] {
+    return this.#parts.peers.all().flatMap(({ links }) => {
+      const link = links.find(({ connection, relayed }) => connection.direction === 'inbound' && !relayed)
+      try {
+        const { transport } = parseAddress(link?.observed ?? '')
+        return needsRelay(transport) ? [] : [transport]
+      } catch {
+        return []
+      }
+    })
+  }
+
   natKind(): ReachabilityInfo['natKind'] {
     const observations = this.#observations()
     if (observations.length === 0) return 'unknown'
@@ -246,8 +260,8 @@ export class Reachability {
 
   async #serve(body: Uint8Array, from: PublicKey, signal: AbortSignal): Promise<Uint8Array> {
     const peer = this.#parts.peers.get(from)
-    const remote = peer === undefined ? '' : remoteOf(peer.primary.connection)
-    if (peer === undefined || peer.primary.relayed) {
+    const remote = peer === undefined ? '' : originOf(this.#parts, peer.primary.connection)
+    if (peer === undefined || peer.primary.relayed || remote === '') {
       throw new RequestError('refused', 'only a node that is connected directly is dialled back')
     }
     const { addresses } = DialBack.decode(body, { limits: { addresses: MAX_ADDRESSES } })
@@ -255,6 +269,8 @@ export class Reachability {
     // One reached address settles the question, and each further dial would cost both sides a handshake.
     for (const text of addresses)
       reached.push(!reached.includes(true) && (await this.#tryAddress(text, from, remote, signal)))
+    if (!reached.includes(true) && isThroughProxy(peer.primary.connection))
+      throw new RequestError('refused', 'the proxy of this node may be the cause of the failure')
     return DialBackResult.encode({ reached })
   }
 

@@ -5,11 +5,13 @@
 
 import type { DoctorCheck } from '../../admin/index.js'
 import { abbreviate, formatCount } from '../../base/format.js'
+import { readProxy } from '../../base/proxy-settings.js'
 import { needsRelay } from '../../network/addresses/addresses.js'
 import { realmOf } from '../../network/addresses/realms.js'
 import type { PeerInfo, ReachabilityInfo } from '../../network/index.js'
 import { diagnose } from '../missing-peers.js'
 import type { NodeView } from '../node-view.js'
+import { examineClaimed } from './announced.js'
 import { check } from './check.js'
 
 /** A larger clock offset disturbs users' challenges and the times of ledgers. */
@@ -17,12 +19,13 @@ const CLOCK_ODD_MS = 1000
 const CLOCK_WRONG_MS = 10_000
 const NAMED_MAX = 5
 
-export function examineNetwork(node: NodeView): DoctorCheck[] {
+export async function examineNetwork(node: NodeView): Promise<DoctorCheck[]> {
   const reach = node.network.reachability()
   const peers = node.network.peers()
   return [
     examinePorts(node),
-    examineReach(reach, peers),
+    await examineReach(reach, peers),
+    ...examineProxy(),
     examineNat(reach),
     examineRelays(reach),
     examineValidators(peers),
@@ -59,7 +62,7 @@ function describeRealms({ observed, addresses }: ReachabilityInfo): string {
   return realms.includes('private') ? 'within its private network' : 'on this machine'
 }
 
-function examineReach(reach: ReachabilityInfo, peers: PeerInfo[]): DoctorCheck {
+async function examineReach(reach: ReachabilityInfo, peers: PeerInfo[]): Promise<DoctorCheck> {
   const { state, source, addresses, relays, portMappingError } = reach
   const how = { config: 'as hp.cfg says', announce: 'as announced', peers: 'as peers found' }[source]
   const at = addresses.length === 0 ? 'no address' : addresses.join(', ')
@@ -67,14 +70,7 @@ function examineReach(reach: ReachabilityInfo, peers: PeerInfo[]): DoctorCheck {
     const others = relays.length === 0 ? '' : ', and otherwise through relays'
     return check('reachable', 'ok', `${describeRealms(reach)}, ${how}${others}: ${at}`)
   }
-  if (state === 'public') {
-    const dialled = peers.filter(
-      ({ connected, direction, relayed }) => connected && direction === 'inbound' && !relayed
-    )
-    if (dialled.length > 0)
-      return check('reachable', 'ok', `${how}, and dialled by ${formatCount(dialled.length, 'peer')}: ${at}`)
-    return check('reachable', 'note', `${how}, but not checked, because no connected peer has dialled this node: ${at}`)
-  }
+  if (state === 'public') return await examineClaimed(reach)
   if (state === 'unknown') {
     const isAlone = !peers.some(({ connected }) => connected)
     const why = isAlone
@@ -86,6 +82,13 @@ function examineReach(reach: ReachabilityInfo, peers: PeerInfo[]): DoctorCheck {
   if (relays.length > 0) return check('reachable', 'note', `through relays only, ${how}: ${at}${mapping}`)
   const advice = 'forward the ports for peers on the router and set `announce`, or name nodes to go through in `relays`'
   return check('reachable', 'warning', `by nobody, ${how}: others cannot dial this node${mapping}`, advice)
+}
+
+function examineProxy(): DoctorCheck[] {
+  const proxy = readProxy()
+  if (proxy instanceof Error)
+    return [check('proxy', 'note', proxy.message, 'if peers need it, correct it and restart the node')]
+  return proxy === null ? [] : [check('proxy', 'ok', `${proxy.origin} is used where a direct connection fails`)]
 }
 
 function examineNat({ natKind, observed, portMappings }: ReachabilityInfo): DoctorCheck {

@@ -53,7 +53,7 @@ export async function examineNode(node: NodeView, status: NodeStatus, { quick = 
       examineTime(status),
       ...setupWarnings(node).map((words) => check('role', 'warning', words)),
       examineKey(node),
-      ...examineNetwork(node),
+      ...(await examineNetwork(node)),
       ...examineRisks(node),
       ...examineStrayErrors(node.strayErrors),
       ...(status.backup ? [examineBackups(status.backup)] : []),

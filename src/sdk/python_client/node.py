@@ -17,6 +17,7 @@ from .address import _parse_address
 from .errors import ClientError, _MALFORMED, _Retry
 from .files import _is_file
 from .pace import _PIECE_BYTES, _Transfer
+from .proxy import _dial_with_proxy
 from .replies import _Info, _Reply, _parse_error, _parse_info
 
 if TYPE_CHECKING:
@@ -34,7 +35,7 @@ class _Node:
         address = _parse_address(url)
         secure = functools.partial(http.client.HTTPSConnection, context=ssl_context)
         kind = secure if address.is_secure else http.client.HTTPConnection
-        self._dial = functools.partial(kind, address.host, address.port)
+        self._dial = functools.partial(_dial_with_proxy, functools.partial(kind, address.host, address.port))
         self.url, self._prefix, self._login = address.url, address.prefix, address.headers
         self._info: _Info | None = None
         # A call takes its connection out of this list, so no two threads have the same one.

@@ -53,6 +53,18 @@ describe('the rules for addresses', () => {
     expect(allowed()).toEqual(OTHERS)
   })
 
+  it('let only the operator send the proxy to a private address, and no library use it', async () => {
+    const gate = new DialGate(256)
+    const mayUse = (host: string) => {
+      const address = multiaddr(`${host}/tcp/1`)
+      return gate.whileDialling(address, async () => gate.mayUseProxy(address))
+    }
+    gate.noteConfigured('/ip4/10.0.0.2/tcp/22860/ws')
+    const hosts = ['/ip4/192.0.2.1', '/dns4/node.example', '/ip4/10.0.0.2', '/ip4/10.0.0.1', '/ip6/::ffff:10.0.0.1']
+    expect(await Promise.all(hosts.map(mayUse))).toEqual([true, true, true, false, false])
+    expect(gate.mayUseProxy(multiaddr('/ip4/192.0.2.1/tcp/1'))).toBe(false)
+  })
+
   it('let a /dnsaddr name be looked up only for an own dial, which may then go where it leads', async () => {
     const gate = new DialGate(256)
     const [name, found] = [multiaddr('/dnsaddr/nodes.example'), multiaddr('/dns4/a.example/tcp/1')]
