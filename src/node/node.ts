@@ -211,7 +211,18 @@ async function assemble(
   // Execution
   const proofs = new OutputProofs(baseFor('proofs'))
   const backlog = new Backlog(catchUp, signal)
-  const cutOff = new CutOffWatch({ ...base, publicKey, catchUp, closes, driver, backlog, forks })
+  const cutOff = new CutOffWatch({
+    ...base,
+    publicKey,
+    catchUp,
+    closes,
+    driver,
+    backlog,
+    forks,
+    nonVotingReasons,
+    approvals,
+    guests
+  })
   const findCutOff = cutOff.find
   const events = await Events.open({ ...baseFor('events'), findCutOff })
   const signed = createSignedRequests({ ...baseFor('requests'), driver, backlog, wire, jobClock })

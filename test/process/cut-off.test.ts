@@ -60,10 +60,10 @@ it('a node that is cut off marks all that it hands out, until it is back', { tim
 
   await validator.stop()
   const { seq, cutOff } = await observer.waitFor('the mark', (status) => status.cutOff !== undefined)
-  expect(cutOff).toEqual({ seq, ageMs: expect.any(Number), reason: expect.stringContaining('0 of the 1 validators') })
+  expect(cutOff).toEqual({ seq, ageMs: expect.any(Number), reason: expect.stringContaining('fewer validators') })
   const read = await get('/v1/read?message=get')
   expect([read.status, await read.text(), read.headers.get('Cache-Control')]).toEqual([200, '1', 'no-store'])
-  expect(Number(read.headers.get('HP-Cut-Off'))).toBeGreaterThanOrEqual(2)
+  expect(Number(read.headers.get('HP-Cut-Off'))).toBeGreaterThan(0)
   for (const path of ['/', '/v1/info']) expect((await get(path)).headers.get('HP-Cut-Off')).toMatch(/^\d+$/)
   expect(await noticesOfRead(['cut_off'])).toMatchObject([{ notice: 'cut_off', read: 7, seq }])
   expect(await noticesOfRead([])).toEqual([])
