@@ -75,7 +75,7 @@ function examineSpace(folder: string): DoctorCheck[] {
 
 function examineBytes(left: number, all: number): DoctorCheck {
   const found = `${formatBytes(left)} of ${formatBytes(all)} are free`
-  const advice = 'make room, set `history` to fewer days, or move the directory'
+  const advice = 'make room, move the directory, or set `history` to fewer days, which deletes older ledgers for good'
   if (left < SPACE_NONE) return check('disk space', 'problem', found, advice)
   return left < SPACE_LITTLE ? check('disk space', 'warning', found, advice) : check('disk space', 'ok', found)
 }

@@ -24,7 +24,13 @@ export function examineSurroundings({ sandbox, capabilities, worldLack, lateSave
  * cgroup.
  */
 function examinePosixFallback(lack: string, { mode }: SandboxFact): DoctorCheck {
-  if (mode === 'on') return check('sandbox', 'problem', lack, 'set `sandbox` to auto, or run the node on Linux')
+  if (mode === 'on')
+    return check(
+      'sandbox',
+      'problem',
+      lack,
+      'run the node on Linux, or set `sandbox` to auto: the contract then runs unconfined, and serves no reads unless `reads` is on'
+    )
   return check('sandbox', 'warning', lack, 'run only contracts that you trust here, and all others on Linux')
 }
 
