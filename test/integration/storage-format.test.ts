@@ -149,10 +149,10 @@ describe('commands', () => {
     const { base, node } = await copySample()
     const [backup, exported] = ['node2.hpb', 'ledgers.hpl'].map((name) => {
       const file = join(base, name)
-      fs.writeFileSync(file, fs.readFileSync(file, 'latin1').replace(' 1\n', ' 2\n'), 'latin1')
+      fs.writeFileSync(file, fs.readFileSync(file, 'latin1').replace(' 1\n', ' 9\n'), 'latin1')
       return file
     }) as [string, string]
-    const refusal = /has version 2, this program reads 1: use the newer hp-p2p that wrote it/
+    const refusal = /has version 9, this program reads \d: use the newer hp-p2p that wrote it/
     await expectRefusal(['restore', backup, join(base, 'restored')], refusal)
     await expectRefusal(['ledger', 'verify', exported], refusal)
     await expectRefusal(['ledger', 'import', node, exported], refusal)
