@@ -126,7 +126,7 @@ export class SharedMachine {
     fs.rmSync(this.at(name), { recursive: true, force: true })
     fs.mkdirSync(this.at(name, 'bin'), { recursive: true })
     this.#write(`${name}/bin/contract.sh`, `${fs.readFileSync(this.at('contract.sh'))}# of ${name}\n`)
-    const settings = { name: 'project', binary: 'bin/contract.sh', build: 'sh bin/contract.sh', sample: ['hello'] }
+    const settings = { name: 'project', binary: 'bin/contract.sh', build: ['sh', 'bin/contract.sh'], sample: ['hello'] }
     this.#write(`${name}/contract.json`, JSON.stringify(settings))
     giveTo(uid, this.at(name))
     return this.at(name)
