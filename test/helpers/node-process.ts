@@ -171,7 +171,8 @@ export class NodeProcess {
 
   /** Returns the log entries of level warn and above. */
   warnings(): LogEntry[] {
-    return this.log().filter(({ level }) => level >= LEVEL_WARN)
+    // Whether the tests run as root is no part of what they test.
+    return this.log().filter(({ level, msg }) => level >= LEVEL_WARN && !/its contract run as root/.test(msg))
   }
 
   /** The warnings that a slow machine cannot explain. A starved network rightly reports that it stands still. */

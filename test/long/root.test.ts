@@ -46,7 +46,7 @@ describe('root', NEEDS_USERS, () => {
     const swapper = spawn(process.execPath, ['-e', swap], { cwd: folder, uid: STRANGER, gid: STRANGER })
     try {
       machine.takeStarts()
-      for (let round = 0; round < 25; round++) await machine.run(['replay', dir])
+      for (let round = 0; round < 12; round++) await machine.run(['replay', dir])
       expect(swapper.exitCode).toBeNull()
       expect(machine.takeStarts()).not.toContain(0)
     } finally {

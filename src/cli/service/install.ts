@@ -19,8 +19,10 @@ import {
 } from '../../config/index.js'
 import { asUser, type User } from '../../system/credentials.js'
 import { findNodeProcess, refuseNewerFormat } from '../../system/directory-lock.js'
+import { withWalk } from '../../system/path-walk.js'
 import { runDoctor } from '../commands/doctor.js'
 import { CliError } from '../errors.js'
+import { findNodeOwner } from '../sudo/owners.js'
 import { printLine } from '../terminal/output.js'
 import { findDomain, planSite, proxyAddressOf, readDomain } from './caddy.js'
 import { isHalfMoved, moveNode, readPublicKey } from './move.js'
@@ -29,7 +31,7 @@ import { carryOut, type PlanOptions, runSteps, type Step } from './plan.js'
 import { requireMovable, requirePackages, requireUnprivilegedPorts, requireVisiblePaths } from './requirements.js'
 import { planSearchPath } from './search-path.js'
 import { refuseSharedPorts } from './shared-ports.js'
-import { findAccount, findOwner, type OwnedFolder, runTool } from './tools.js'
+import { accountOf, findAccount, findOwner, type OwnedFolder, runTool } from './tools.js'
 import { enableUnits, planUnits, showUnit, startNode } from './units.js'
 
 export interface InstallOptions extends PlanOptions {
@@ -76,9 +78,10 @@ async function findNode(given: string, service: Service): Promise<OwnedFolder> {
   for (const dir of [given, service.dir]) {
     if (!(await exists(contractPaths(dir).config)) && !(await isHalfMoved(dir))) continue
     // The account could put a link there at any time, and so have another user's node moved to it.
-    const real = dir === service.dir ? dir : await realpath(dir)
-    const path = real === (await ifThere(realpath(service.dir))) ? service.dir : real
-    return { path, owner: await findOwner(path) }
+    const found = dir === service.dir ? null : await withWalk(async (walk) => findNodeOwner(walk, dir))
+    if (found === null || found.way.last.path === (await ifThere(realpath(service.dir))))
+      return { path: service.dir, owner: await findOwner(service.dir) }
+    if (found.way.isWhole) return { path: found.way.last.path, owner: await accountOf(found.uid) }
   }
   throw new CliError(`${given} is not a node's directory: \`hp-p2p new\` or \`hp-p2p join --no-start\` makes one`)
 }
