@@ -43,7 +43,7 @@ async function refuseAbsent({ way, uid }: Ownership, dir: string): Promise<void>
 }
 
 /** The rule of every command that has no other. */
-async function enterNodes(command: Command, { takesFile = false } = {}): Promise<void> {
+async function enterNodes(command: Command, { takesFile = false, needsPath = false } = {}): Promise<void> {
   const walk = new PathWalk()
   let isPinned = false
   try {
@@ -61,7 +61,7 @@ async function enterNodes(command: Command, { takesFile = false } = {}): Promise
       setOwners(await Promise.all(nodes.map(async ({ dir, uid }) => [dir, await accountOf(uid)] as const)))
     await goOnAs(first)
     // The owner may be unable to get there by this path, as to the volume of a container.
-    for (const { dir, way, found, uid, isService } of nodes) {
+    for (const { dir, way, found, uid, isService } of needsPath ? [] : nodes) {
       if (found !== 'folder' || isService || uid !== first.uid || mayAccess(dir, constants.F_OK)) continue
       replaceDir(command, dir, way.last.pinned)
       isPinned = true
@@ -120,7 +120,8 @@ const staysRoot: Rule = async () => {}
 const RULES: Record<string, Rule> = {
   run: async (command) => {
     refuseOutsideUnit(argumentOf(command))
-    await enterNodes(command)
+    // A contract could not follow a path that leads through this process's descriptor.
+    await enterNodes(command, { needsPath: true })
     giveUpRoot()
   },
   query: (command) => enterNodes(command, { takesFile: true }),
