@@ -14,6 +14,7 @@ const USAGE = `usage: npm run oracle -- [options]
   --seed N        the first seed (default: a random one)
   --seeds N       how many (default: 200)
   --calls N       of a visit (default: 16)
+  --keepreader    give the adapter that option
   --copy DIR      test the built copy of hp-p2p in this directory (default: this one)`
 
 const { values } = parseOptions(USAGE, {
@@ -21,6 +22,7 @@ const { values } = parseOptions(USAGE, {
     seed: { type: 'string', default: String(Math.floor(Math.random() * 1e6)) },
     seeds: { type: 'string', default: '200' },
     calls: { type: 'string', default: '16' },
+    keepreader: { type: 'boolean', default: false },
     copy: { type: 'string' }
   }
 })
@@ -48,7 +50,7 @@ await withOracle(
     const { equal, refused } = oracle.counts
     console.log(`${failures} of ${seeds} seeds had findings, with ${equal} equal responses and ${refused} due refusals`)
   },
-  main
+  { main, keepreader: values.keepreader }
 )
 if (failures > 0) console.log(`evidence: ${dir}`)
 else await rm(dir, { recursive: true, force: true })

@@ -52,6 +52,11 @@ export interface AdapterOptions {
    * each read that writes.
    */
   restart: boolean
+  /**
+   * With `true`, the servers for reads get changed files without a restart, unless they hold them open. That is only right for
+   * a server that keeps none of its files in memory.
+   */
+  keepreader?: boolean
   /** The milliseconds to wait for a program that saves by a timer. */
   linger?: number
   /**
@@ -111,9 +116,10 @@ export const disposableOf = ({ disposable, inherited }: Partial<AdapterOptions>)
 
 /**
  * Nodes of release 0.6 parse the arguments too, and know no further key. So these lists are passed as patterns of `writes`
- * that no request has: one that says that the list is given, and one for each entry.
+ * that no request has: one that says that the list is given, and one for each entry. So is `keepreader`.
  */
 const LATER_LISTS = ['disposable', 'inherited'] as const
+export const KEEPS_READER = 'writes=/#keepreader'
 const startOf = (list: string): string => `writes=/#${list}=`
 
 /** The budget that an adapter proposes to the node, for a `timeout` in seconds. */
@@ -132,13 +138,14 @@ export const OPTION_RANGES = new Map([
   ['overtime', [0, LINGER_MS_MAX]],
   ['port', [1, 65_535]]
 ])
-const SWITCHES = ['stderr', 'restart', 'shutdown', 'world', 'bytecode', 'home', 'copypackages']
+const SWITCHES = ['stderr', 'restart', 'keepreader', 'shutdown', 'world', 'bytecode', 'home', 'copypackages']
 /** The keys of `adapteroptions` in contract.json. */
 export const OPTION_NAMES = [...OPTION_RANGES.keys(), ...SWITCHES, 'writes', 'disposable', 'local']
 /** The options that only one adapter reads. */
 export const READ_ONLY_BY: Partial<Record<string, AdapterName>> = {
   stderr: 'stdio',
   restart: 'http',
+  keepreader: 'http',
   shutdown: 'http',
   overtime: 'http',
   port: 'http',
@@ -199,12 +206,14 @@ export function describeIdleOptions(name: AdapterName | null, options: Partial<A
     const reason = checkPatternIntent(pattern)
     return reason === null ? [] : `${JSON.stringify(pattern)} in "writes" may never match, because ${reason}`
   })
+  if (options.keepreader && options.restart)
+    ignored.push('"keepreader" has no effect beside "restart": remove one of them')
   return [...ignored, ...unlikely]
 }
 
 export function toArguments({
   name,
-  options: { data = [], writes = [], local = [], disposable, inherited, ...options },
+  options: { data = [], writes = [], local = [], disposable, inherited, keepreader, ...options },
   words
 }: AdaptedCommand): string[] {
   const pairs = Object.entries(options).map(([key, value]) => `${key}=${value}`)
@@ -213,6 +222,7 @@ export function toArguments({
   )
   for (const [key, list] of Object.entries({ disposable, inherited }))
     for (const entry of list ? ['', ...list] : []) lists.push(startOf(key) + encodeURI(entry))
+  if (keepreader) lists.push(KEEPS_READER)
   return [name, ...lists, ...pairs.sort(), '--', ...words]
 }
 
@@ -222,7 +232,8 @@ export function parseArguments([given, ...rest]: readonly string[]): AdaptedComm
   const end = rest.indexOf('--')
   if (name === undefined || end < 0 || end === rest.length - 1) return null
   const options: Record<string, unknown> = {}
-  let pairs = rest.slice(0, end)
+  let pairs = rest.slice(0, end).filter((pair) => pair !== KEEPS_READER)
+  if (pairs.length < end) options.keepreader = true
   const listOf = (start: string) => pairs.flatMap((pair) => (pair.startsWith(start) ? pair.slice(start.length) : []))
   for (const key of LATER_LISTS) {
     const [head, ...entries] = listOf(startOf(key)).map((entry) => decodeEscapes(entry))

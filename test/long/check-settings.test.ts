@@ -48,6 +48,15 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
     expect(report.notes.join()).toContain('begins anew')
   })
 
+  it('does not advise `keepreader` for a server that keeps its file in memory', async () => {
+    const app = serverOf(
+      "let notes = load('notes')",
+      "if (body) fs.writeFileSync('notes', (notes += body + ' ')); return notes"
+    )
+    const { ok, notes } = await check(await makeProject(['POST / milk', 'GET /'], app, NO_WAIT))
+    expect([ok, notes.join()]).toEqual([true, expect.not.stringContaining('keepreader')])
+  })
+
   it('finds a late port, data, local files and a timer in one run, as text to paste', async () => {
     const app = serverOf(
       `fs.writeFileSync(__dirname + '/app.pid', String(process.pid))

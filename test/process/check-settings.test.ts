@@ -41,7 +41,7 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
     expect([okWithSettings, await visit()]).toEqual([true, 'ada'])
   })
 
-  it('starts a server that needs no setting at most eight times, and says how far it is', async () => {
+  it('starts a server that needs no setting at most ten times, says how far it is, and advises `keepreader`', async () => {
     // A pipe is the one thing outside that the sandbox lets a server write to.
     const folder = await makeTempDir()
     const pipe = join(folder, 'starts')
@@ -57,7 +57,8 @@ describe('check', { ...skipFor(findTracingLack()), timeout: 900_000 }, () => {
     const { code, stdout, stderr } = await callCli(['check', project, '--json'])
     const counted = readSync(starts, Buffer.alloc(100))
     expect([code, JSON.parse(stdout)]).toMatchObject([0, { ok: true, starts: counted }])
-    expect(counted).toBeLessThanOrEqual(8)
+    expect(counted).toBeLessThanOrEqual(10)
+    expect(JSON.parse(stdout).notes.join()).toContain('"keepreader": true')
     expect(stderr).toMatch(/^\[step 1 of 4, .*^\[step 3 of 4, [^\]]* starts\] comparing two machines$/ms)
   })
 

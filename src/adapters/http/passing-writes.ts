@@ -9,7 +9,8 @@
  * - The file is disposable, or the server has never read it.
  * - It is named as a session, and the server has shown that it goes by such files and not by its memory (`test`).
  *
- * No rule short of a restart can prove what a server remembers, which is why the option `restart` exists.
+ * No rule short of a restart can prove what a server remembers, which is why the option `restart` exists. With
+ * `keepreader`, the project says that it remembers nothing, and only what it holds open needs a restart.
  * Access times tell what was read. With `relatime`, the first read of a file moves that time beyond its modification.
  */
 import { randomUUID } from 'node:crypto'
@@ -52,6 +53,7 @@ export async function keepsAccessTimes(folder: string): Promise<boolean> {
 /** What is known of one run of the server. */
 export class PassingWrites {
   readonly #atStart = new Map<string, 'read' | 'written'>()
+  readonly #written: Set<string>
   /** The files that the server has read before a write has wiped that from their times. */
   readonly #read = new Set<string>()
   /** The kinds of sessions that have passed the test. */
@@ -64,7 +66,8 @@ export class PassingWrites {
     private readonly seesReads: boolean,
     before: Entries
   ) {
-    for (const path of copy.writes.keys()) this.#atStart.set(path, 'written')
+    this.#written = new Set(copy.writes.keys())
+    for (const path of this.#written) this.#atStart.set(path, 'written')
     for (const [path, stats] of copy.watch.entries) {
       const old = before.get(path)
       const isRead = wasRead(stats) || (old?.ino === stats.ino && old.atimeNs !== stats.atimeNs)
@@ -110,6 +113,15 @@ export class PassingWrites {
     const isUnknown = this.seesReads && isUnread(write) && !this.#read.has(path)
     const isCleared = after !== undefined && this.#cleared.has(kindOf(write))
     return this.isDisposable(path) || isUnknown || isCleared ? 'restore' : 'restart'
+  }
+
+  /** For any write, if the server caches nothing. The state lacks what the start has written, unless a ledger has too. */
+  canReplace(path: string, hold: Hold): boolean {
+    const { watch, agreed, links, changed } = this.copy
+    const [own, wanted] = [watch.entries.get(path), agreed.get(path)]
+    const changesKind = own !== undefined && wanted !== undefined && own.isDirectory() !== wanted.isDirectory()
+    const isOfStart = this.#written.has(path) && !changed.has(path)
+    return hold === undefined && !links.has(path) && !changesKind && !isOfStart
   }
 
   /** For a ledger's write. */

@@ -8,8 +8,9 @@
  *
  * Before each read, the copy is brought up to date. SQLite databases are refreshed while the server is paused, because
  * SQLite notices such a change. After any other change the server restarts, because it may have cached the file, unless
- * passing-writes.ts finds that it has not.
+ * passing-writes.ts finds that it has not, or the option `keepreader` says so.
  */
+import { dirname } from 'node:path'
 import { nextFileTime } from '../changes.js'
 import type { Entries } from '../files.js'
 import { LocalFiles } from '../local.js'
@@ -18,7 +19,7 @@ import { Mirror } from '../mirror.js'
 import { type AdapterOptions, disposableOf } from '../options.js'
 import { asStart, markFailedStart } from '../program.js'
 import { whileStopped } from '../quiet.js'
-import { agreedStateDir } from './copy-layout.js'
+import { agreedStateDir, sortListings } from './copy-layout.js'
 import { type Change, findEntry, nameOf } from './disposable.js'
 import { exchange, type Miss, type Received } from './exchange.js'
 import type { Write } from './folder-watch.js'
@@ -288,7 +289,7 @@ export class ReadServer {
     for (const path of copy.writes.keys()) if (this.#local.has(path)) copy.writes.delete(path)
     if (copy.writes.size + copy.changed.size === 0 && !this.#isMirrorChanged) return
     if (this.options.restart || this.#isMirrorChanged) return await this.stop()
-    if (last !== null) await passing.test(() => this.#repeat(server, last))
+    if (last !== null && !this.options.keepreader) await passing.test(() => this.#repeat(server, last))
     const pids = server.pids()
     if (this.#server === null || !(await whileStopped(pids, () => this.#repair(pids, passing)))) await this.stop()
     await nextFileTime()
@@ -308,9 +309,22 @@ export class ReadServer {
     )
     for (const path of [...copy.changed].filter(isOther))
       remedies.push({ path, remedy: passing.canBringIn(path, holds.get(path)) ? 'restore' : 'restart' })
+    const isAddedOrGone = (path: string) => copy.agreed.has(path) !== copy.watch.entries.has(path)
+    for (const each of this.options.keepreader ? remedies : []) {
+      const needsLink = isAddedOrGone(each.path) && this.#mirror.isCompanion(each.path)
+      if (each.remedy === 'restart' && !needsLink && passing.canReplace(each.path, holds.get(each.path)))
+        each.remedy = 'restore'
+    }
     if (remedies.some(({ remedy }) => remedy === 'restart')) return false
     if (!databases.every((path) => copy.canRefresh(path) && copy.refresh(path, open))) return false
-    for (const { path, remedy } of remedies) if (remedy === 'restore') copy.restore(path, holds.has(path))
+    // A folder comes before its content.
+    const restored = [...new Set(remedies.flatMap(({ path, remedy }) => (remedy === 'restore' ? path : [])))].sort()
+    for (const path of restored) copy.restore(path, holds.has(path))
+    if (this.options.keepreader) {
+      const folders = new Set(restored.map(dirname).filter((folder) => folder === '.' || copy.agreed.has(folder)))
+      for (const folder of folders) sortListings(`${copy.dir}/${folder}`, false)
+      for (const path of restored) this.#changedByStart.delete(path)
+    }
     for (const path of databases) this.#changedByStart.delete(path)
     copy.writes.clear()
     copy.changed.clear()

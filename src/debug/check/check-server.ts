@@ -6,6 +6,7 @@
  * | A visit as on a network, with a restart  | 2, and 1-2 of reads | What a user would miss, and the reads that write  |
  * | Two machines (server-plan.ts)            | 2                   | Differences, and the answers of the bare program  |
  * | Further machines                         | what is left of 8   | Differences that only a start or a first use has  |
+ * | A visit with `keepreader`, if it may help | 2                   | Whether pages stay true without a restart         |
  *
  * A visit sends the inputs as a browser would. The one in the table tests the restart and the reads together.
  *
@@ -19,7 +20,7 @@ import type { CheckReport } from './report.js'
 import { ROUNDS } from './scenario.js'
 import { findServerMemory, type MemoryFindings } from './server-memory.js'
 import { ServerPlan } from './server-plan.js'
-import { checkServerReads, findReadGaps, hasOtherStatus } from './server-reads.js'
+import { adviseKeeping, checkServerReads, findReadGaps, hasOtherStatus } from './server-reads.js'
 import { type Answer, type Gap, Visits, type Way } from './visits.js'
 import { FIRST_WORLD, SECOND_WORLD, type World } from './world.js'
 
@@ -98,6 +99,7 @@ export async function checkServer(
     if (further.unsteadyRead !== undefined) noteUnsteady(further.unsteadyRead)
     else if (!further.report.ok) return further.report
   }
+  report.notes.push(...(await adviseKeeping(visits)))
   return finish()
 }
 

@@ -171,3 +171,38 @@ async function findCache(visits: Visits, gaps: Gap[], answers: Answer[]): Promis
   const problem = `the answer to input ${gap.call.input + 1} is outdated as a read, because the server caches its data`
   return [needOf('restart', true, problem)]
 }
+
+/**
+ * Tries the option `keepreader` on a server that has passed, and whose reads have needed restarts. It only saves time, so it
+ * is advised in a note, and only if a page was seen to follow a change without a restart.
+ */
+export async function adviseKeeping(visits: Visits): Promise<string[]> {
+  if (!visits.hasRestartedReader || visits.options.keepreader || visits.options.restart) return []
+  const about = 'trying whether pages stay true without a restart'
+  const answers = await visits.play({ about, hasReader: true, keepsReader: true })
+  if (visits.hasRestartedReader) return []
+  const reference = await visits.reference()
+  let isStale = false
+  // Any doubt is reason enough to keep the default, so no start is spent on learning which words vary.
+  await visits.findGaps(answers, (gaps) => {
+    isStale = gaps.some((gap) => !gap.isNumeric || isOutdated(visits, gap, answers, reference))
+    return []
+  })
+  const wordsOf = (answer: Answer) => String([...bagOf(answer)].filter(([word]) => !/\d/.test(word)).sort())
+  // The second user's pages may differ from the first one's without any change.
+  const reads = [...answers.entries()].filter(([, { written }]) => written === null)
+  const hasFollowed = reads.some(([at, answer]) =>
+    reads.some(
+      ([earlier, old]) =>
+        visits.calls[earlier] === visits.calls[at] &&
+        earlier < at &&
+        earlier < visits.secondUserAt === at < visits.secondUserAt &&
+        answers.slice(earlier, at).some(({ written }) => written?.length) &&
+        wordsOf(old) !== wordsOf(answer)
+    )
+  )
+  if (isStale || !hasFollowed) return []
+  return [
+    'each page after a write waits for a restart, but the pages among the inputs stay true without one: if the server keeps no other file in memory either, add "keepreader": true to "adapteroptions" in contract.json'
+  ]
+}

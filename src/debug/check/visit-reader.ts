@@ -5,6 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { pino } from 'pino'
 import { headerOf } from '../../adapters/http/headers.js'
 import { type HttpResponse, STARTING } from '../../adapters/http/message.js'
+import { KEEPS_READER } from '../../adapters/options.js'
 import { answerOfRead } from '../../codec/frames.js'
 import { contractPaths } from '../../config/index.js'
 import { DEFAULT_READS } from '../../config/user-limits.js'
@@ -23,6 +24,9 @@ const START_PAUSE_MS = 100
 const PRINTED_MAX = 8192
 const SQLITE_HEADER = 'SQLite format 3\0'
 const log = pino({ level: 'silent' })
+
+/** An adapter's arguments begin with its file and its name. */
+const keepingReader = (args: string[]): string[] => args.toSpliced(2, 0, KEEPS_READER)
 
 export interface ReadAnswer extends HttpResponse {
   /** For a read that has failed: what its server has printed. */
@@ -47,15 +51,21 @@ export class VisitReader {
 
   constructor(
     private readonly bench: Bench,
-    private readonly lab: Pick<Lab, 'signal' | 'progress'>
+    private readonly lab: Pick<Lab, 'signal' | 'progress'>,
+    isKept = false
   ) {
     const { state, runner, config, dir } = bench.node
     this.#replica = new Replica(state, { name: '1', isWritable: !runner.sandbox.active, log })
     this.#logDir = join(contractPaths(dir).readLogs, '1')
-    this.#runner = createRunner(config, log, {
+    const contract = isKept ? { ...config.contract, args: keepingReader(config.contract.args) } : config.contract
+    this.#runner = createRunner({ ...config, contract }, log, {
       logDir: this.#logDir,
       readOnly: { stateDir: this.#replica.stateDir, room: roomOfReader(state, '1') }
     })
+  }
+
+  get hasRestarted(): boolean {
+    return this.#starts > 1
   }
 
   noteChanges(paths: readonly string[]): void {
@@ -64,7 +74,7 @@ export class VisitReader {
 
   /** True if the server has been restarted before, and the next read would restart it again. */
   async wouldRestartAgain(): Promise<boolean> {
-    if (this.#starts < 2) return false
+    if (!this.hasRestarted) return false
     for (const path of this.#changed) if (!(await isDatabase(join(this.bench.node.state.stateDir, path)))) return true
     return false
   }

@@ -58,6 +58,8 @@ export interface Way {
   about: string
   /** Reads go to a server of their own, and on to a ledger if they ask for one. */
   hasReader?: boolean
+  /** That server has the option `keepreader`. */
+  keepsReader?: boolean
   /** The server for reads restarts before these calls. */
   freshAt?: number[]
   /** The server for ledgers restarts before these calls. */
@@ -121,6 +123,8 @@ export class Visits {
   readonly voided = new Set<number>()
   /** The first ledgers of the first visit, by number, as long as its server has got all that the reference's gets. */
   readonly firstRuns = new Map<number, ScratchRun>()
+  /** Whether the last visit that had a server for reads has had to restart it. */
+  hasRestartedReader = false
   #reference: Answer[] | undefined
   #variants = 0
   /** The time of each call in the first visit. */
@@ -228,7 +232,8 @@ export class Visits {
     lab.progress.begin(way.about, lastAt + 1)
     const clock = variant > 0 ? variedClock(variant) : way.hasReader && !isFirst ? realClock() : this.timeOf.bind(this)
     return lab.withNode(FIRST_WORLD, async (bench) => {
-      const reader = way.hasReader && this.calls.some(({ isRead }) => isRead) ? new VisitReader(bench, lab) : null
+      const reader =
+        way.hasReader && this.calls.some(({ isRead }) => isRead) ? new VisitReader(bench, lab, way.keepsReader) : null
       const answers: Answer[] = []
       let visitor = new Visitor()
       let restarts = false
@@ -276,6 +281,7 @@ export class Visits {
         }
         return answers
       } finally {
+        if (reader !== null && freshAt.length === 0) this.hasRestartedReader = reader.hasRestarted
         await reader?.stop()
       }
     })

@@ -158,9 +158,15 @@ export class Oracle {
  *
  * @param dir an empty directory for the node
  * @param main the built hp-p2p under test
+ * @param keepreader the adapter's option
  */
-export async function withOracle<T>(dir: string, use: (oracle: Oracle) => Promise<T>, main = MAIN): Promise<T> {
-  const files = { 'contract.json': JSON.stringify(PROJECT), 'bin/server.py': fs.readFileSync(SERVER, 'utf8') }
+export async function withOracle<T>(
+  dir: string,
+  use: (oracle: Oracle) => Promise<T>,
+  { main = MAIN, keepreader = false } = {}
+): Promise<T> {
+  const json = { ...PROJECT, adapteroptions: { ...PROJECT.adapteroptions, ...(keepreader && { keepreader }) } }
+  const files = { 'contract.json': JSON.stringify(json), 'bin/server.py': fs.readFileSync(SERVER, 'utf8') }
   const project = writeTree(join(dir, 'project'), files)
   const stateDir = fs.mkdtempSync('/tmp/hp-bare-'.slice(0, AGREED_FOLDER.length - 6))
   const port = await findFreePort()

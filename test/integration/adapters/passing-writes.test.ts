@@ -114,6 +114,23 @@ describe("a read's write", CAN_TAKE_BACK, () => {
   })
 })
 
+describe('with `keepreader`', CAN_TAKE_BACK, () => {
+  it('a server sees new, changed and removed files and folders without a restart, unless it holds one open', async () => {
+    const files = { list: 'old', 'gone/deep/a': '', held: 'old' }
+    const { read, commit, state } = await open(`text('list'); fs.openSync('held')`, files, [], { keepreader: true })
+    const show = `text('list') + ' ' + fs.readdirSync('.', { recursive: true }).sort()`
+    await read(
+      `fs.writeFileSync('list', 'read'); fs.mkdirSync('own/deep', { recursive: true }); fs.rmSync('gone/deep/a')`
+    )
+    expect(await read(show)).toBe('2 old gone,gone/deep,gone/deep/a,held,list')
+    rmSync(join(state, 'gone'), { recursive: true })
+    commit({ list: 'new', 'new/deep/b': '' })
+    expect(await read(show)).toBe('3 new held,list,new,new/deep,new/deep/b')
+    commit({ held: 'new' })
+    expect(await read(`text('held')`)).toBe('1 new')
+  })
+})
+
 describe('a read asks for a ledger', CAN_TAKE_BACK, () => {
   const STATE = 'state'
 
