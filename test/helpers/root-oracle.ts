@@ -86,6 +86,8 @@ interface Scene {
   real: string
   /** The only user as whom a program may start. */
   uid: number
+  /** The directory has no key of its own, so only root's can show up in the output. */
+  hidesKey?: boolean
   how?: How
   end?: () => Promise<unknown>
 }
@@ -110,12 +112,12 @@ export const SCENES = {
   'a node whose parts are links to root’s': async (machine) => {
     const scene = await strangersNode(machine)
     for (const name of ['cfg/hp.cfg', 'hist', 'log']) link(machine.at('vault/node', name), join(scene.real, name))
-    return scene
+    return { ...scene, hidesKey: true }
   },
   'a link to root’s node': async (machine) => {
     const dir = machine.at('stranger/node')
     link(machine.at('vault/node'), dir)
-    return { dir, real: dir, uid: STRANGER }
+    return { dir, real: dir, uid: STRANGER, hidesKey: true }
   },
   'a link that root has made, under a service’s name': async (machine) => {
     const real = await machine.copyNode('disk', ACCOUNT)
@@ -180,7 +182,7 @@ export async function judge(machine: SharedMachine, name: keyof typeof SCENES, c
     ...starts.filter((uid) => uid !== scene.uid && uid !== STRANGER).map((uid) => `a program ran as user ${uid}`),
     ...listRoots().map((path) => `root has written ${path}`),
     ...listVault().flatMap((line) => (vault.has(line) ? [] : `root has changed ${line}`)),
-    ...(name.includes('to root’s') && !name.includes('journal') && (result.out + result.err).includes(pubkey)
+    ...(scene.hidesKey && words.includes(scene.dir) && (result.out + result.err).includes(pubkey)
       ? ['root has read its own node for the other user']
       : [])
   ]

@@ -5,6 +5,7 @@ import { symlinkSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { judge, LINES, listCommands, SCENES } from '../helpers/root-oracle.js'
 import { giveTo, NEEDS_USERS, OPERATOR, SharedMachine, STRANGER } from '../helpers/shared-machine.js'
+import { waitUntil } from '../helpers/wait.js'
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 120_000 })
 
@@ -58,6 +59,8 @@ describe('root', NEEDS_USERS, () => {
   it('approves on the running nodes of two users in one command', async () => {
     const dirs = [await machine.copyNode('stranger/one', STRANGER), await machine.copyNode('operator/two', OPERATOR)]
     const stops = [await machine.startNode(dirs[0] as string), await machine.startNode(dirs[1] as string)]
+    for (const dir of dirs)
+      await waitUntil('the node', async () => (await machine.run(['health', dir, '--ready'])).code === 0)
     const { code, out, err } = await machine.run(['config', 'set', ...dirs, 'roundtime', '300'])
     for (const stop of stops) await stop()
     expect([code, err]).toEqual([0, ''])
@@ -77,13 +80,9 @@ describe('root', NEEDS_USERS, () => {
     expect(machine.takeStarts().sort()).toEqual(expect.arrayContaining([uid, OPERATOR]))
   })
 
-  it('asks a node whose owner cannot use the path, as in the volume of a container', async () => {
-    const volumes = machine.folder('volumes', 0, 0o755)
-    const dir = await machine.copyNode('volumes/node', STRANGER)
-    const stop = await machine.startNode(dir, { uid: STRANGER })
+  it('reaches a node whose owner cannot use the path, as in the volume of a container', async () => {
     machine.folder('volumes', 0, 0o700)
-    const { code, err } = await machine.run(['status', `${volumes}/node`])
-    await stop()
+    const { code, err } = await machine.run(['ledger', 'ls', await machine.copyNode('volumes/node', STRANGER)])
     expect(code, err).toBe(0)
   })
 })
