@@ -134,7 +134,10 @@ async function playHistory(language: Language, seed: number): Promise<void> {
     const isInOrder = ran.every((number, at) => list[at] === number)
     const isMoved = ran.some((number, at) => list[at] !== number && list.includes(number, ran.length))
     let outcome = await deploy(list)
-    expect(outcome.refusal !== undefined, `${scene}: ${outcome.refusal}`).toBe(isMoved)
+    const isRefused = outcome.refusal !== undefined
+    // Once `upgrade3` is gone from the list, a new `upgrade8` may be a bundler's name for it.
+    const isInDoubt = ran.some((number) => !list.includes(number)) && /may have run/.test(outcome.refusal ?? '')
+    expect(isRefused, `${scene}: ${outcome.refusal}`).toBe(isMoved || isInDoubt)
     if (outcome.refusal !== undefined) {
       const order = /in the order (.*)/.exec(outcome.refusal)?.[1]?.split(', ')
       const places = order?.flatMap((run) => {
@@ -144,8 +147,8 @@ async function playHistory(language: Language, seed: number): Promise<void> {
       list = places?.map((place) => list[place - 1] as number) ?? [...ran, ...list.filter((n) => !ran.includes(n))]
       outcome = await deploy(list)
     }
-    if (isMoved || isInOrder) expect(outcome.warned, scene).toEqual([])
-    if (isMoved) expect(list.slice(0, ran.length), scene).toEqual(ran)
+    if (isRefused || isInOrder) expect(outcome.warned, scene).toEqual([])
+    if (isRefused) expect(list.slice(0, ran.length), scene).toEqual(ran)
     ran = [...ran, ...list.slice(ran.length)]
     expect(outcome.log, scene).toEqual(ran)
   }
@@ -216,6 +219,8 @@ describe("a bundler's renaming", () => {
     await deploy([call(2), call(3)])
     expect((await deploy([call(2), call(4)])).warned).toEqual([expect.stringContaining('migration 2 has changed')])
     expect((await deploy([call(2), call(4), call(3)], { taken })).refusal).toMatch(/order 1, 3, 2$/)
+    expect((await deploy([call(2), other, call(4)])).refusal).toMatch(/may have run.*as they were/)
+    expect((await deploy([call(3), call(2), call(4)])).log).toEqual([2, 3, 4])
   })
 })
 

@@ -5,7 +5,7 @@
  * state therefore describes each step that has run: by a checksum of its text, and a function also by a fingerprint, which
  * outlasts a bundler's renaming (step-outline.ts). protocols/key-value.md has the formats.
  *
- * - A step has moved if a new step is more like it than the one in its place. So a step may be listed twice.
+ * - A step has moved if a new step is most like it, and more so than the one in its place. So a step may be listed twice.
  * - Only a moved step fails the ledger. An edit may be harmless, and gets a warning.
  * - Both files are agreed state, so they depend on nothing but the program's text.
  * - Older libraries keep only the checksums. A fingerprint counts only beside the checksum with which it was written.
@@ -25,6 +25,14 @@ const UNKNOWN = '-'
 /** What a formatter may change does not count. */
 const SQL_LAYOUT = /[ \t\r\n]/g
 const CODE_LAYOUT = /[ \t\r\n;,'"]/g
+
+/** The distance from `DAY2` to `DAY3`. A bundler may have done that, but it is more often another name. */
+const DOUBTFUL_DISTANCE = 1_000_000
+
+function distanceOfEndings(then: string, now = ''): number {
+  if (then === now) return 0
+  return /^\d+$/.test(then + now) && !then.startsWith(now) && !now.startsWith(then) ? DOUBTFUL_DISTANCE : 1
+}
 
 /** What the state holds of a step that has run. */
 interface RanStep {
@@ -70,7 +78,7 @@ class ListedStep {
   distanceTo({ sum, fingerprint }: RanStep): number {
     if (fingerprint !== UNKNOWN) {
       const [then, now] = [fingerprint.split(','), this.fingerprint.split(',')]
-      if (then[0] === now[0]) return then.filter((ending, at) => ending !== now[at]).length
+      if (then[0] === now[0]) return then.reduce((total, ending, at) => total + distanceOfEndings(ending, now[at]), 0)
     }
     if (sum === this.sum) return fingerprint === UNKNOWN ? 0 : Number.MAX_SAFE_INTEGER
     if (fingerprint !== UNKNOWN || this.#source === null) return Infinity
@@ -114,7 +122,7 @@ function findOrderOfSteps(ran: RanStep[], listed: ListedStep[]): string | null {
   for (const old of ran) {
     const distances = left.map((at) => (listed[at] as ListedStep).distanceTo(old))
     const least = Math.min(...distances)
-    if (least === Infinity) return null
+    if (least >= DOUBTFUL_DISTANCE) return null
     order.push(...left.splice(distances.indexOf(least), 1))
   }
   const runs: [first: number, last: number][] = []
@@ -132,14 +140,18 @@ export function findMovedMigration(steps: Steps, done: number): string | null {
   const listed = steps.map(ListedStep.of)
   for (const [place, old] of ran.entries()) {
     const inPlace = (listed[place] as ListedStep).distanceTo(old)
-    const moved = listed.findIndex((step, at) => at >= done && inPlace > 0 && step.distanceTo(old) < inPlace)
+    if (inPlace === 0) continue
+    const distances = listed.map((step) => step.distanceTo(old))
+    const least = Math.min(...distances)
+    const moved = least < inPlace ? distances.indexOf(least, done) : -1
     if (moved < 0) continue
     const order = ran.length === done ? findOrderOfSteps(ran, listed) : null
     const remedy =
       order === null
         ? 'list the steps that have run first, as they were, and new ones after them'
         : `new steps belong at the end, so list the present steps in the order ${order}`
-    return `migration ${moved + 1} has already run as migration ${place + 1}, so no step is run: ${remedy}`
+    const verdict = least < DOUBTFUL_DISTANCE ? 'has already run' : 'may have run under other names'
+    return `migration ${moved + 1} ${verdict} as migration ${place + 1}, so no step is run: ${remedy}`
   }
   return null
 }
