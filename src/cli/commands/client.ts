@@ -74,7 +74,15 @@ Example:
 /** After these errors, a request has certainly had no effect. */
 const WITHOUT_EFFECT = new Set(['no_effect', 'contract_error'])
 /** After these, a request has run or may run, even if it has no ticket. */
-const MAY_HAVE_RUN = new Set(['timeout', 'closed', 'unknown_outcome', 'answer_dropped', 'no_answer', 'bad_answer'])
+const MAY_HAVE_RUN = new Set([
+  'timeout',
+  'closed',
+  'unknown_outcome',
+  'answer_dropped',
+  'no_answer',
+  'bad_answer',
+  'no_agreement'
+])
 
 /** The longest wait for one node while there is another to try. */
 const PATIENCE_MS = 10_000
