@@ -42,7 +42,6 @@ export interface ClientUser {
 }
 
 const TIMEOUT_S = PATIENCE_MS / 1000
-const PATIENCE_S = 2
 const fileOf = (path: string) => new URL(path, import.meta.url).pathname
 
 /** The table "When a request fails" of docs/clients.md. */
@@ -94,7 +93,7 @@ export const JAVASCRIPT_USER: ClientUser = {
     const onCutOff = ({ ageMs }: { ageMs: number }) => void Object.assign(seen, { ageMs })
     let client: HotPocketClient | undefined
     try {
-      client = await HotPocketClient.connect(urls, { network, patienceMs: PATIENCE_S * 1000 })
+      client = await HotPocketClient.connect(urls, { network })
       if (verb === 'follow') await follow(client, call, seen.heard ?? [])
       else if (verb === 'download') return await fetchFile(await client.link(message))
       else if (verb === 'read') Object.assign(seen, describe(await client.read(message, { ...options, onCutOff })))
@@ -122,7 +121,7 @@ export function startPythonUser(): ClientUser {
     name: 'python',
     lacks: [],
     async call(call) {
-      child.stdin.write(`${JSON.stringify({ timeoutS: TIMEOUT_S, patienceS: PATIENCE_S, count: 1, ...call })}\n`)
+      child.stdin.write(`${JSON.stringify({ timeoutS: TIMEOUT_S, count: 1, ...call })}\n`)
       return withEffect(JSON.parse((await lines.next()).value))
     }
   }

@@ -119,20 +119,21 @@ const ERRORS: Record<string, Scene> = {
   'its answer never comes': {
     ...ADD,
     nodes: [{ call: 'stall the answer' }],
-    timeoutS: 5,
+    timeoutS: 8,
     sees: failure('timeout', 'unknown')
   },
   'a node serves no reads': { ...READ, nodes: [{ readError: 'off' }], sees: failure('unsupported') },
   'a read fails': { ...READ, nodes: [{ readError: 'failed' }], sees: failure('read_failed') },
-  'a node lacks the state': { ...READ, nodes: [{ readError: 'unavailable' }], timeoutS: 4, sees: failure('busy') },
+  'a node lacks the state': { ...READ, nodes: [{ readError: 'unavailable' }], timeoutS: 8, sees: failure('busy') },
   'a node reports bytes that were never sent': {
     ...READ,
     nodes: [{ call: 'report' }],
-    timeoutS: 2,
+    timeoutS: 8,
     sees: failure('timeout')
   }
 }
 
+const FORGER: Faults = { forge: ['Gr', 'Br'] }
 const CUT_OFF = { ageMs: 90_000 }
 const MARKED = { ...READ.sees, ...CUT_OFF }
 
@@ -148,7 +149,12 @@ const FAILOVER: Record<string, Scene> = {
   'a read is cut': { ...READ, nodes: [{ call: 'cut the answer' }, {}] },
   'a read stalls behind false reports': { ...READ, nodes: [{ call: 'report' }, {}] },
   'the first node lacks the state': { ...READ, nodes: [{ readError: 'unavailable' }, {}] },
-  'the first node is cut off': { ...READ, nodes: [CUT_OFF, {}] },
+  'the first node is cut off': {
+    verb: 'read',
+    message: 'answer text',
+    nodes: [{ ...CUT_OFF, ...FORGER }, {}],
+    sees: text('Grüße, 世界')
+  },
   'the only node is cut off': { ...READ, nodes: [CUT_OFF], sees: MARKED },
   'all nodes are cut off': { ...READ, nodes: [CUT_OFF, CUT_OFF, CUT_OFF], sees: MARKED },
   'one is cut off, and the other dead': { ...READ, nodes: [CUT_OFF, 'dead'], sees: MARKED },
@@ -160,6 +166,8 @@ const FAILOVER: Record<string, Scene> = {
 }
 
 const BEHIND = { type: 'behind', reason: 'why' }
+/** A node begins each stream with its position, so that subscribing again seems to succeed. */
+const stuckBefore = ({ seq }: StreamMessage) => ({ type: 'progress', isLive: false, cursor: `${Number(seq) - 1}` })
 const gapFor = ({ cursor }: StreamMessage) => ({ type: 'gap', code: 'pruned', reason: 'why', cursor })
 const atSecond = (edit: NonNullable<Faults['event']>): Faults => ({
   event: (event) => (event.value === 2 ? edit(event) : [event])
@@ -170,11 +178,11 @@ const NO_EVENTS: Faults = { subscribeError: { code: 'off', reason: 'why', isFina
 const SUBSCRIPTIONS: Record<string, Scene> = {
   'a prefix': { ...following([{}]), message: 'ne*' },
   'the stream is cut after an event': following([atSecond((event) => [event, 'cut'])]),
-  'the first node always cuts it': following([atSecond(() => ['cut']), {}]),
+  'the first node always cuts it': following([atSecond((event) => [stuckBefore(event), 'cut']), {}]),
   'an event comes twice': following([atSecond((event) => [event, event])]),
   'an event is malformed': following([atSecond(() => [{ type: 'event' }]), {}]),
   'a message is of a later release': following([atSecond((event) => [{ type: 'new' }, event])]),
-  'the first node is behind': following([atSecond(() => [BEHIND, 'stall']), {}]),
+  'the first node is behind': following([atSecond((event) => [stuckBefore(event), BEHIND, 'stall']), {}]),
   'the only node is behind': following(
     [atSecond((event) => [BEHIND, event])],
     ['event 1', 'behind', 'event 2', 'event 3']
@@ -236,7 +244,6 @@ describe.for(Object.entries(TABLE))('%s', ([, scenes]) => {
 })
 
 describe('the command', () => {
-  const FORGER: Faults = { forge: ['Gr', 'Br'] }
   const command = (urls: string[], ...args: string[]) => callCli(['client', ...urls, '--timeout', '60', ...args])
   const urlsOf = (...nodes: Faults[]) => Promise.all(nodes.map(async (faults) => (await proxyTo(faults)).url))
 
