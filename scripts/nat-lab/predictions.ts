@@ -8,8 +8,9 @@ import { adminPost, adminRequest, type NodeStatus, type Resilience } from '../..
 import type { Story } from './story.js'
 import type { Machine } from './topology.js'
 
-/** A halt shows only as the lack of an answer. Where the nodes expect one, the lab waits with all its patience. */
+/** A halt shows only as the lack of an answer. Where a node expects one, the lab waits longer. */
 const HALT_S = 15
+const ANSWER_S = 90
 /** Peers report a change of their links within three seconds. */
 const SETTLED_MS = 4000
 
@@ -160,7 +161,7 @@ export class Predictions {
   async #compare(event: string, forecasts: Forecasts, validators: Machine[]): Promise<boolean> {
     const story = this.#story
     const said = [...forecasts.values()]
-    const endMs = performance.now() + (said.includes('goes on') ? story.patienceMs : 1000 * HALT_S)
+    const endMs = performance.now() + 1000 * (said.includes('goes on') ? ANSWER_S : HALT_S)
     let goesOn = false
     while (!goesOn && validators.length > 0 && performance.now() < endMs) {
       goesOn = (await Promise.all(validators.map(({ name }) => story.isAnswered(name, HALT_S)))).includes(true)

@@ -77,10 +77,6 @@ export class Story {
     return [...this.#nodes.keys()]
   }
 
-  get patienceMs(): number {
-    return this.options.patienceMs ?? 120_000
-  }
-
   get isMixed(): boolean {
     return this.options.otherBuild !== undefined
   }
@@ -315,7 +311,7 @@ export class Story {
         if (code !== undefined) throw new Error(`${name} has ended with ${code}: ${printed.slice(-1500)}`)
       return condition()
     }
-    return waitUntil(what, whileAllRun, { everyMs: POLL_MS, timeoutMs: this.patienceMs })
+    return waitUntil(what, whileAllRun, { everyMs: POLL_MS, timeoutMs: this.options.patienceMs ?? 120_000 })
   }
 
   status({ name }: Machine): Promise<NodeStatus | null> {

@@ -376,6 +376,7 @@ it('operators watch and steer their network in a browser', needs('Chromium', HAS
   await compareLists()
 
   await open('Network')
+  await see('The network survives no failure: the quorum needs every validator.')
   await plain.stop()
   await named.getByText('absent').waitFor()
   await see('start the missing validators')
