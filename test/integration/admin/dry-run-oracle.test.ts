@@ -1,5 +1,6 @@
 // The dry run's verdict is a prediction. Seeds draw a schema and a rebuild of it. The same inserts, look-ups and searches
 // then run on both versions, and wherever their results differ, the comparison must have reported a change.
+import { createHash } from 'node:crypto'
 import fs from 'node:fs'
 import { join } from 'node:path'
 import initSqlite, { type Database } from '@sqlite.org/sqlite-wasm'
@@ -113,10 +114,9 @@ function probe(db: Database, sql: string): string {
 
 /** Returns null if SQLite refuses what the seed has drawn. */
 function drawScene(seed: number) {
-  let state = (seed * 2_654_435_761) % 2_147_483_647
+  let draws = 0
   function pick<Item>(items: readonly Item[]): Item {
-    state = (state * 48_271) % 2_147_483_647
-    return items[(state >> 4) % items.length] as Item
+    return items[createHash('sha256').update(`${seed} ${draws++}`).digest().readUInt32BE() % items.length] as Item
   }
   const old = Object.fromEntries(Object.entries(ASPECTS).map(([name, ways]) => [name, pick(ways)])) as Design
   const aspect = pick(Object.keys(ASPECTS) as (keyof Design)[])
