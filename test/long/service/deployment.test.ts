@@ -8,6 +8,7 @@ import { MAIN } from '../../helpers/node-process.js'
 import { run } from '../../helpers/pack.js'
 import { showsIn } from '../../helpers/shown-output.js'
 import { installBetterSqlite } from '../../helpers/sqlite-builds.js'
+import { restoreLastNight } from './restore.js'
 import { fetchHttps, SETUP_MS, startMachines, waitForSync } from './setup.js'
 
 const PAGE = readFileSync(new URL('../../../docs/deployment.md', import.meta.url), 'utf8')
@@ -48,6 +49,7 @@ it('the manual deploys a web application in 25 steps', { ...NEEDS_MACHINES, time
   }
   expect(await on('north').run('find orders ! -user olga')).toBe('')
 
+  await on('west').run('sudo systemctl start hp-p2p-backup@node')
   // The others agree on a change without the founder, which then comes back by itself.
   await on('north').halt('kill')
   for (const name of ['south', 'east']) await on(name).run('sudo hp-p2p config set roundtime 40000')
@@ -55,4 +57,11 @@ it('the manual deploys a web application in 25 steps', { ...NEEDS_MACHINES, time
   await on('north').boot()
   await waitForSync(on('north'))
   expect(await on('north').run('sudo hp-p2p config ls')).toMatch(/roundtime +40000/)
+
+  // West's backup is older than that change, which it gets from the others.
+  const { publicKey } = await waitForSync(on('west'))
+  await restoreLastNight(on('west'))
+  expect(await waitForSync(on('west'))).toMatchObject({ publicKey, role: 'validator' })
+  expect(await on('west').run('sudo hp-p2p config ls')).toMatch(/roundtime +40000/)
+  expect(await fetchHttps(on('west'), '/')).toContain('<html')
 })

@@ -7,6 +7,7 @@ import { type Machine, NEEDS_MACHINES } from '../../helpers/machines.js'
 import { buildRelease, OLD_RELEASES } from '../../helpers/old-release.js'
 import { run } from '../../helpers/pack.js'
 import { waitUntil } from '../../helpers/wait.js'
+import { restoreLastNight } from './restore.js'
 import { fetchHttps, SETUP_MS, startMachines, waitForSync } from './setup.js'
 
 const DIR = '/var/lib/hp-p2p/node'
@@ -161,7 +162,7 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     await expectNextCount()
   })
 
-  it('is backed up by its timer, which makes up for a missed night', async () => {
+  it('is backed up by its timer, which makes up for a missed night, and is restored as the manual says', async () => {
     const stamp = '/var/lib/systemd/timers/stamp-hp-p2p-backup@node.timer'
     const dropIns = '/etc/systemd/system/hp-p2p-backup@node.timer.d'
     await north.run(`sudo mkdir ${dropIns}; printf '[Timer]\\nRandomizedDelaySec=0\\n' | sudo tee ${dropIns}/now.conf`)
@@ -169,14 +170,17 @@ describe('a service', { ...NEEDS_MACHINES, timeout: 600_000 }, () => {
     await north.halt('shutdown')
     await north.boot()
     const find = async () => (await north.run("sudo find /var/lib/hp-p2p-backups -name '*.hpb'")) || null
-    const file = await waitUntil('the backup', find, {
+    await waitUntil('the backup', find, {
       everyMs: 1000,
       describe: () => north.run("sudo journalctl -b -u 'hp-p2p*'")
     })
     // A backup's last ledger may run only after the restore, so only a running node shows that no write is lost.
-    await north.run(`sudo hp-p2p service remove; sudo rm -r ${DIR}; sudo hp-p2p restore ${file} node`)
-    await north.run(`sudo hp-p2p forget-votes node; ${INSTALL}`)
+    await restoreLastNight(north)
     await expectNextCount()
+    const owners =
+      "{ grep -ls 'server[.]cjs' /proc/[0-9]*/cmdline || true; } | xargs dirname | { xargs stat -c %U 2>&- || true; } | sort -u"
+    expect(await north.run(owners)).toBe('hp-p2p')
+    await north.run('sudo rm -r /var/lib/hp-p2p-old-node')
   })
 
   it("leaves Caddy's settings as they were if it refuses a site", async () => {
