@@ -101,8 +101,7 @@ export function buildLayout(options: LayoutOptions): Layout {
     ...['--proc', '/proc', ...size, '--tmpfs', '/tmp'],
     ...DEVICES.flatMap((path) => ['--dev-bind', path, path]),
     ...['--symlink', '/proc/self/fd', '/dev/fd'],
-    // bubblewrap 0.8 can mount nothing below an absolute link, and the contract directory may lie there.
-    ...LINKS.flatMap((path) => ['--symlink', relative(dirname(path), '/tmp'), path]),
+    ...LINKS.flatMap((path) => ['--symlink', '/tmp', path]),
     ...['stdin', 'stdout', 'stderr'].flatMap((name, fd) => ['--symlink', `/proc/self/fd/${fd}`, `/dev/${name}`]),
     ...readable.flatMap((path) => ['--ro-bind-try', path, path]),
     ...[isOpen ? '--bind' : '--ro-bind', dir, dirAt],

@@ -93,10 +93,6 @@ describe('runtimes in the sandbox', IN_SANDBOX, () => {
     expect(words).toContain(' /dev/shm/tool /tmp/tool ')
   })
 
-  it('have relative links to /tmp, because bubblewrap 0.8 mounts nothing below an absolute one', async () => {
-    expect(await run('/bin/sh', { args: ['-c', 'readlink /var/tmp /dev/shm >&6'] })).toBe('../tmp\n../tmp\n')
-  })
-
   it('include the packages of a virtual environment, but not its secrets', NEEDS_PYTHON, async () => {
     const root = makeTree({ 'base/bin/python3': '->/usr/bin/python3', 'app/.env': 'secret', 'app/pip.conf': 'secret' })
     const app = join(root, 'app')
