@@ -24,12 +24,20 @@ const SMALL_COPY_BYTES = 32 * 1024 ** 2
 
 export const isInMemory = (folder: string): boolean => fs.statfsSync(folder).type === TMPFS
 
-export const isInOwnTmp = (folder: string): boolean => IS_SANDBOXED && folder.startsWith('/tmp/')
+/** True for the sandbox's own folders in memory, which no other copy shares. */
+export const isInOwnMemory = (folder: string): boolean =>
+  IS_SANDBOXED && (folder.startsWith('/tmp/') || (agreedStateDir !== undefined && isInMemory(folder)))
+
+/** The state takes at most half of such a folder. */
+export function isNearlyFull(folder: string): boolean {
+  const { bavail, blocks } = fs.statfsSync(folder)
+  return 4 * bavail < blocks && isInOwnMemory(folder)
+}
 
 /** A copy may take half of the space beyond the reserve. @param taken what it has already */
 export function roomForCopy(folder: string, taken = 0): number {
   const free = roomIn(folder) + taken
-  if (isInOwnTmp(folder)) return free / 2
+  if (isInOwnMemory(folder)) return free / 2
   return Math.max(Math.min(free / 2, SMALL_COPY_BYTES), (free - RESERVE_BYTES) / 2)
 }
 

@@ -30,6 +30,7 @@ export const isAcknowledged = ({ method }: HttpRequest, status: number): boolean
 export class LateWrites {
   /** True if a request of this ledger has succeeded without writing data. */
   #awaitsSave = false
+  #hasResponded = false
   /** True once the server has written a file later than `linger`. Only its shutdown goes by this. */
   hasSavedLate = false
   /** The same, from a wait in vain until the next late write. */
@@ -48,6 +49,7 @@ export class LateWrites {
 
   /** Records a response. Call it once the server is quiet. */
   noteResponse(request: HttpRequest, status: number, beganNs: bigint): void {
+    this.#hasResponded = true
     if (this.dependsOn(request) && isAcknowledged(request, status))
       this.#awaitsSave = this.writes.findDataSince(beganNs) === null
   }
@@ -57,7 +59,7 @@ export class LateWrites {
     const { linger } = this.options
     const knownMs = Math.max(linger ?? 0, this.learned.ms)
     const mostMs = Math.max(knownMs, (linger ?? 0) + overtimeOf(this.options))
-    const measures = this.learned.takeSigns()
+    const measures = this.#hasResponded && this.learned.takeSigns()
     if (!this.#awaitsSave && !measures)
       return linger === undefined && knownMs === 0 ? undefined : await world.pass(knownMs)
     // The times of files decide on these waits, and they can differ between nodes.
@@ -77,7 +79,7 @@ export class LateWrites {
   }
 
   endLedger(): void {
-    this.#awaitsSave = false
+    this.#awaitsSave = this.#hasResponded = false
   }
 
   /** Warns of a write that `linger` does not cover. The node knows these words (src/contract/run/late-saves.ts). */

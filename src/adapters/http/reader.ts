@@ -19,7 +19,7 @@ import { Mirror } from '../mirror.js'
 import { type AdapterOptions, disposableOf } from '../options.js'
 import { asStart, markFailedStart } from '../program.js'
 import { whileStopped } from '../quiet.js'
-import { agreedStateDir, sortListings } from './copy-layout.js'
+import { agreedStateDir, isNearlyFull, sortListings } from './copy-layout.js'
 import { type Change, findEntry, nameOf } from './disposable.js'
 import { exchange, type Miss, type Received } from './exchange.js'
 import type { Write } from './folder-watch.js'
@@ -157,8 +157,8 @@ export class ReadServer {
     // A repetition must be likely to end in its time, and that must end before the node's limit for the read.
     const nowMs = performance.now()
     const mayRepeat = nowMs - beganMs < this.#repeatMs / 2 && nowMs < endMs
-    const waitMs = this.#wasBusy ? SETTLE_MS : Math.min(VERDICT_MS, endMs - nowMs)
-    const result = typeof part === 'string' ? part : await this.#answer(server, request, part, { mayRepeat, waitMs })
+    const result =
+      typeof part === 'string' ? part : await this.#answer(server, request, part, { mayRepeat, leftMs: endMs - nowMs })
     if (typeof result === 'string') await this.stop()
     if (result === 'broken' && wasListening) return await this.serve(request, version, cursor)
     return typeof result === 'string' ? ownResponse(...describeMiss(result, timeout)) : result
@@ -169,7 +169,7 @@ export class ReadServer {
     await this.#server?.kill()
     this.#server = null
     this.#last = null
-    this.#isMirrorChanged = false
+    this.#isMirrorChanged = this.#wasBusy = false
     this.#mapped = null
     this.#passing = null
   }
@@ -217,10 +217,13 @@ export class ReadServer {
     server: WebServer,
     request: HttpRequest,
     part: Part,
-    { mayRepeat, waitMs }: { mayRepeat: boolean; waitMs: number }
+    { mayRepeat, leftMs }: { mayRepeat: boolean; leftMs: number }
   ): Promise<Buffer | Miss> {
     const { response, header } = part
     const isExcepted = isExceptedPath(this.options.writes, request.target)
+    // A large response has no ledger to fall back on, and an excepted path needs no verdict.
+    const usualMs = Math.max(SETTLE_MS, header === null ? Math.min(VERDICT_MS, leftMs) : leftMs)
+    const waitMs = !this.#wasBusy ? usualMs : isExcepted ? 0 : SETTLE_MS
     const facts = { ...(await this.#observe(server, waitMs)), status: response.status, isExcepted }
     this.#wasBusy = facts.isBusy === true
     if (facts.isBusy && !isExcepted && this.#isNews(STAYS_BUSY)) console.error(`[adapter] ${STAYS_BUSY}`)
@@ -280,12 +283,15 @@ export class ReadServer {
     if (passing === null) return [...copy.changed].every((path) => copy.databaseOf(path)) ? undefined : this.stop()
     // A second look would double the cost of a read. What it would have found is found after this read.
     const isSeen = this.#cleanAtMs !== null && (!this.#writesData || performance.now() - this.#cleanAtMs < LOOK_MS)
-    const late = isSeen && copy.changed.size === 0 ? [] : (await this.#observe(server)).changes
+    const late =
+      isSeen && copy.changed.size === 0 ? [] : (await this.#observe(server, this.#wasBusy ? 0 : SETTLE_MS)).changes
     const lost = late.find((change) => findEntry(this.#disposable, change) === undefined)
     if (lost !== undefined && this.#isNews(''))
       console.error(
         `[adapter] The server has written to ${nameOf(lost)} between reads, which is thrown away. If a GET saves by a timer, add its path to "writes" in "adapteroptions" of contract.json.`
       )
+    // Logs and local files grow until the server restarts.
+    if (copy.writes.size > 0 && isNearlyFull(copy.dir)) return await this.stop()
     for (const path of copy.writes.keys()) if (this.#local.has(path)) copy.writes.delete(path)
     if (copy.writes.size + copy.changed.size === 0 && !this.#isMirrorChanged) return
     if (this.options.restart || this.#isMirrorChanged) return await this.stop()

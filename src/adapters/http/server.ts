@@ -39,7 +39,7 @@ const POLLS_PER_SEARCH = 4
 const SAMPLE_MS = 250
 /** The work of a younger process does not count, because a server may start a crashing worker again and again. */
 const SETTLED_AGE_MS = 2000
-/** A request that has used up its time still gets this long to go quiet. */
+/** A ledger's request that has used up its time still gets this long to go quiet. */
 const SETTLE_MS_MIN = 500
 /** A contract may not bind the ports below this one. */
 const UNPRIVILEGED_PORTS = 1024
@@ -285,7 +285,7 @@ export class WebServer {
 
   /** Waits until the server has gone quiet. Returns false if it stays busy. */
   async settle(limitMs: number, holdMs = 0): Promise<boolean> {
-    const isQuiet = await this.#quiet.wait(Math.max(limitMs, SETTLE_MS_MIN), holdMs)
+    const isQuiet = await this.#quiet.wait(this.#isReader ? limitMs : Math.max(limitMs, SETTLE_MS_MIN), holdMs)
     if (!isQuiet && !this.#isReader)
       warnOperator(
         'the server stays busy after it has responded. What it writes then can be lost, or make the nodes differ'

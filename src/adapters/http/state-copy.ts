@@ -19,7 +19,7 @@ import { type OpenFile, orElse } from '../machine.js'
 import { hasHotJournal } from '../rollback-journal.js'
 import { findChangedTables, readLog } from '../sqlite-rows.js'
 import { CHANGE_COUNTER_AT, canCheckpoint, checkpointInPlace, isLocked, journalModeOf, resetLog } from '../wal.js'
-import { agreedStateDir, findLeftOut, isInOwnTmp, roomForCopy, sortListings } from './copy-layout.js'
+import { agreedStateDir, findLeftOut, isInOwnMemory, roomForCopy, sortListings } from './copy-layout.js'
 import type { Change } from './disposable.js'
 import { FolderWatch, type Write } from './folder-watch.js'
 
@@ -213,7 +213,7 @@ export class StateCopy {
 
   /** The copies of other readers grow at the same time, and have counted on the same free space. */
   #shareDisk(): void {
-    if (this.dir === '' || isInOwnTmp(this.dir)) return
+    if (this.dir === '' || isInOwnMemory(this.dir)) return
     const needed = [...this.agreed.values()].reduce((sum, { size }) => sum + Number(size), 0)
     if (needed <= roomForCopy(this.dir)) return
     const taken = [...listEntries(this.dir).values()].reduce((sum, { blocks }) => sum + 512 * Number(blocks), 0)

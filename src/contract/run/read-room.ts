@@ -12,13 +12,12 @@ import { adapterOf } from './agreed-world.js'
 
 /** An adapter that has this text looks there for the agreed state (src/adapters/http/copy-layout.ts). */
 const AGREED_STATE = '/hp-agreed-state'
-const MEMORY_BYTES_MAX = 32 * 2 ** 20
 
 let starts = 0
 
 /** The other half of the folder in memory is for what reads write. */
 export const fitsMemory = ({ limits }: StartSpec, room: ReadRoom | undefined): boolean =>
-  (room?.stateBytes() ?? 0) <= Math.min(MEMORY_BYTES_MAX, limits.tmpBytes / 2)
+  (room?.stateBytes() ?? 0) <= limits.tmpBytes / 2
 
 /** Returns undefined for an older adapter. */
 export function planStateCopy(spec: StartSpec, { readOnly }: RunnerOptions): View['stateCopy'] {

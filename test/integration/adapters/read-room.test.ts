@@ -46,6 +46,12 @@ describe('a sandboxed read', NEEDS_PYTHON.skip ? NEEDS_PYTHON : skipFor(findTrac
     expect(brief(await get('os.path.islink("large"), os.listdir()'))).toBe("200 (False, ['file', 'large'])")
   })
 
+  it('does not run out of memory for a log that every page writes', async () => {
+    const { get } = await open()
+    for (let page = 0; page < 6; page++)
+      expect(brief(await get('open("app.log", "ab").write(b"x" * 12_000_000)'))).toBe('200 12000000')
+  })
+
   it('withholds its answer after a write that no ledger could take', async () => {
     const { get } = await open()
     const download = await get('fill("count", 0) or "12,34\\n" * 950_000', ' HTTP/1.1\nhp-part: first\n\n')
