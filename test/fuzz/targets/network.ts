@@ -1,4 +1,5 @@
 import type { Connection, Stream } from '@libp2p/interface'
+import { findProxy } from '../../../src/base/proxy-settings.js'
 import { CodecError } from '../../../src/codec/index.js'
 import { Failure, Goodbye, PeerList, Status, Verdict } from '../../../src/codec/pb/network.js'
 import { WIRE } from '../../../src/model/wire.js'
@@ -320,6 +321,20 @@ export const networkTargets = [
       }
     }
   }),
+  target('proxy-setting', 'the variables for a proxy are refused or used, and show no password', () => ({
+    shape: 'text',
+    errors: [],
+    seeds: ['a%40b@proxy.example:3128\n.example,192.0.2.0/24', '@[2001:db8::1]\n*', '@p\n::/0 a.'].map(utf8),
+    run: (input) => {
+      const [rest, no_proxy] = textOf(input).split('\n')
+      const env = { https_proxy: `http://ann:sesame${rest}`, no_proxy }
+      claim(findProxy('127.0.0.1', env) === null, 'the loopback goes to the proxy')
+      const found = ['a.example', '192.0.2.1', '2001:db8::1'].map((host) => findProxy(host, env))
+      const shown = found.map((each) => (each instanceof Error ? each.message : (each?.origin ?? ''))).join()
+      claim(!shown.includes('sesame') || /sesame/i.test(rest ?? ''), 'the password is shown')
+      return found.map((each) => (each instanceof Error ? 'refused' : each === null ? 'direct' : 'used')).join()
+    }
+  })),
   target('address', 'a multiaddr is refused, or its normal form stays the same', () => ({
     shape: 'text',
     errors: [],
