@@ -9,7 +9,7 @@ import { NEEDS_PYTHON, skipFor } from '../helpers/needs.js'
 import { findTracingLack } from '../helpers/tracing-lack.js'
 import { Random } from '../sim/random.js'
 
-const SEEDS = [2, 7, 17, 35]
+const SEEDS = [2, 7, 17, 31, 35]
 const NEEDS = NEEDS_PYTHON.skip ? NEEDS_PYTHON : skipFor(findTracingLack())
 
 it('drawn servers answer and store under the adapter as they do alone', NEEDS, async () => {

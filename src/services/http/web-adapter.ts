@@ -380,15 +380,17 @@ async function send(exchange: Exchange, answer: RequestAnswer | null): Promise<v
     checkAdapter(exchange, asBuffer(answer.payload).toString())
     return await sendAnswer(exchange, answer)
   }
-  await sendResponse(exchange, toResponse(answer))
+  const response = toResponse(answer)
+  // An older adapter does not tell the length of a HEAD's body, and 0 would be wrong.
+  await sendResponse(exchange, { ...response, headers: [...response.headers, [HEAD_LENGTH, '-']] })
 }
 
 async function sendResponse(exchange: Exchange, response: HttpResponse): Promise<void> {
   const { status, headers, body } = response
-  if (exchange.method !== 'HEAD' || body.length > 0 || status === 204 || status === 304)
+  const told = headerOf(headers, HEAD_LENGTH)
+  if (exchange.method !== 'HEAD' || told === undefined || body.length > 0 || status === 204 || status === 304)
     return await exchange.send(status, headersForCaller(response), body)
-  // An older adapter does not tell the length, and 0 would be wrong.
-  const [length] = /^\d{1,15}$/.exec(headerOf(headers, HEAD_LENGTH) ?? '') ?? []
+  const [length] = /^\d{1,15}$/.exec(told) ?? []
   exchange.begin(status, { ...headersForCaller(response, Number(length)), ...(length && { 'Content-Length': length }) })
 }
 

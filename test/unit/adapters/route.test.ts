@@ -95,7 +95,7 @@ describe('the route to the http adapter', () => {
   it("answers HEAD with the server's length, and with a GET's head only if that writes nothing", async () => {
     const head = async (...answers: string[]) => (await call('HEAD /a', { answers })).sent.slice(0, 2)
     expect(await head('HTTP 200\nhp-length: 7')).toEqual([200, expect.objectContaining({ 'Content-Length': '7' })])
-    expect((await head('HTTP 200'))[1]).not.toHaveProperty('Content-Length')
+    expect((await head('HTTP 405\nhp-adapter: writes', 'HTTP 200'))[1]).not.toHaveProperty('Content-Length')
     expect((await head('HTTP 501', 'HTTP 200\n\npage'))[0]).toBe(200)
     const refused = await call('HEAD /a', { answers: ['HTTP 501', 'HTTP 405\nhp-adapter: writes'] })
     expect([refused.sent[0], refused.given.length]).toEqual([501, 2])
