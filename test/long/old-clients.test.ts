@@ -12,6 +12,8 @@ import { runOldTests } from '../helpers/old-tests.js'
 /** The files in which the library, the Python client and the command meet real nodes. */
 const FILES = ['signed-clients', 'never-back-in-time', 'events', 'files', 'moving-user', 'outcomes', 'scripted-user']
 const SETTINGS = { include: [`test/{process,long}/{${FILES}}.test.ts`], testTimeout: 240_000, hookTimeout: 240_000 }
+/** `dev` starts nodes of its own release. The worker needs the client's package, which `buildRelease` does not make. */
+const LEFT_OUT = ['`dev` shows the events', "the manual's worker"]
 
 /** Builds a release, and lets its tests start today's program wherever they start a node. */
 async function prepare(commit: string): Promise<string> {
@@ -31,7 +33,7 @@ async function prepare(commit: string): Promise<string> {
 for (const { name, commit } of OLD_RELEASES.slice(-2)) {
   it(`the clients of ${name} pass their tests against today's node`, { timeout: 1_800_000 }, async ({ skip }) => {
     skip(!hasCommit(commit), 'this copy has no git history')
-    const files = (await runOldTests(await prepare(commit), SETTINGS, [])).testResults
+    const files = (await runOldTests(await prepare(commit), SETTINGS, LEFT_OUT)).testResults
     expect(files.map(({ message }) => message)).toEqual(FILES.map(() => ''))
     const tests = files.flatMap(({ assertionResults }) => assertionResults)
     expect(tests.filter(({ status }) => status === 'failed')).toEqual([])
