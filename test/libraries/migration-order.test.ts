@@ -57,13 +57,14 @@ import './other.mjs'
 import { DAY } from './days.mjs'
 const note = (ledger, n) => ledger.state.set('log', [...ledger.state.get('log', []), n])
 ${NUMBERS.map((n) => `function upgrade${n}(ledger) { note(ledger, Number('${n}')) }`).join('\n')}
+const [v3, v8] = [upgrade3, upgrade8]
 await serve((_, ledger) => ledger.state.get('log'), { migrations: [STEPS] })
 console.error('end')`
 
 interface Build {
   /** Names that another module uses too, so that the bundler renames those of the steps. */
   taken?: string[]
-  minify?: boolean
+  minify?: boolean | 'layout'
   isOneLine?: boolean
 }
 
@@ -90,7 +91,8 @@ function openProject(language: Language) {
         NODE.replace('STEPS', () => list)
       )
       const files = { entryPoints: [join(dir, 'main.mjs')], outfile: join(dir, 'contract.mjs') }
-      buildSync({ ...files, bundle: true, external: ['./hp-contract.mjs'], format: 'esm', minify })
+      const minifying = minify === 'layout' ? { minifyWhitespace: true } : { minify }
+      buildSync({ ...files, ...minifying, bundle: true, external: ['./hp-contract.mjs'], format: 'esm' })
     }
     const argv = language === 'node' ? [process.execPath, 'contract.mjs'] : ['python3', '-B', 'contract.py']
     const contract = new ContractDriver(dir, argv, false)
@@ -135,8 +137,9 @@ async function playHistory(language: Language, seed: number): Promise<void> {
     const isMoved = ran.some((number, at) => list[at] !== number && list.includes(number, ran.length))
     let outcome = await deploy(list)
     const isRefused = outcome.refusal !== undefined
-    // Once `upgrade3` is gone from the list, a new `upgrade8` may be a bundler's name for it.
-    const isInDoubt = ran.some((number) => !list.includes(number)) && /may have run/.test(outcome.refusal ?? '')
+    // Once `upgrade1` is gone from the list, a new `upgrade12` may be a bundler's name for it.
+    const isInDoubt =
+      !list.includes(1) && list.some((number) => number >= 12) && /may have run/.test(outcome.refusal ?? '')
     expect(isRefused, `${scene}: ${outcome.refusal}`).toBe(isMoved || isInDoubt)
     if (outcome.refusal !== undefined) {
       const order = /in the order (.*)/.exec(outcome.refusal)?.[1]?.split(', ')
@@ -182,17 +185,66 @@ it('tells apart every kind of step in Python, also within one line', needsLangua
   expect((await deploy([...others, ...steps])).refusal).toMatch(/in the order 10-18, 1-9$/)
 })
 
-it('describes steps in Python alike wherever the program lies', needsLanguage('python'), async () => {
+it('runs a new step in Python after an old one of the same maker was emptied', needsLanguage('python'), async () => {
+  const { deploy } = openProject('python')
+  await deploy(['make(1)'])
+  expect((await deploy(['lambda _: None', 'make(2)'])).log).toEqual([1, 2])
+})
+
+it('describes steps in Python alike on nodes that differ', needsLanguage('python'), async () => {
   const describeSteps = async () => {
     const { dir, deploy } = openProject('python')
-    const paths = ['os.getcwd()', 'os.path.abspath("bin/1/up.sql")', 'os.path.abspath("bin/2/up.sql")']
-    await deploy([stepOf('python', 9), ...paths.map((path) => `functools.partial(lambda *_: 0, ${path})`)])
+    const values = [
+      'os.getpid()',
+      'os.getcwd()',
+      'os.path.basename(os.getcwd())',
+      'os.urandom(8)',
+      'tuple({*"abcdefgh"})'
+    ]
+    await deploy([
+      stepOf('python', 9),
+      ...values.flatMap((value) => [`functools.partial(lambda *_: 0, ${value})`, `lambda _, value=${value}: 0`])
+    ])
     return fs.readFileSync(join(dir, 'state/migrations.fingerprints'), 'utf8').trim().split('\n')
   }
   const lines = await describeSteps()
-  expect(new Set(lines).size).toBe(4)
+  expect(new Set(lines).size).toBe(11)
   expect(await describeSteps()).toEqual(lines)
 })
+
+it.each([
+  ['path', 'path.resolve()', 'value.read_text()'],
+  ['name', 'path.name', 'open("bin/sql/" + value).read()'],
+  ['text', 'path.read_text()', 'value']
+])(
+  'knows an SQL file by its %s in Python, also once it is renumbered',
+  needsLanguage('python'),
+  async (_, value, sql) => {
+    const { dir, deploy } = openProject('python')
+    const deployFiles = (...numbers: number[]) => {
+      fs.mkdirSync(join(dir, 'bin/sql'), { recursive: true })
+      for (const [at, number] of numbers.entries())
+        fs.writeFileSync(join(dir, `bin/sql/${at}.sql`), JSON.parse(stepOf('python', 9)).replace('9', `${number}`))
+      const paths = 'sorted(__import__("pathlib").Path("bin/sql").iterdir())'
+      return deploy([`*[lambda ledger, value=${value}: ledger.db.executescript(${sql}) for path in ${paths}]`])
+    }
+    await deployFiles(1, 2)
+    expect((await deployFiles(1, 3, 2)).refusal).toMatch(/order 1, 3, 2$/)
+    expect(await deployFiles(1, 2, 3)).toEqual({ log: [1, 2, 3], warned: [] })
+  }
+)
+
+it.each(['(ledger) => upgrade#(ledger)', '(ledger) => v#(ledger)', 'upgrade#.bind(null)'])(
+  'runs a new %s after an old one was emptied',
+  async (kind) => {
+    const { deploy } = openProject('node')
+    await deploy([kind.replace('#', '3')])
+    expect(await deploy(['() => {}', kind.replace('#', '8')])).toEqual({
+      log: [3, 8],
+      warned: [expect.stringContaining('migration 1 has changed')]
+    })
+  }
+)
 
 describe("a bundler's renaming", () => {
   const [first, second, other] = [stepOf('node', 5), stepOf('node', 2), stepOf('node', 10)]
@@ -213,13 +265,22 @@ describe("a bundler's renaming", () => {
     expect(await deploy([first, other], { taken, minify: true })).toEqual({ log: [5, 10], warned: [] })
   })
 
+  it('may give a new step the short name that an old one had', async () => {
+    const { deploy } = openProject('node')
+    const named = (names: string, numbers: string) =>
+      `...((${names}) => [${names.replace(/\w/g, '(l) => $&(l)')}])(${numbers.replace(/\d/g, 'upgrade$&')})`
+    const build = { minify: 'layout' } as const
+    await deploy([named('a', '1')], build)
+    expect((await deploy([named('b, a', '1, 2')], build)).log).toEqual([1, 2])
+  })
+
   it('is told from a call of another numbered function', async () => {
     const { deploy } = openProject('node')
     const call = (number: number) => `(ledger) => upgrade${number}(ledger)`
     await deploy([call(2), call(3)])
     expect((await deploy([call(2), call(4)])).warned).toEqual([expect.stringContaining('migration 2 has changed')])
     expect((await deploy([call(2), call(4), call(3)], { taken })).refusal).toMatch(/order 1, 3, 2$/)
-    expect((await deploy([call(2), other, call(4)])).refusal).toMatch(/may have run.*as they were/)
+    expect((await deploy([call(2), other, call(32)])).refusal).toMatch(/may have run.*as they were/)
     expect((await deploy([call(3), call(2), call(4)])).log).toEqual([2, 3, 4])
   })
 })

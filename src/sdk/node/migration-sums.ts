@@ -28,10 +28,26 @@ const CODE_LAYOUT = /[ \t\r\n;,'"]/g
 
 /** The distance from `DAY2` to `DAY3`. A bundler may have done that, but it is more often another name. */
 const DOUBTFUL_DISTANCE = 1_000_000
+/** The same in a step that has no string, such as a call of `upgrade3`. Its names are all that it says, so it is another. */
+const OTHER_STEP_DISTANCE = DOUBTFUL_DISTANCE ** 2
+/** A minifier leaves no space before a function's body. Of a bound function, only its short name is known. */
+const MINIFIED = /^[^\n{]*?(?:\S=>\S|\)\{)|^bound [\w$]{1,2}$/
 
-function distanceOfEndings(then: string, now = ''): number {
+/** An ending may be a whole short name, such as `v2`. */
+function distanceOfEndings(then: string, now: string, source: string): number {
   if (then === now) return 0
-  return /^\d+$/.test(then + now) && !then.startsWith(now) && !now.startsWith(then) ? DOUBTFUL_DISTANCE : 1
+  const [[stem, old], [newStem, number]] = [splitEnding(then), splitEnding(now)]
+  // A minifier deals out its names anew in each build, so another step may have got this one's.
+  if (stem !== newStem) return MINIFIED.test(source) ? 0 : 1
+  if (old === '' || number === '' || (old + number).includes('%24')) return 1
+  // Where two branches have each added an `upgrade3`, esbuild makes `upgrade32` of one.
+  const isAppended = number.slice(0, -1) === old && /[2-9]$/.test(number)
+  return isAppended || /['"`]/.test(source) ? DOUBTFUL_DISTANCE : OTHER_STEP_DISTANCE
+}
+
+function splitEnding(ending: string): [stem: string, number: string] {
+  const at = ending.search(/(?:%24|\d)*$/)
+  return [ending.slice(0, at), ending.slice(at)]
 }
 
 /** What the state holds of a step that has run. */
@@ -78,9 +94,13 @@ class ListedStep {
   distanceTo({ sum, fingerprint }: RanStep): number {
     if (fingerprint !== UNKNOWN) {
       const [then, now] = [fingerprint.split(','), this.fingerprint.split(',')]
-      if (then[0] === now[0]) return then.reduce((total, ending, at) => total + distanceOfEndings(ending, now[at]), 0)
+      if (then[0] === now[0])
+        return then.reduce(
+          (total, ending, at) => total + distanceOfEndings(ending, now[at] ?? '', this.#source ?? ''),
+          0
+        )
     }
-    if (sum === this.sum) return fingerprint === UNKNOWN ? 0 : Number.MAX_SAFE_INTEGER
+    if (sum === this.sum) return fingerprint === UNKNOWN ? 0 : OTHER_STEP_DISTANCE
     if (fingerprint !== UNKNOWN || this.#source === null) return Infinity
     this.#earlierSums ??= listEarlierTexts(this.#source).map((text) => sumOfStepText(text))
     return this.#earlierSums.includes(sum) ? 1 : Infinity
@@ -143,7 +163,7 @@ export function findMovedMigration(steps: Steps, done: number): string | null {
     if (inPlace === 0) continue
     const distances = listed.map((step) => step.distanceTo(old))
     const least = Math.min(...distances)
-    const moved = least < inPlace ? distances.indexOf(least, done) : -1
+    const moved = least < Math.min(inPlace, OTHER_STEP_DISTANCE) ? distances.indexOf(least, done) : -1
     if (moved < 0) continue
     const order = ran.length === done ? findOrderOfSteps(ran, listed) : null
     const remedy =

@@ -2,10 +2,11 @@
 
 A count decides which steps are new, so a merge that puts a new step before an old one makes the old one look new. The
 state therefore describes each step that has run: by a checksum of its text, and a function also by a fingerprint, which
-covers the values that it was made with (step_text.py). protocols/key-value.md has the formats.
+covers its entry in the list, or its SQL file (step_text.py). protocols/key-value.md has the formats.
 
 - A step has moved if a new step is more like it than the one in its place. So a step may be listed twice.
 - Only a moved step fails the ledger. An edit may be harmless, and gets a warning.
+- Both files are agreed state, so they depend on nothing but the program's files.
 - Older libraries keep only the checksums. A fingerprint counts only beside the checksum with which it was written.
 - A step that ran under a library without checksums gets the one that it has now.
 """
@@ -15,11 +16,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from .state_files import _is_there, _read_file
-from .step_text import _describe_step, _text_of_step
+from .step_text import _find_entries_of_list, _list_captured_strings, _read_sql_files, _text_of_step
 
 _SUMS_FILE = b"state/migrations.sums"
 _FINGERPRINTS_FILE = b"state/migrations.fingerprints"
 _UNKNOWN_SUM = b"-"
+# The fingerprint of a step that has neither entry nor file. It matches nothing, and spares later ledgers the search.
+_NO_ORIGIN = b"?"
 _SAME_STEP, _SAME_TEXT, _OTHER_STEP = range(3)
 
 
@@ -29,33 +32,57 @@ def _sum_of_text(text: bytes | None) -> bytes:
     return _UNKNOWN_SUM if text is None else hashlib.sha256(text.translate(None, b" \t\r\n")).hexdigest()[:16].encode()
 
 
-class _ListedStep:
-    def __init__(self, step: object) -> None:
-        self._step = step
-        self.sum = _sum_of_text(_text_of_step(step, False))
-        self._described: tuple[bytes, bytes] | None = None
+class _StepList:
+    """Describes the steps of one list. What takes time is found once, and only if a fingerprint is needed."""
 
-    def describe(self) -> tuple[bytes, bytes]:
-        """Returns the checksum, here also of a lambda that shares its line, and the fingerprint."""
-        if self._described is None:
-            fingerprint = None if isinstance(self._step, str) else _describe_step(self._step).encode()
-            self._described = _sum_of_text(_text_of_step(self._step, True)), _sum_of_text(fingerprint)
+    def __init__(self, steps: Sequence) -> None:
+        self.steps = tuple(steps)
+        self.sums = [_sum_of_text(_text_of_step(step)) for step in steps]
+        self._list = steps
+        #: The places of the steps that a function has made, as in `scale(100)`. Others may have the same text.
+        self._made: set[int] = set()
+        self._described: list[tuple[bytes, bytes]] | None = None
+
+    def describe(self) -> list[tuple[bytes, bytes]]:
+        """Returns each step's checksum, here also of a lambda that shares its line, and its fingerprint."""
+        if self._described is not None:
+            return self._described
+        entries = _find_entries_of_list(self._list) or [b""] * len(self.steps)
+        captured = [_list_captured_strings(step) for step in self.steps]
+        files = _read_sql_files() if any(captured) else {}
+        self._described = []
+        for at, (step, own_sum, entry, strings) in enumerate(zip(self.steps, self.sums, entries, captured)):
+            if strings or (entry.endswith(b")") and not entry.startswith(b"lambda")):
+                self._made.add(at)
+            if own_sum == _UNKNOWN_SUM and entry.startswith(b"lambda") and getattr(step, "__name__", "") == "<lambda>":
+                own_sum = _sum_of_text(entry)
+            sql = b"".join(sorted({files[each] for each in strings if each in files}))
+            # A merge may rename a file, so its content says more than the entry. Versions of Python differ in whether
+            # brackets around an entry belong to it.
+            origin = sql or entry.translate(None, b"()")
+            self._described.append((own_sum, _sum_of_text(own_sum + origin) if origin else _NO_ORIGIN))
         return self._described
 
-    def distance_to(self, ran: tuple[bytes, bytes]) -> int:
-        is_same_text, is_same_step = (then == now != _UNKNOWN_SUM for then, now in zip(ran, self.describe()))
+    def fingerprint_at(self, at: int) -> bytes:
+        return _UNKNOWN_SUM if isinstance(self.steps[at], str) else self.describe()[at][1]
+
+    def distance(self, at: int, ran: tuple[bytes, bytes]) -> int:
+        described = (self.sums[at], _UNKNOWN_SUM) if isinstance(self.steps[at], str) else self.describe()[at]
+        is_same_text, is_same_step = (then == now and now not in (_UNKNOWN_SUM, _NO_ORIGIN) for then, now in zip(ran, described))
+        if at in self._made and ran[1] not in (_UNKNOWN_SUM, _NO_ORIGIN):
+            is_same_text = False
         return _SAME_STEP if is_same_step else _SAME_TEXT if is_same_text else _OTHER_STEP
 
 
-# A resident program describes each step once. A step need not be hashable, so it is kept here under its id.
-_known_steps: dict[int, _ListedStep] = {}
+# A resident program describes its steps once. A step need not be hashable, so they are kept here under their ids.
+_known_lists: dict[tuple[int, ...], _StepList] = {}
 
 
-def _list_steps(steps: Sequence) -> list[_ListedStep]:
-    for step in steps:
-        if id(step) not in _known_steps:
-            _known_steps[id(step)] = _ListedStep(step)
-    return [_known_steps[id(step)] for step in steps]
+def _list_steps(steps: Sequence) -> _StepList:
+    key = tuple(map(id, steps))
+    if key not in _known_lists:
+        _known_lists[key] = _StepList(steps)
+    return _known_lists[key]
 
 
 def _read_ran_steps(done: int | None) -> tuple[list[tuple[bytes, bytes]], list[bytes]]:
@@ -65,11 +92,11 @@ def _read_ran_steps(done: int | None) -> tuple[list[tuple[bytes, bytes]], list[b
     return [(each, lines.get((at, each), _UNKNOWN_SUM)) for at, each in enumerate(stored[0].split(b"\n")[:-1][:done])], stored
 
 
-def _find_order_of_steps(ran: list[tuple[bytes, bytes]], listed: list[_ListedStep]) -> str | None:
+def _find_order_of_steps(ran: list[tuple[bytes, bytes]], listed: _StepList) -> str | None:
     """Returns the numbers of the listed steps in their right order, such as "1-4, 6, 5", or None if an old one is missing."""
-    left, order = list(range(len(listed))), []
+    left, order = list(range(len(listed.steps))), []
     for old in ran:
-        distance, at = min((listed[at].distance_to(old), at) for at in left)
+        distance, at = min((listed.distance(at, old), at) for at in left)
         if distance == _OTHER_STEP:
             return None
         left.remove(at)
@@ -87,11 +114,11 @@ def _find_moved_migration(steps: Sequence, done: int) -> str | None:
     """Says why the steps after the first `done` must not run, or returns None."""
     ran, listed = _read_ran_steps(done)[0], _list_steps(steps)
     # A step may change the values that it was made with, so each is described before any runs.
-    for step in listed:
-        step.describe()
+    for at in range(len(steps)):
+        listed.fingerprint_at(at)
     for place, old in enumerate(ran):
-        for at in range(done, len(listed)):
-            if listed[at].distance_to(old) < listed[place].distance_to(old):
+        for at in range(done, len(steps)):
+            if listed.distance(at, old) < listed.distance(place, old):
                 remedy = "list the steps that have run first, as they were, and new ones after them"
                 if len(ran) == done and (order := _find_order_of_steps(ran, listed)):
                     remedy = f"new steps belong at the end, so list the present steps in the order {order}"
@@ -106,15 +133,15 @@ def _check_migrations(steps: Sequence, done: int | None) -> list[str]:
     how many steps had run before this ledger, if that is known.
     """
     (ran, stored), listed = _read_ran_steps(done), _list_steps(steps)
-    pairs = [(old[0], step.sum) for old, step in zip(ran, listed)]
+    pairs = [(old[0], now) for old, now in zip(ran, listed.sums)]
     edited = [number for number, pair in enumerate(pairs, 1) if pair[0] != pair[1] and _UNKNOWN_SUM not in pair]
     warnings = [f"migration {number} has changed since it ran, and is skipped" for number in edited[:1]]
     if len(ran) > len(steps):
         warnings.append(f"migration {len(steps) + 1} has run, but this program does not list it")
-    ran += [(step.sum, _UNKNOWN_SUM) for step in listed[len(ran) :]]
-    for at, (step, (old_sum, fingerprint)) in enumerate(zip(listed, ran)):
-        if fingerprint == _UNKNOWN_SUM and old_sum in (_UNKNOWN_SUM, step.sum):
-            ran[at] = old_sum, step.describe()[1]
+    ran += [(now, _UNKNOWN_SUM) for now in listed.sums[len(ran) :]]
+    for at, (now, (old_sum, fingerprint)) in enumerate(zip(listed.sums, ran)):
+        if fingerprint == _UNKNOWN_SUM and old_sum in (_UNKNOWN_SUM, now):
+            ran[at] = old_sum, listed.fingerprint_at(at)
     is_needed = any(fingerprint != _UNKNOWN_SUM for _, fingerprint in ran)
     texts = b"".join(each + b"\n" for each, _ in ran), b"".join(b"%s %s\n" % each for each in ran if is_needed)
     for path, text, old_text in zip((_SUMS_FILE, _FINGERPRINTS_FILE), texts, stored):

@@ -1,27 +1,26 @@
-"""Finds the text of a migration, and the values that it was made with, for migration_sums.py.
+"""Finds the text of a migration, and of its entry in the list, for migration_sums.py.
 
-What is found here becomes agreed state, so it depends on nothing but the program. Bytecode, `ast` and `inspect` differ
-between versions of Python, so nothing of theirs is part of a result.
+What is found here becomes agreed state, so every result is text from the program's files. A value that a step was made
+with is never part of one, because it may be a node's name, path or secret. Nor is bytecode, which differs between
+versions of Python.
 """
 
 from __future__ import annotations
 
 import os
 import re
+import sys
 import types
+from collections.abc import Sequence
 
 from .state_files import _read_file
 
 # A comment, a string, a line end with the indentation of the next line of code, a word, or any other sign.
 _SOURCE_TOKEN = rb"""(?s)#[^\n]*|("{3}|'{3}|"|')(?:\\.|[^\\])*?\1|\n[ \t]*(?=[^\s#])|\w+|\S"""
-# More lines than any program has.
-_FAR_LINE = 10_000_000
-# Functions may refer to each other in a circle.
-_STEP_DEPTH_MAX = 3
 
 
-def _tokens_of_function(source: bytes, is_lambda: bool) -> list[bytes]:
-    """Returns the function with which the source begins, without layout and comments."""
+def _tokens_of_function(source: bytes, is_lambda: bool) -> bytes:
+    """Returns the function with which the source begins, without layout, comments and quotes."""
     first_line = source.partition(b"\n")[0]
     indent = len(first_line) - len(first_line.lstrip())
     if is_lambda:
@@ -37,99 +36,94 @@ def _tokens_of_function(source: bytes, is_lambda: bool) -> list[bytes]:
         is_in_body = is_in_body or (depth == 0 and token == b":")
         if not is_line_end and not token.startswith(b"#"):
             tokens.append(token)
-    return tokens
+    return b"".join(tokens).translate(None, b",'\"")
 
 
-def _meaning_of_code(code: object) -> object:
-    """Equal for two compilations of one text by this interpreter, wherever the text stands."""
-    if not isinstance(code, types.CodeType):
-        return type(code), code
-    return code.co_code, code.co_names, code.co_varnames, code.co_freevars, [_meaning_of_code(each) for each in code.co_consts]
+def _read_own_file(name: str) -> bytes | None:
+    """Returns None for a file that is not the program's, since it may differ between nodes."""
+    path = os.path.realpath(name)
+    is_own = os.path.isfile(path) and any(path.startswith(os.path.realpath(root) + os.sep) for root in (".", "bin"))
+    return _read_file(os.fsencode(path)) if is_own else None
 
 
-def _find_far_code(code: types.CodeType) -> types.CodeType | None:
-    # Up to Python 3.9, a module begins at the line of its first instruction.
-    if code.co_name == "<lambda>" and code.co_firstlineno > _FAR_LINE:
-        return code
-    return next(filter(None, (_find_far_code(each) for each in code.co_consts if isinstance(each, types.CodeType))), None)
-
-
-def _column_of_lambda(code: types.CodeType, source: bytes) -> int | None:
-    """Tells which of a line's lambdas this is. Only Python 3.11 and later know columns, so each is compiled and compared."""
-    import ast
-    from importlib.util import decode_source
-
-    try:
-        # Given bytes, Python 3.9 and earlier count a byte order mark among the columns.
-        tree = ast.parse(decode_source(source))
-    except (SyntaxError, ValueError):
-        return None
-    lambdas = [node for node in ast.walk(tree) if isinstance(node, ast.Lambda) and node.lineno == code.co_firstlineno]
-    for node in sorted(lambdas, key=lambda node: node.col_offset):
-        ast.increment_lineno(node, _FAR_LINE)
-        compiled = _find_far_code(compile(tree, code.co_filename, "exec", dont_inherit=True))
-        ast.increment_lineno(node, -_FAR_LINE)
-        if _meaning_of_code(compiled) == _meaning_of_code(code):
-            return node.col_offset
-    return None
-
-
-def _text_of_step(step: object, may_compile: bool) -> bytes | None:
-    """Returns None for a step whose source is not among the program's files, since it may differ between nodes.
-
-    Without `may_compile`, which takes time, lambdas that share a line have no text either.
-    """
+def _text_of_step(step: object) -> bytes | None:
+    """Returns None for a step that is no function of the program, and for a lambda that shares its line with another."""
     if isinstance(step, str):
         return step.encode(errors="replace")
     code = getattr(getattr(step, "__wrapped__", step), "__code__", None)
-    if code is None:
+    if code is None or (source := _read_own_file(code.co_filename)) is None:
         return None
-    path = os.path.realpath(code.co_filename)
-    if not os.path.isfile(path) or not any(path.startswith(os.path.realpath(root) + os.sep) for root in (".", "bin")):
-        return None
-    source = _read_file(os.fsencode(path))
     lines = source.splitlines()[code.co_firstlineno - 1 :] or [b""]
     is_lambda = code.co_name == "<lambda>"
     if is_lambda and len(re.findall(rb"\blambda\b", lines[0])) != 1:
-        column = _column_of_lambda(code, source) if may_compile else None
-        if column is None:
-            return None
-        line = lines[0].replace(b"\xef\xbb\xbf", b"", code.co_firstlineno == 1)
-        lines[0] = line[: len(line) - len(line.lstrip())] + line[column:]
-    return b"".join(_tokens_of_function(b"\n".join(lines), is_lambda)).translate(None, b",'\"")
+        return None
+    return _tokens_of_function(b"\n".join(lines), is_lambda)
 
 
-def _describe_step(value: object, depth: int = 0) -> str:
-    """Tells apart the steps that one function has made, as in `[run_file(name) for name in names]`.
+def _find_entries_of_list(steps: Sequence) -> list[bytes] | None:
+    """Returns the text of each entry, such as `scale(100)`, if the program writes the list out in exactly one place."""
+    import ast
+    from importlib.util import decode_source
 
-    Only constants and functions count. Other objects may change, or differ between nodes, as a path outside of bin/ does.
-    """
+    scopes = [vars(module) for module in list(sys.modules.values()) if type(module) is types.ModuleType]
+    scopes = [scope for scope in scopes if any(value is steps for value in list(scope.values()))]
+    frame: types.FrameType | None = sys._getframe()
+    while frame is not None:
+        if frame.f_globals is not globals():
+            scopes.append(frame.f_globals)
+        frame = frame.f_back
+    found = []
+    for path, scope in {scope.get("__file__"): scope for scope in scopes}.items():
+        if not isinstance(path, str) or (source := _read_own_file(path)) is None:
+            continue
+        try:
+            # Given bytes, Python 3.9 and earlier count a byte order mark among the columns.
+            text = decode_source(source)
+            tree = ast.parse(text)
+        except (SyntaxError, ValueError):
+            continue
+        lines = text.encode().split(b"\n")
+        for node in ast.walk(tree):
+            if not isinstance(node, (ast.keyword, ast.Assign, ast.AnnAssign)) or not isinstance(node.value, (ast.List, ast.Tuple)):
+                continue
+            target = node.targets[0] if isinstance(node, ast.Assign) else getattr(node, "target", None)
+            name = node.arg if isinstance(node, ast.keyword) else getattr(target, "id", None)
+            entries = node.value.elts
+            is_whole = len(entries) == len(steps) and not any(isinstance(entry, ast.Starred) for entry in entries)
+            if is_whole and (name == "migrations" or scope.get(name or "") is steps):
+                spans = [(lines[each.lineno - 1 : each.end_lineno], each.col_offset, each.end_col_offset) for each in entries]
+                found.append([b"\n".join([*rows[:-1], rows[-1][:end]])[start:] for rows, start, end in spans])
+    if len(found) != 1:
+        return None
+    # In brackets, a line end does not end the entry.
+    return [_tokens_of_function(b"(" + entry + b")", False)[1:-1] for entry in found[0]]
+
+
+def _read_sql_files() -> dict[str, bytes]:
+    """Returns the content of the program's SQL files under each value that may stand for one: path, name or text."""
+    files: dict[str, bytes] = {}
+    for path in sorted(os.path.join(folder, name) for folder, _, names in os.walk("bin") for name in names if name.endswith(".sql")):
+        if content := _read_own_file(path):
+            parts = path.split(os.sep)
+            text = content.decode(errors="replace")
+            ends = (os.sep.join(parts[at:]) for at in range(len(parts)))
+            for value in {*ends, os.path.realpath(path), text, text.replace("\r\n", "\n")}:
+                files[value] = files.get(value, b"") + content
+    return files
+
+
+def _list_captured_strings(step: object) -> list[str]:
+    """Lists what a step was made with, as in `[run_file(path) for path in paths]`. A path to SQL is made absolute."""
     import functools
     import pathlib
 
-    kind = type(value)
-    if issubclass(kind, pathlib.PurePath):
-        value, kind = str(value), str
-    if kind is str and isinstance(value, str) and re.fullmatch(r"/(?!\*)[^\n\0]*", value):
-        path, root = os.path.realpath(value), os.path.realpath("bin") + os.sep
-        value = path[len(root) :] if path.startswith(root) else ""
-    if kind in (str, bytes, int, bool):
-        return hex(value) if isinstance(value, int) else ascii(value)
-    if depth > _STEP_DEPTH_MAX or (depth > 0 and not issubclass(kind, (tuple, type, functools.partial, types.FunctionType))):
-        return ""
-    name, parts = "", []
-    if isinstance(value, tuple):
-        parts = list(value)
-    elif isinstance(value, functools.partial):
-        parts = [value.func, *value.args, *sorted(value.keywords.items())]
-    elif (text := _text_of_step(value, True)) is not None:
-        function: types.FunctionType = getattr(value, "__wrapped__", value)  # type: ignore[arg-type]
-        # Lambdas that differ only in their defaults compile to the same, so one may have been taken for another.
-        name = (text.partition(b":")[2] if function.__code__.co_name == "<lambda>" else text).translate(None, b" \t\r\n").hex()
-        parts = [function.__defaults__, *sorted((function.__kwdefaults__ or {}).items())]
-        parts += [cell.cell_contents for cell in function.__closure__ or () if cell != types.CellType()]
-    elif hasattr(value, "__name__"):
-        name = ascii(value.__name__)
+    values: list[object]
+    if isinstance(step, functools.partial):
+        values = [*step.args, *step.keywords.values()]
+    elif isinstance(step, types.FunctionType):
+        values = [*(step.__defaults__ or ()), *(step.__kwdefaults__ or {}).values()]
+        values += [cell.cell_contents for cell in step.__closure__ or () if cell != types.CellType()]
     else:
-        name, parts = ascii(kind.__name__), sorted(getattr(value, "__dict__", {}).items())
-    return f"{name}({','.join(_describe_step(part, depth + 1) for part in parts)})"
+        values = list(getattr(getattr(step, "__self__", step), "__dict__", {}).values())
+    strings = [str(value) for value in values if issubclass(type(value), (str, pathlib.PurePath))]
+    return [os.path.realpath(each) if each.endswith(".sql") and os.path.isfile(each) else each for each in strings]
