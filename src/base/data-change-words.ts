@@ -17,7 +17,7 @@ export type ShownChange = {
 /** Whether something is gone that the old program had. Servers change their logs and caches in every run. */
 export function needsBackup(change: ShownChange): boolean {
   const { of, changed = 0, deleted = 0, renumbered = 0, droppedColumns = [] } = change
-  if (change.isInternal || change.isHarmless || of === 'migrations' || of === 'job notes') return false
+  if (change.isInternal || change.isHarmless || ['migrations', 'job runs', 'job notes'].includes(of)) return false
   return (of === 'files' ? deleted : changed + deleted + renumbered + droppedColumns.length) > 0
 }
 

@@ -17,9 +17,12 @@ export interface FileChange {
   kind: keyof Counts
 }
 
-/** `job notes` are the failures and pauses of jobs. `files` stands for all that nothing else explains. */
+/**
+ * `job runs` are repeating jobs that were due, and have only moved on to a later time. `job notes` are the failures and
+ * pauses of jobs. `files` stands for all that nothing else explains.
+ */
 export interface ItemChanges extends Counts {
-  of: 'keys' | 'jobs' | 'job notes' | 'uploads' | 'files'
+  of: 'keys' | 'jobs' | 'job runs' | 'job notes' | 'uploads' | 'files'
   /** The first of those that are changed or deleted, or else of the added files. */
   examples: string[]
 }
@@ -56,7 +59,7 @@ export function tally(of: ItemChanges['of'], changes: Iterable<FileChange>): Ite
 }
 
 /** Merges two lists that ascend by the bytes of their keys, so that no store has to fit into memory. */
-function* compareStores(folder: string, prefix = ''): Generator<FileChange> {
+function* compareStores(folder: string, prefix = ''): Generator<FileChange & { values?: [string, string] }> {
   const follow = (side: Side) => {
     const entries = within(side, () => {
       for (const each of ['kv', folder]) checkLinks(each)
@@ -73,25 +76,36 @@ function* compareStores(folder: string, prefix = ''): Generator<FileChange> {
     const order = old && now ? Buffer.compare(Buffer.from(old[0]), Buffer.from(now[0])) : old ? -1 : 1
     if (old && order < 0) yield { path: old[0], kind: 'deleted' }
     else if (now && order > 0) yield { path: now[0], kind: 'added' }
-    else if (old && old[1] !== now?.[1]) yield { path: old[0], kind: 'changed' }
+    else if (old && now && old[1] !== now[1]) yield { path: old[0], kind: 'changed', values: [old[1], now[1]] }
     if (order <= 0) old = nextOld()
     if (order >= 0) now = nextNew()
   }
 }
 
+/** Takes a job's `[time, every, due]` before and after. */
+function hasOnlyRun(values: [string, string]): boolean {
+  const [[time, every, due], [next, interval, nextDue]] = values.map((text) => JSON.parse(text))
+  const now = Date.now() / 1000
+  const isNextTurn = next > time && (next - time) % every === 0 && next <= now + every && nextDue <= now + every
+  return due <= now && interval === every && isNextTurn
+}
+
 function compareJobs(): ItemChanges[] {
   const names = new Set<string>()
+  const runs: FileChange[] = []
   function* jobs(): Generator<FileChange> {
-    for (const { path, kind } of compareStores(SCHEDULE_FOLDER, 'job/')) {
-      names.add(path.slice('job/'.length))
-      yield { path: path.slice('job/'.length), kind }
+    for (const { path, kind, values } of compareStores(SCHEDULE_FOLDER, 'job/')) {
+      const change = { path: path.slice('job/'.length), kind }
+      names.add(change.path)
+      if (values !== undefined && hasOnlyRun(values)) runs.push(change)
+      else yield change
     }
   }
   function* notes(): Generator<FileChange> {
     for (const change of compareStores(SCHEDULE_FOLDER))
       if (!names.has(/^(?:job|due\/\d+)\/(.*)/.exec(change.path)?.[1] ?? '')) yield change
   }
-  return [...tally('jobs', jobs()), ...tally('job notes', notes())]
+  return [...tally('jobs', jobs()), ...tally('job runs', runs), ...tally('job notes', notes())]
 }
 
 /** An upload has a file for each block, and one that describes it. */

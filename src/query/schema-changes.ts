@@ -113,7 +113,8 @@ class SchemaPair {
   /** Whether it has gone or come with a table that is reported as dropped or created. */
   #isExplained({ type, table }: Definition, side: string): boolean {
     const schema = this.#changes.get(fold(table))?.schema ?? 'kept'
-    if (schema !== 'kept') return type !== 'trigger' || side === 'before'
+    // A view may take the name of a table that has gone, or give way to one.
+    if (schema !== 'kept') return type !== 'view' && (type !== 'trigger' || side === 'before')
     const isShadow = "select 1 from pragma_table_list(?) where schema = ? and type = 'shadow'"
     return type === 'table' && this.db.selectValue(isShadow, [table, side]) !== undefined
   }

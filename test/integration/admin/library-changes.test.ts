@@ -58,3 +58,19 @@ it('counts jobs, keys, uploads, migrations and other files apart', async () => {
     'files +0 ~1 -0: such as kv/users.dat'
   ])
 })
+
+it('tells a repeating job that has only run from one that was postponed', async () => {
+  const dir = await makeTempDir()
+  const time = Math.floor(Date.now() / 1000) - 10
+  const schedules = { before: [time, time, time + 3600], after: [time + 3600, time + 7200, time + 7200] }
+  for (const [side, times] of Object.entries(schedules)) {
+    fs.mkdirSync(join(dir, side, 'state'), { recursive: true })
+    const jobs = new Jobs(100, false, { remind() {} }, join(dir, side, 'state'))
+    for (const [id, at] of times.entries()) jobs.schedule(`remind/${id}`, { at, every: 3600 })
+    jobs.save()
+  }
+  expect(await compare(dir)).toEqual([
+    'jobs +0 ~2 -0 lost: such as remind/1, remind/2',
+    'job runs +0 ~1 -0: such as remind/0'
+  ])
+})

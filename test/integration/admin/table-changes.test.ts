@@ -155,6 +155,14 @@ it.each([
   expect(changes.map((change) => `${change.name}: ${describeDataChange({ of: 'schema', ...change })}`)).toEqual(lost)
 })
 
+it('shows a view that gives way to a table of its name', () => {
+  const db = new sqlite.oo1.DB(':memory:')
+  db.exec(`attach ':memory:' as before; attach ':memory:' as after;
+    create view before.total as select 1; create table after.total(n)`)
+  expect(compareSchemas(db, compareTables(db) as TableChange[])).toMatchObject([{ name: 'view total', deleted: 1 }])
+  db.close()
+})
+
 it('agrees with a plain comparison of random tables', () => {
   let seed = 1
   const below = (bound: number) => {
