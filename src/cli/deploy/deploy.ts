@@ -58,6 +58,7 @@ import { describeChanges, findChanges } from './changes.js'
 import { finishDryRun, showTextChanges, tryOnCopy } from './dry-run.js'
 import { refuseDestructive, warnOfFaults, warnOfProgramFaults } from './faults.js'
 import { awaitFirstRun, awaitTrial } from './first-run.js'
+import { warnOfOldMigrations } from './old-migrations.js'
 import { refuseUndone } from './undone.js'
 
 export interface DeployOptions extends ApprovalOptions, CommandOptions, Pick<GrantOptions, 'deny'> {
@@ -183,6 +184,7 @@ export async function deploy(dirs: string[], named: string, options: DeployOptio
   const foundEarly = faulty ?? (await findStoredFaults(dir, hash))
   warnOfFaults(foundEarly, dir)
   if (options.dryRun) return finishDryRun(trial, options.json === true)
+  if (known === null && hash !== inForce) await warnOfOldMigrations(dir, hash)
   // A trial of this program that is under way counts as this deploy.
   const afterSeq = (deployments.at(-1) as Deployment).seq - (hash === inForce ? 1 : 0)
   const check = (each: string) => refuseUndone(each, hash, afterSeq)
