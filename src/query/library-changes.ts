@@ -122,14 +122,22 @@ function compareUploads(files: FileChange[]): ItemChanges[] {
 }
 
 function compareMigrations(): MigrationChanges[] {
+  const readLines = (name: string) => {
+    const path = locate(name)
+    return path ? fs.readFileSync(path, 'latin1').split('\n').slice(0, -1) : []
+  }
   const read = (side: Side) =>
     within(side, () => {
-      const [, path] = ['migrations.count', 'migrations.sums'].map(locate)
-      return { count: countMigrations(), sums: path ? fs.readFileSync(path, 'latin1').split('\n').slice(0, -1) : [] }
+      // This throws if a link leads out of the state.
+      locate('migrations.count')
+      return { count: countMigrations(), sums: readLines('migrations.sums') }
     })
   const [old, now] = [read('before'), read('after')]
+  // The steps that one function has made share a checksum, but their fingerprints may tell them apart.
+  const fingerprints = within('after', () => readLines('migrations.fingerprints'))
   const repeats = now.sums.flatMap((sum, at) => {
-    const of = old.sums.lastIndexOf(sum) + 1
+    const isAlike = (other: number) => fingerprints[at] === undefined || fingerprints[at] === fingerprints[other]
+    const of = old.sums.findLastIndex((each, other) => each === sum && isAlike(other)) + 1
     return at >= old.count && of > 0 && sum !== '-' ? { step: at + 1, of } : []
   })
   const added = Math.max(now.count - old.count, 0)

@@ -74,3 +74,14 @@ it('tells a repeating job that has only run from one that was postponed', async 
     'job runs +0 ~1 -0: such as remind/0'
   ])
 })
+
+it('takes no step for a repeat that its fingerprint tells from the old one', async () => {
+  const dir = writeTree(await makeTempDir(), {
+    'before/state/migrations.count': '1\n',
+    'before/state/migrations.sums': 'a\n',
+    'after/state/migrations.count': '2\n',
+    'after/state/migrations.sums': 'a\na\n',
+    'after/state/migrations.fingerprints': 'a 1\na 2\n'
+  })
+  expect(await compare(dir)).toEqual(['migrations +1 ~0 -0: runs step 2'])
+})
