@@ -41,7 +41,9 @@ describe('an operator', { timeout: 240_000 }, () => {
     const after = await listDeployed()
     expect(after.at(-1)).toBe(goodHash)
     expect(await callCli(words)).toMatchObject({ code: 0, stdout: expect.stringContaining('in force already') })
-    expect(await deploy('previous')).toMatchObject({ code: 0, stderr: expect.stringContaining('gone back already') })
+    // A script that has deployed the older program on purpose must not believe that it has left it again.
+    const bothWays = expect.stringMatching(`gone back already.*${goodHash}, that is done.*deploy ${badHash}`)
+    expect(await deploy('previous')).toMatchObject({ code: 1, stderr: bothWays })
     expect(await listDeployed()).toEqual(after)
     const late = await callCli(['deploy', dir, badHash as string, '--dry-run', '--no-try'])
     expect(late.stderr).toContain('undoes that rollback')

@@ -241,13 +241,13 @@ function findHash(named: string, deployments: Deployment[]): Hash | null {
   }
   const previous = withoutUndone(deployments).at(-2)
   if (previous === undefined) throw new CliError('there is no previous program: this network has run only its original')
-  // An operator who comes late finds that the others have gone back already. The program before that is the bad one.
   const leftAt = traceRollbacks(deployments).abandoned.get(previous.hash)
   if (leftAt === undefined) return previous.hash
-  printNote(
-    `the network has gone back already, at ledger ${leftAt}, so the program in force stays. To undo that rollback, name the abandoned program: ${previous.hash}`
+  // An operator who comes late wants the program in force. One who has just deployed it again wants to leave it.
+  const [kept, left] = [deployments.at(-1) as Deployment, previous].map(({ hash }) => nameProgram(hash))
+  throw new CliError(
+    `the network has gone back already, at ledger ${leftAt}, so "previous" would undo that rollback, and nothing was approved. If you meant to go back to ${kept}, that is done. To undo the rollback, deploy ${left}`
   )
-  return (deployments.at(-1) as Deployment).hash
 }
 
 /** A node whose hp.cfg has become invalid since its start must still be able to approve a program. */
