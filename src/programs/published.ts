@@ -39,7 +39,7 @@ async function openOriginal(config: NodeConfig) {
   const checkSecret = (path: string) => (hasSecretName(path) || isLeftOut(path, included) ? 'may hold secrets' : null)
   const checkPublishable: PublishCheck = (real) => checkPrivate(real) ?? checkSecret(relative(realRoot, real))
   const checkContent = async (real: string) =>
-    isNodeKey(await findSecretKey(real, [config.keys.secretKey])) ? HOLDS_NODE_KEY : null
+    isNodeKey(await findSecretKey(real, [config.keys.secretKey])) ? `${HOLDS_NODE_KEY}: take that out` : null
   return { root, included, checkPublishable, checkContent }
 }
 

@@ -3,8 +3,8 @@
  * those, and whoever has a node's key can vote as that node.
  *
  * Files are judged by their content, because a backup or a copy of hp.cfg may have any name. A secret key proves itself:
- * its second half is the public key of its first. It is a node's if a list of validators stands near it, as in hp.cfg,
- * which a backup and a tar file hold as plain text. The keys of known nodes are found without that context.
+ * its second half is the public key of its first. It is a node's if a list of validators and a program stand near it, as
+ * in hp.cfg, which a backup and a tar file hold as plain text. The keys of known nodes are found without that context.
  *
  * This guards against accidents. It looks into gzip and zip, but cannot see through other packing or encryption.
  */
@@ -29,9 +29,10 @@ const FIELDS = ['seckey', 'private_key']
 const WIDE_FIELD = Buffer.from('seckey', 'utf16le').subarray(0, -1)
 /** Quotes vary, because a bundler may have inlined the file, as an object or as a string. */
 const SECRET = /(?:seckey|private_key)\W{1,12}(?:ed)?([0-9a-f]{128})(?![0-9a-f])/gi
-const VALIDATORS = /unl(?:\W|\\[nrt]){1,80}[0-9a-f]{64}/i
-/** The key and the list of validators are at most this far apart. */
-const NEAR_BYTES = 16 * 1024
+/** Every hp.cfg has both. A client's settings may list the validators too, but name no program. */
+const NODE_FIELDS = [/unl(?:\W|\\[nrt]){1,80}[0-9a-f]{64}/gi, /(?:binary|bin_path)\W{0,4}:/g]
+/** These are at most this far from the key. Up to 1,024 addresses of peers lie between. */
+const NEAR_BYTES = 128 * 1024
 /** A small file may unpack to any size. */
 const UNPACKED_BYTES_MAX = 256 * 1024 * 1024
 /** So much of each packed entry of a zip file is read. That covers hp.cfg, also at the start of a backup. */
@@ -52,12 +53,16 @@ const verdicts = new BoundedMap<string, { stamp: string; owner: Promise<KeyOwner
  */
 export async function findSecretKey(place: string, known: readonly Uint8Array[] = []): Promise<KeyOwner | null> {
   const { ino, size, mtimeMs, ctimeMs } = fs.statSync(place)
-  const stamp = `${ino} ${size} ${mtimeMs} ${ctimeMs} ${known.map((key) => Buffer.from(key).toString('hex', 32, 40))}`
-  const cached = verdicts.get(place)
+  const stamp = `${ino} ${size} ${mtimeMs} ${ctimeMs}`
+  const question = `${known.map((key) => Buffer.from(key).toString('hex', 32, 40))} ${place}`
+  const cached = verdicts.get(question)
   if (cached?.stamp === stamp) return await cached.owner
-  const owner = scan(readContent(place, size), known.flatMap(spellingsOf))
-  verdicts.set(place, { stamp, owner })
-  owner.catch(() => verdicts.delete(place))
+  // The keys in published packages belong to their tests, and the program's author cannot take them out.
+  const owner = scan(readContent(place, size), known.flatMap(spellingsOf)).then((found) =>
+    found !== 'known' && place.includes('/node_modules/') ? null : found
+  )
+  verdicts.set(question, { stamp, owner })
+  owner.catch(() => verdicts.delete(question))
   return await owner
 }
 
@@ -89,16 +94,29 @@ function spellingsOf(secretKey: Uint8Array): Buffer[] {
 
 async function scan(pieces: AsyncIterable<Buffer>, spellings: Buffer[]): Promise<KeyOwner | null> {
   let found: KeyOwner | null = null
-  let tail: Buffer = Buffer.alloc(0)
-  for await (const piece of pieces) {
-    const bytes = tail.length === 0 ? piece : Buffer.concat([tail, piece])
+  for await (const bytes of overlap(pieces)) {
     if (spellings.some((spelling) => bytes.includes(spelling))) return 'known'
     const owner = judge(bytes)
     if (owner === 'node' && spellings.length === 0) return owner
     if (found !== 'node') found = owner ?? found
-    tail = bytes.subarray(-2 * NEAR_BYTES)
   }
   return found
+}
+
+/** Joins pieces into large ones that each repeat the end of the one before, so that a whole hp.cfg lies within one. */
+async function* overlap(pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  let held: Buffer[] = []
+  let newBytes = 0
+  for await (const piece of pieces) {
+    held.push(piece)
+    newBytes += piece.length
+    if (newBytes < 8 * NEAR_BYTES) continue
+    const bytes = Buffer.concat(held)
+    yield bytes
+    held = [bytes.subarray(-2 * NEAR_BYTES)]
+    newBytes = 0
+  }
+  if (newBytes > 0) yield Buffer.concat(held)
 }
 
 function judge(bytes: Buffer): KeyOwner | null {
@@ -106,10 +124,14 @@ function judge(bytes: Buffer): KeyOwner | null {
   if (!isWide && !FIELDS.some((field) => bytes.includes(field))) return null
   // Without its zeros, ASCII in UTF-16 reads as it does in UTF-8.
   const text = isWide ? bytes.toString('latin1').replaceAll('\0', '') : bytes.toString('latin1')
+  // Each field is searched for once, because a file may hold thousands of users' keys.
+  const fields = NODE_FIELDS.map((field) => Array.from(text.matchAll(field), ({ index }) => index))
   let owner: KeyOwner | null = null
   for (const { 1: hex = '', index } of text.matchAll(SECRET)) {
+    const isInConfig = fields.every((places) => places.some((at) => Math.abs(at - index) <= NEAR_BYTES))
+    if (owner !== null && !isInConfig) continue
     if (!isKeyPair(hex.slice(64).toLowerCase(), Buffer.from(hex, 'hex'))) continue
-    if (VALIDATORS.test(text.slice(Math.max(0, index - NEAR_BYTES), index + NEAR_BYTES))) return 'node'
+    if (isInConfig) return 'node'
     owner = 'user'
   }
   return owner

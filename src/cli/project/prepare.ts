@@ -105,9 +105,7 @@ export async function prepareProgram(named: string, options: PrepareOptions): Pr
   const { manifest, sourceOf, firstState, notes } = program
   const code = manifest.files.filter(({ link }) => link === undefined).map(({ path }) => sourceOf(path))
   const data = firstState === null ? [] : [...firstState.taken].map((path) => placeOf(firstState, path))
-  const ofUsers = await refuseNodeKeys([...new Set(code), ...data], options.secretKeys)
-  // The keys in published packages belong to their tests.
-  const risky = ofUsers.filter((place) => !place.includes('/node_modules/'))
+  const risky = await refuseNodeKeys([...new Set(code), ...data], options.secretKeys)
   if (risky.length > 0) notes.push(`every peer can fetch the secret key in ${listSome(risky)}, and sign as its user`)
   return program
 }

@@ -48,9 +48,13 @@ it('hp.cfg is recognised however it is saved or packed', async () => {
     'as a string in a bundle': `const settings = ${JSON.stringify(text)}`,
     'as an object in a bundle': text.replace(/"(\w+)":/g, '$1:'),
     'of HotPocket': text.replace('"seckey": "', '"private_key": "ed'),
+    'with many peers': text.replace('"peers": [', `$&${`"/dns4/a.example/tcp/1/p2p/${'Q'.repeat(52)}",`.repeat(1000)}`),
     'UTF-16': wide,
     'UTF-16, big-endian': Buffer.from(wide).swap16(),
-    'across two pieces': Buffer.concat([Buffer.alloc(PIECE_BYTES - text.indexOf('seckey') - 70), Buffer.from(text)]),
+    'across two pieces': Buffer.concat([
+      Buffer.alloc(2 * PIECE_BYTES - text.indexOf('seckey') - 70),
+      Buffer.from(text)
+    ]),
     'tar with gzip': execFileSync('tar', ['czf', '-', '-C', config.dir, '.']),
     zip: execFileSync('python3', ['-c', script, contractPaths(config.dir).config])
   }
@@ -105,13 +109,22 @@ it("a user's key is taken, with a note", async () => {
   expect(notes).toEqual([expect.stringMatching(/secret key in .*bot.json/)])
 })
 
+it("a client's settings and a package's test data are no node's key, but a known key is one there too", async () => {
+  const settings = JSON.stringify({ ...JSON.parse(userKey), unl: [config.keys.publicKey] })
+  const project = await projectOf({ 'bin/bot.json': settings, 'bin/node_modules/kit/test/node.json': text })
+  const { notes } = await prepareProgram(project, { workDir: await makeTempDir() })
+  expect(notes).toEqual([expect.stringMatching(/secret key in \S*bot.json, and sign/)])
+  const deploying = prepareProgram(project, { workDir: await makeTempDir(), secretKeys: [secretKey] })
+  await expect(deploying).rejects.toThrow("node.json holds a node's secret key")
+})
+
 it('a node withholds a key that was put into its directory by hand', async () => {
   const own = await makeNode()
   writeTree(own.dir, { 'bin/hp-public/saved': own.text, 'bin/hp-public/page': userKey, 'state/other': text })
   const withheld: string[] = []
   const { files } = await readManifest(own.config, (words) => withheld.push(words))
   expect(files.map(({ path }) => path)).toEqual(['bin/hp-public/page', 'bin/run'])
-  expect(withheld).toEqual([expect.stringContaining('saved holds a node')])
+  expect(withheld).toEqual([expect.stringMatching(/saved holds a node.*take that out/)])
   await expect(readPiece(own.config, ['bin/hp-public/saved'], 0)).rejects.toThrow('there is no file')
   const find = (name: string) => new PageFiles().find(join(own.dir, 'bin'), [name])
   expect([await find('saved'), await find('page')]).toEqual([null, expect.objectContaining({ bytes: userKey.length })])
