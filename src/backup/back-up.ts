@@ -2,6 +2,7 @@
 import { resolve } from 'node:path'
 import type { BackupResult } from '../admin/index.js'
 import { contractPaths, isScratchPath, loadConfig, removeAbandonedScratch } from '../config/index.js'
+import { checkBackupFolder } from './place.js'
 import { recordBackup } from './record.js'
 import { rotateBackups } from './rotation.js'
 import { type BackupOptions, type BackupParts, writeBackup } from './write-backup.js'
@@ -21,6 +22,8 @@ export async function backUp(parts: BackupParts, path: string, order: BackupOrde
   if (isScratchPath(path)) return await write(path)
   const run = async (): Promise<BackupResult> => {
     if (keep === undefined) return await write(path)
+    // The rotation makes the folder, and even an empty one would change the state.
+    if (order.keys !== false) await checkBackupFolder(dir, path)
     const { publicKey } = (await loadConfig(dir, { checkFiles: false })).keys
     return await rotateBackups({ folder: resolve(path), nodeDir: dir, keep, publicKey, signal }, write)
   }

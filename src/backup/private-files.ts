@@ -9,7 +9,7 @@
  *   the backup that its sandbox hides, and could read them after a restore.
  */
 
-import type { Stats } from 'node:fs'
+import { closeSync, openSync, readSync, type Stats } from 'node:fs'
 import { type FileHandle, lstat, mkdir, open, opendir, readlink, realpath, symlink } from 'node:fs/promises'
 import { dirname, join, posix } from 'node:path'
 import { MIRROR_FOLDER } from '../adapters/options.js'
@@ -54,6 +54,17 @@ function checkPath(path: string): string | undefined {
 
 const depthOf = (path: string): number => path.split('/').length - 1
 const stampOf = ({ ino, size, mtimeMs, ctimeMs }: Stats): string => `${ino} ${size} ${mtimeMs} ${ctimeMs}`
+
+/** Reads synchronously, because for thousands of files the calls through the thread pool cost several times as much. */
+function readHead(place: string): Buffer {
+  const head = Buffer.alloc(HEAD_BYTES)
+  const fd = openSync(place, OPEN_READ)
+  try {
+    return head.subarray(0, readSync(fd, head, 0, HEAD_BYTES, 0))
+  } finally {
+    closeSync(fd)
+  }
+}
 
 function listSome(paths: string[]): string {
   const more = paths.length > NAMES_SHOWN ? ` and ${paths.length - NAMES_SHOWN} more` : ''
@@ -177,11 +188,8 @@ export class PrivateFiles {
       if (checkLinkTarget(target, depthOf(path)) === undefined) this.#outline.push({ kind: 'link', path, target })
       else this.#omit(path, "a link must be relative, and stay within the node's directory")
     } else if (found.isFile()) {
-      const file = await this.#open(path)
-      if (file === undefined) return
       // Each backup in the node's directory would otherwise hold all earlier ones.
-      if (beginsLikeArchive(await readRange(file, 0, HEAD_BYTES).finally(() => file.close())))
-        this.#omit(path, 'a backup holds no other backups or exports')
+      if (beginsLikeArchive(readHead(place))) this.#omit(path, 'a backup holds no other backups or exports')
       else this.#files.push({ path, bytes: found.size })
     }
   }

@@ -6,8 +6,8 @@
  * execution with the same result could bring the state up to them, and an execution need not be repeatable.
  */
 
-import { open, readdir, readlink, realpath, stat } from 'node:fs/promises'
-import { dirname, join, resolve } from 'node:path'
+import { open, readdir, readlink, stat } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { BackupResult } from '../admin/index.js'
 import { listIfThere, readPieces, withOpen } from '../base/files.js'
@@ -32,6 +32,7 @@ import { ArchiveError, toArchiveError } from './errors.js'
 import { type LedgerProgress, writeLedgerFrames } from './ledger-frames.js'
 import { OBSERVERS_MAX, savedMetas } from './metas.js'
 import { findProgramFaults, type ProgramCheck } from './needed-programs.js'
+import { checkBackupFolder } from './place.js'
 import { PrivateFiles } from './private-files.js'
 
 /** This many ledgers below the tip are searched for the state's root. */
@@ -85,7 +86,7 @@ export async function writeBackup(
   options: BackupOptions = {}
 ): Promise<BackupResult> {
   const { ledgers, state } = parts
-  if (options.keys !== false) await refusePublicPlace(parts.dir, path)
+  const ofPlace = options.keys === false ? [] : await checkBackupFolder(parts.dir, dirname(path))
   const unpin = await ledgers.pin()
   let pinned: PinnedState | undefined
   try {
@@ -93,7 +94,8 @@ export async function writeBackup(
     await awaitCommit(parts, hasWork(tip) ? tip.seq + 1 : tip.seq, options)
     pinned = await state.pin()
     if (pinned === undefined) throw new ArchiveError('missing', NO_AGREED_STATE)
-    return await writePinned(parts, path, options, pinned, tip.seq)
+    const result = await writePinned(parts, path, options, pinned, tip.seq)
+    return { ...result, notes: [...ofPlace, ...result.notes] }
   } catch (error) {
     if (!(error instanceof StateError)) throw error
     if (error.code !== 'snapshot-damaged') throw new ArchiveError('io', error.message, { cause: error })
@@ -233,20 +235,6 @@ async function findFilesOutside(config: NodeConfig, saved: PrivateFiles): Promis
     notes.push(`the contract's executable, ${written.includes('/') ? binary : written}, is not in it`)
   }
   return notes
-}
-
-/** Peers fetch the state and the program, and a part of the program is served as the web page. */
-async function refusePublicPlace(dir: string, path: string): Promise<void> {
-  const { bin, state, programs } = contractPaths(dir)
-  const [folder, ...shared] = await Promise.all(
-    [dirname(resolve(path)), bin, state, programs].map((place) => realpath(place).catch(() => null))
-  )
-  const around = shared.find((place) => place !== null && `${folder}/`.startsWith(`${place}/`))
-  if (around !== undefined)
-    throw new ArchiveError(
-      'io',
-      `a backup holds the secret key, and peers can fetch ${around}: name a place outside it`
-    )
 }
 
 /** Writes the original program as bin/, and the deployed programs. The restored node installs the program in force. */

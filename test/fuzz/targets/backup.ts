@@ -71,14 +71,16 @@ const WORDS = [
   'bin/a',
   'state/a',
   'cfg/hp.cfg',
+  'hist/journal',
+  'own/way/x',
   'wishes'
 ]
 
 /** A change within the JSON of a frame, and of the frame's content when it has none. */
 function mutateFrame({ type, payload }: Frame, random: Random): Frame {
-  const { manifest, entry, piece, meta } = BACKUP_FRAMES
+  const { manifest, entry, piece, meta, private: own } = BACKUP_FRAMES
   if (type === piece) return { type, payload: mutateBytes(payload, payload, random) }
-  if (type !== manifest && type !== entry && type !== meta) {
+  if (type !== manifest && type !== entry && type !== meta && type !== own) {
     return { type, payload: mutateProtobuf(payload, payload, random) }
   }
   const text = Buffer.from(payload).toString()
@@ -97,13 +99,13 @@ function mutateFrames(input: Uint8Array, random: Random): Uint8Array {
     case 1:
       return joinFrames(line, frames.toSpliced(random.between(0, frames.length), 0, frame))
     case 2:
-      return joinFrames(line, frames.with(at, { ...frame, type: random.between(0, 20) }))
+      return joinFrames(line, frames.with(at, { ...frame, type: random.between(0, BACKUP_FRAMES.private) }))
     default:
       return joinFrames(line, frames.with(at, mutateFrame(frame, random)))
   }
 }
 
-/** A contract directory with a short chain, a state with all that a state can have, and an approval. */
+/** A contract directory with a short chain, a state with all that a state can have, private files and an approval. */
 async function makeBackups(root: string): Promise<{ seeds: Uint8Array[]; stateRoot: string }> {
   const dir = join(root, 'node')
   await createContractDir(dir, {
@@ -117,6 +119,10 @@ async function makeBackups(root: string): Promise<{ seeds: Uint8Array[]; stateRo
   fs.mkdirSync(join(paths.state, 'dir'))
   fs.writeFileSync(join(paths.state, 'dir', 'file'), 'content')
   fs.symlinkSync('dir/file', join(paths.state, 'link'))
+  fs.mkdirSync(join(dir, 'own'))
+  fs.writeFileSync(join(dir, 'own', 'key'), 'private')
+  fs.writeFileSync(join(paths.cfg, 'tool'), '', { mode: 0o700 })
+  fs.symlinkSync('../hist', join(dir, 'own', 'way'))
   const state = await StateStore.open({ stateDir: paths.state, metaDir: paths.snapshot, log: silent })
   const { root: stateRoot } = await state.scan()
   await state.commit(stateRoot)
@@ -193,7 +199,7 @@ export const backupTargets = [
         shape: 'bytes',
         errors: [ArchiveError, ConfigError],
         seeds,
-        words: ['hp-p2p ledgers 1\n', 'hp-p2p backup 1\n'],
+        words: ['hp-p2p ledgers 1\n', 'hp-p2p backup 1\n', 'hp-p2p backup 2\n'],
         mutate: mutateFrames,
         maxBytes: 32_768,
         run: async (input) => {

@@ -20,6 +20,7 @@ import { gzipSync } from 'node:zlib'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { ArchiveWriter, writeArchive } from '../../../src/backup/archive.js'
+import { backUp } from '../../../src/backup/back-up.js'
 import { BACKUP_FRAMES, PIECE_BYTES_MAX } from '../../../src/backup/entries.js'
 import {
   ArchiveError,
@@ -566,6 +567,7 @@ describe('the private files', () => {
       contractstatebytes: 1 << 20
     })
     const { notes } = await writeBackup(node, at('tuesday'))
+    expect(notes.shift()).toContain('the contract can read this backup')
     expect(notes.map((note) => /lacks (.*?):/.exec(note)?.[1]).sort()).toEqual([
       'huge',
       'outer',
@@ -598,6 +600,9 @@ it('a backup with the key is not written where peers would fetch it', async () =
   await symlink(join(node.dir, 'state'), fileOf('way'))
   for (const path of ['node/state/backup', 'node/bin/lib/backup', 'way/backup'])
     await expect(writeBackup(node, fileOf(path))).rejects.toThrow('peers can fetch')
+  await expect(backUp(node, fileOf('way/nightly/node'), { keep: 3 })).rejects.toThrow('peers can fetch')
+  expect(await readdir(join(node.dir, 'state'))).not.toContain('nightly')
+  expect((await writeBackup(node, fileOf('node/hist/backup'))).notes.join()).not.toContain('contract can read')
 })
 
 describe('a file that is no good backup', () => {
