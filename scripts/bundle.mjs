@@ -74,9 +74,13 @@ function WITH_RESOLVERS() {
   keepNames: true,
   legalComments: 'none',
   metafile: true,
-  // White space stays, because the comments name each bundled package, and let bundlers leave parts out.
-  minifySyntax: true
+  // Lines and comments stay, because those name each bundled package, and let bundlers leave parts out.
+  minifySyntax: true,
+  // Then no string spans two lines, so the indentation can go, which is a tenth of these files.
+  supported: { 'template-literal': false }
 })
+for (const file of Object.keys(library.metafile.outputs))
+  writeFileSync(file, readFileSync(file, 'utf8').replace(/^ +/gm, ''))
 pruneTypes('dist', `${LIBRARY}/types`, ['index.d.ts', 'client/index.d.ts', 'client/node.d.ts', 'client/seal.d.ts'])
 
 // Three quarters of sodium-native are builds for systems and runtimes on which no node runs.
