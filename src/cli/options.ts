@@ -86,10 +86,12 @@ export function nodeAddress(pasted: string): string {
 
 const noNodes = new Set<string>()
 
-/** For a path that root has found to be a file. Its owner must not get a node past that look by renaming. */
+/** For a path that root has found to be no node. Its owner must not get a node past that look by renaming. */
 export function markAsNoNode(path: string): void {
   noNodes.add(path)
 }
+
+export const isMarkedAsNoNode = (path: string): boolean => noNodes.has(path)
 
 export async function requireContractDir(dir: string): Promise<void> {
   if (noNodes.has(dir) || !(await asOwnerOf(dir, () => isContractDir(dir)))) throw await explainNoNode(dir)

@@ -20,10 +20,15 @@ export interface User {
 
 export const ROOT: User = { uid: 0, gid: 0 }
 
+const IS_STARTED_BY_ROOT = process.getuid?.() === 0
+
 let current = ROOT
 
 /** True while a process of root acts as another user. */
 export const hasLeftRoot = (): boolean => current.uid !== 0
+
+/** Like `hasLeftRoot`, but it stays true after `giveUpRoot`. */
+export const wasRoot = (): boolean => IS_STARTED_BY_ROOT && process.getuid?.() !== 0
 
 /** The user that a process of root acts as. */
 export const currentUser = (): User => current
@@ -59,8 +64,8 @@ export async function asUser<T>(user: User, work: () => Promise<T>): Promise<T> 
   // Root in a container may lack the right to change anything about its user.
   if (user.uid === 0 && !hasLeftRoot() && process.getuid?.() === 0)
     return await work().finally(() => hasLeftRoot() && becomeUser(ROOT))
-  becomeUser(user)
   try {
+    becomeUser(user)
     return await work()
   } finally {
     becomeUser(before)

@@ -7,6 +7,7 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { shellWord } from '../../src/base/shell-word.js'
 import { type CliResult, finishCli } from '../unit/cli/run-cli.js'
 import { needs } from './needs.js'
 import { findFreePort } from './ports.js'
@@ -33,6 +34,8 @@ export interface How {
   cwd?: string
   /** The operator has called sudo. */
   isSudo?: boolean
+  /** Node.js lies where only root may go, or root may not change its user. */
+  limit?: 'closed Node.js' | 'no CAP_SETUID'
 }
 
 export const giveTo = (uid: number, path: string): void => void execFileSync('chown', ['-Rh', `${uid}:${uid}`, path])
@@ -72,12 +75,16 @@ export class SharedMachine {
     return [...new Set(lines.map(Number))]
   }
 
-  start(args: string[], { uid = 0, cwd = this.base, isSudo = false }: How = {}): ChildProcess {
-    const mounts = `mount --bind "$0/lib" /var/lib; mount -t tmpfs none /run; [ ! -d ${UNITS} ] || mount --bind "$0/units" ${UNITS}`
+  start(args: string[], { uid = 0, cwd = this.base, isSudo = false, limit }: How = {}): ChildProcess {
+    let mounts = `mount --bind "$0/lib" /var/lib; mount -t tmpfs none /run; [ ! -d ${UNITS} ] || mount --bind "$0/units" ${UNITS}`
     const user = uid === 0 ? [] : ['setpriv', `--reuid=${uid}`, `--regid=${uid}`, '--clear-groups']
+    if (limit === 'no CAP_SETUID') user.push('setpriv', '--bounding-set=-setuid')
+    const node = limit === 'closed Node.js' ? '/run/closed/node' : process.execPath
+    if (node !== process.execPath)
+      mounts += `; mkdir -m 700 /run/closed; touch ${node}; mount --bind ${shellWord(process.execPath)} ${node}`
     const sudo = isSudo && { SUDO_UID: `${OPERATOR}`, SUDO_GID: `${OPERATOR}`, SUDO_COMMAND: 'hp-p2p' }
     const env = { PATH: process.env.PATH, HOME: '/nonexistent/home', XDG_CACHE_HOME: '/run/cache', ...sudo }
-    const words = ['--mount', 'sh', '-ec', `${mounts}; exec "$@"`, this.base, ...user, process.execPath, BIN, ...args]
+    const words = ['--mount', 'sh', '-ec', `${mounts}; exec "$@"`, this.base, ...user, node, BIN, ...args]
     const child = spawn('unshare', words, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] })
     this.#children.add(child)
     return child.once('close', () => this.#children.delete(child))

@@ -1,10 +1,11 @@
 /** Every command of the program, as root, in every scene of the oracle. */
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { symlinkSync } from 'node:fs'
+import { statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { judge, LINES, listCommands, SCENES } from '../helpers/root-oracle.js'
-import { giveTo, NEEDS_USERS, OPERATOR, SharedMachine, STRANGER } from '../helpers/shared-machine.js'
+import { ACCOUNT, giveTo, NEEDS_USERS, NODES, OPERATOR, SharedMachine, STRANGER } from '../helpers/shared-machine.js'
 import { waitUntil } from '../helpers/wait.js'
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 120_000 })
@@ -54,6 +55,58 @@ describe('root', NEEDS_USERS, () => {
       swapper.kill()
       if (swapper.exitCode === null) await once(swapper, 'close')
     }
+  })
+
+  it('does not build a project that a user puts in place after the look at it', async () => {
+    const pipe = machine.at('inputs')
+    execFileSync('mkfifo', ['-m', '666', pipe])
+    const checking = machine.run(['check', machine.at('tmp/late'), '--adapter', 'stdio', '--inputs', pipe])
+    // The command opens its inputs after the look, and reads them before the build.
+    const inputs = await open(pipe, 'w')
+    machine.makeProject('tmp/late', STRANGER)
+    machine.takeStarts()
+    await inputs.writeFile('hello\n')
+    await inputs.close()
+    const { err } = await checking
+    expect(machine.takeStarts(), err).toEqual([STRANGER])
+  })
+
+  it('checks an example while it stands in a folder such as /tmp', async () => {
+    const { code, err } = await machine.run(['check', 'echo', '--rounds', '1'], { cwd: machine.at('tmp') })
+    expect(code, err).toBe(0)
+  })
+
+  it('runs a mounted project on a network while Node.js is closed to its owner', async () => {
+    const made = machine.at('stranger/example')
+    await machine.run(['init', made, '--example', 'echo'], { limit: 'closed Node.js' })
+    giveTo(STRANGER, made)
+    const ran = await machine.run(['dev', made, '--once', '--nodes', '1'], { limit: 'closed Node.js' })
+    expect(ran.code, ran.err).toBe(0)
+  })
+
+  it('under sudo, puts no stranger’s project on a network of root’s', async () => {
+    const project = machine.makeProject('stranger/shared', STRANGER)
+    machine.folder('stranger/shared/.devnet', 0, 0o755)
+    await machine.copyNode('stranger/shared/.devnet/node1', 0)
+    machine.takeStarts()
+    const { err } = await machine.run(['dev', project, '--once', '--nodes', '1'], { isSudo: true })
+    expect([machine.takeStarts(), err]).toEqual([[], expect.stringContaining('would run as root')])
+  })
+
+  it('keeps running its own node whose settings are mounted from another user', async () => {
+    const dir = await machine.copyNode('mounted', 0)
+    giveTo(STRANGER, `${dir}/cfg`)
+    machine.takeStarts()
+    const { err } = await (await machine.startNode(dir))()
+    expect([machine.takeStarts(), err]).toEqual([[0], expect.stringContaining(`which user ${STRANGER} can change`)])
+  })
+
+  it('makes a service’s node from a HotPocket contract in the operator’s closed home', async () => {
+    const folder = machine.folder('operator/dist', OPERATOR, 0o755)
+    writeFileSync(`${folder}/index.js`, '')
+    const { code, err } = await machine.run(['new', `${NODES}/hot`, '--hotpocket', folder], { isSudo: true })
+    expect(code, err).toBe(0)
+    expect(statSync(machine.at('lib/hp-p2p/hot/state/index.js')).uid).toBe(ACCOUNT)
   })
 
   it('approves on the running nodes of two users in one command', async () => {

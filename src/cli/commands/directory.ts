@@ -34,7 +34,7 @@ import { type ExecTimeoutOption, execTimeoutOption, warnOfLongBudget } from '../
 import { foundingKeysOf } from '../project/founding.js'
 import { addGrantOptions, decideOnNeeds, type GrantOptions } from '../project/grants.js'
 import { listSome, type PrepareOptions, type Program, prepareProgram, writeProgram } from '../project/prepare.js'
-import { buildAsOwner, lookAsOwner } from '../sudo/build.js'
+import { buildAsOwner, lookAsOwner, withReadableFolder } from '../sudo/build.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
 import { inWorkFolder } from '../work-folder.js'
 
@@ -179,7 +179,7 @@ async function runNew(dir: string, options: NewOptions): Promise<void> {
   } else {
     const keys = { ...extra, ...decideOnNeeds([], options) }
     if (options.hotpocket === undefined) await createContractDir(dir, { ...options, ...contract, extra: keys })
-    else await createForHotPocket(dir, options.hotpocket, options, keys)
+    else await withReadableFolder(options.hotpocket, (folder) => createForHotPocket(dir, folder, options, keys))
   }
   const ready = await loadConfig(dir).catch(() => null)
   const config = ready ?? (await loadConfig(dir, { checkFiles: false }))

@@ -31,7 +31,7 @@ import { withProgress } from '../operator/long-task.js'
 import { readFullNetworkId } from '../operator/network-id.js'
 import { type OfflineLedgers, readLedger, readLedgers } from '../operator/node-api.js'
 import { type RecoveryOption, recoveryOption } from '../operator/recovery-option.js'
-import { type JsonOption, wholeNumber } from '../options.js'
+import { isMarkedAsNoNode, type JsonOption, wholeNumber } from '../options.js'
 import { formatFields, printLine, printNote, printValue } from '../terminal/output.js'
 import { unwrap } from '../terminal/pasted.js'
 import { readPrefix } from '../terminal/prefix.js'
@@ -259,8 +259,8 @@ function describeVerified(result: VerifyResult): string {
 }
 
 async function runVerify(dir: string, options: JsonOption & RecoveryOption): Promise<void> {
-  const found = await statOrNull(dir)
-  if (dir === STDIO || found?.isFile()) return await verifyFile(dir, options)
+  const isFile = dir === STDIO || isMarkedAsNoNode(dir) || (await statOrNull(dir))?.isFile()
+  if (isFile) return await verifyFile(dir, options)
   const result = await readLedgers(
     dir,
     () => verifyOnline(dir),

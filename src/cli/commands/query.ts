@@ -25,7 +25,7 @@ import { requireRoomOnStdout } from '../named-file.js'
 import { noteIfCutOff } from '../operator/data-age.js'
 import { orOffline } from '../operator/node-api.js'
 import { findRedirectedSql, readSqlFile } from '../operator/sql-input.js'
-import { requireContractDir, wholeNumber } from '../options.js'
+import { isMarkedAsNoNode, requireContractDir, wholeNumber } from '../options.js'
 import { printable, printLine, printNote } from '../terminal/output.js'
 import { formatTable } from '../terminal/table.js'
 
@@ -48,7 +48,7 @@ interface QueryOptions extends Partial<Record<(typeof LISTS)[number] | ExportFor
 type Ask = (request: QueryRequest, reader: QueryReader) => Promise<boolean>
 
 const isBackup = async (source: string): Promise<boolean> =>
-  source === '-' || (await statOrNull(source).catch(() => null))?.isFile() === true
+  source === '-' || isMarkedAsNoNode(source) || (await statOrNull(source).catch(() => null))?.isFile() === true
 
 async function write(text: string, nodeDir: string | undefined): Promise<void> {
   await requireRoomOnStdout(Buffer.byteLength(text), nodeDir)

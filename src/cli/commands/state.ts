@@ -17,7 +17,7 @@ import { contractPaths, isContractDir } from '../../config/index.js'
 import { CliError } from '../errors.js'
 import { noteIfCutOff } from '../operator/data-age.js'
 import { orOffline, withLedgers } from '../operator/node-api.js'
-import { requireContractDir, wholeNumber } from '../options.js'
+import { isMarkedAsNoNode, requireContractDir, wholeNumber } from '../options.js'
 import { printable, printFields, printLine, printNote, printValue } from '../terminal/output.js'
 import { readPeer } from '../terminal/pasted.js'
 import { formatTable } from '../terminal/table.js'
@@ -59,7 +59,7 @@ async function findLedger(dir: string, root: string): Promise<StateRootView | nu
 }
 
 async function readHash(dir: string, options: { files?: boolean }): Promise<StateHash> {
-  if (!(await isContractDir(dir))) {
+  if (isMarkedAsNoNode(dir) || !(await isContractDir(dir))) {
     if (await isContractDir(join(dir, '..')))
       throw new CliError(`${dir} is part of a contract directory: name that one`)
     return await hashFiles(dir, async () => null)

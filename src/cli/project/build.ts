@@ -9,6 +9,7 @@ import { basename, join } from 'node:path'
 import { exists, makeDirs, removeAll } from '../../base/files.js'
 import { PACKAGE_DIR } from '../../base/package.js'
 import { errorCodeOf } from '../../base/thrown.js'
+import { wasRoot } from '../../system/credentials.js'
 import { CliError } from '../errors.js'
 import { printableLines } from '../terminal/output.js'
 import { updateLibraries } from './libraries.js'
@@ -46,15 +47,27 @@ interface Failure {
   printed: string
 }
 
+function stopGroup(leader: number | undefined): void {
+  try {
+    if (leader !== undefined) process.kill(-leader)
+  } catch {
+    // All of its processes have ended.
+  }
+}
+
 /** Resolves with null after a success. */
 function run([tool = '', ...args]: string[], cwd: string, options: BuildOptions): Promise<Failure | 'missing' | null> {
   const { signal } = options
   return new Promise((done) => {
     const env = { SOURCE_DATE_EPOCH, ...process.env, ...options.env, PWD: cwd }
-    const child = spawn(tool, args, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] })
+    // Through /dev/tty, another user's build could read what root types, and type commands into root's shell.
+    const detached = wasRoot()
+    const child = spawn(tool, args, { cwd, env, detached, stdio: ['ignore', 'pipe', 'pipe'] })
     let printed = ''
     let isLate = false
     const stop = (): void => {
+      // Ctrl-C does not reach what a detached build has started.
+      if (detached) stopGroup(child.pid)
       child.kill()
       // A process that the build has started may keep the pipes open.
       child.stdout.destroy()
@@ -136,9 +149,12 @@ export async function buildProject(
     )
   if (failure === 'missing' && /\s/.test(tool))
     throw new CliError(`there is no program "${tool}": in contract.json, each word of build is a text of its own`)
-  if (failure === 'missing') throw new MissingToolError(`${tool} is not installed, and contract.json builds with it`)
+  // Root's own tools, and what root has left in the project, may be closed to that user.
+  const user = wasRoot() ? `; the build ran as user ${process.getuid?.()}, and not as root` : ''
+  if (failure === 'missing')
+    throw new MissingToolError(`${tool} is not installed, and contract.json builds with it${user}`)
   if (failure.printed !== '') show(printableLines(failure.printed))
   const place =
     whyCopied === null ? '' : `; the build ran in a copy, without the folders beside it, because ${whyCopied}`
-  throw new CliError(`${name} could not be built with ${tool} (${failure.how})${place}`)
+  throw new CliError(`${name} could not be built with ${tool} (${failure.how})${place}${user}`)
 }

@@ -2,13 +2,16 @@
 import { accessSync, constants, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { PACKAGE_DIR } from '../../base/package.js'
 import { messageOf } from '../../base/thrown.js'
 import { asUser, becomeUser, currentUser } from '../../system/credentials.js'
 import { CliError, EXIT } from '../errors.js'
 import type { Account } from '../service/tools.js'
+import { printable, printNote } from '../terminal/output.js'
+import { isSudo } from './owners.js'
 
 /** These name folders of root's. With pam_tmpdir, even the temporary one is such a folder. */
-const FOLDERS = /^(TMPDIR|TMP|TEMP|XDG_\w+_HOME|XDG_RUNTIME_DIR)$/
+const FOLDERS = /^(TMPDIR|TMP|TEMP|XDG_\w+_HOME|XDG_RUNTIME_DIR|npm_config_cache)$/
 
 export function mayAccess(path: string, mode: number): boolean {
   try {
@@ -42,6 +45,29 @@ function fitEnvironment({ home }: Account): void {
   process.env.HOME = home
 }
 
+/** Says which part of this installation the present user cannot use, as with nvm below /root. */
+function findClosedPart(): string | undefined {
+  const user = `user ${process.getuid?.()}`
+  if (!mayAccess(process.execPath, constants.X_OK)) return `${user} cannot use ${process.execPath}`
+  return mayAccess(join(PACKAGE_DIR, 'package.json'), constants.R_OK) ? undefined : `${user} cannot use ${PACKAGE_DIR}`
+}
+
+let hasWarned = false
+
+/**
+ * In a container, root is often the only user, and a mounted folder has an owner who could do no work there. Root may
+ * then go on itself with a project or a new directory, though never with another user's node, and never under sudo.
+ */
+export async function mustStayRoot(account: Account): Promise<boolean> {
+  if (isSudo() || process.getuid?.() !== 0) return false
+  const why = await asUser(account, async () => findClosedPart()).catch(() => 'root cannot change its user here')
+  if (why === undefined) return false
+  const words = `warning: this command works as root on files of user ${account.uid}, who can so get root's rights, because ${why}`
+  if (!hasWarned) printNote(printable(words))
+  hasWarned = true
+  return true
+}
+
 /** Goes on as that user. Root stays the saved user, for the files that the operator names. */
 export function become(account: Account, { builds = false } = {}): void {
   try {
@@ -51,6 +77,9 @@ export function become(account: Account, { builds = false } = {}): void {
     throw new CliError(`root cannot go on as user ${account.uid} (${messageOf(error)}): ${remedy}`, EXIT.notReachable)
   }
   fitEnvironment(account)
+  const closed = findClosedPart()
+  if (closed !== undefined)
+    printNote(printable(`note: ${closed}. If this command fails, install that where every user may read it.`))
   if (builds && !mayAccess(account.home, constants.W_OK)) process.env.HOME = makeHome()
 }
 

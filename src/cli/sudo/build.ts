@@ -1,28 +1,46 @@
 /** Under root, a program is read and built as its owner, who need not be the owner of the node that gets it. */
 import { constants } from 'node:fs'
 import { mkdtemp } from 'node:fs/promises'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { copyFiles } from '../../programs/files.js'
 import { asUser, currentUser, hasLeftRoot, ROOT } from '../../system/credentials.js'
 import { withWalk } from '../../system/path-walk.js'
 import type { Program } from '../project/prepare.js'
 import { type Account, accountOf, copyBetweenUsers } from '../service/tools.js'
 import { inWorkFolder } from '../work-folder.js'
-import { asAccount, mayAccess } from './become.js'
-import { findProgramOwner, warnOfStranger } from './owners.js'
+import { asAccount, mayAccess, mustStayRoot } from './become.js'
+import { findProgramOwner, findStandIn, type Ownership, warnOfStranger } from './owners.js'
 
 /** Returns null if the command acts as that owner already, or was not started by root. */
-async function findOtherOwner(path: string, ifAbsent = currentUser().uid): Promise<Account | null> {
+async function findOtherOwner(
+  path: string,
+  ifAbsent = (place: Ownership) => findStandIn(place) ?? currentUser().uid
+): Promise<Account | null> {
   if (!hasLeftRoot() && process.getuid?.() !== 0) return null
   const owner = await asUser(ROOT, () => withWalk(async (walk) => findProgramOwner(walk, path)))
   if (owner.found !== 'absent') warnOfStranger(owner, path)
-  const uid = owner.found === 'absent' ? ifAbsent : owner.uid
-  return uid === currentUser().uid ? null : await accountOf(uid)
+  const uid = owner.found === 'absent' ? ifAbsent(owner) : owner.uid
+  if (uid === currentUser().uid) return null
+  const account = await accountOf(uid)
+  return (await mustStayRoot(account)) ? null : account
+}
+
+/** Gives `work` a copy of a folder that is closed to the user whom root has become. The folder's owner reads it. */
+export async function withReadableFolder<T>(path: string, work: (path: string) => Promise<T>): Promise<T> {
+  const isClosed = hasLeftRoot() && !mayAccess(path, constants.R_OK | constants.X_OK)
+  const owner = isClosed ? await findOtherOwner(path, () => currentUser().uid) : null
+  if (owner === null) return await work(path)
+  return await inWorkFolder('copy', async (folder) => {
+    // The copy gets the mode of the original, and the folder above it keeps other users out.
+    const copy = await mkdtemp(join(folder, 'folder-'))
+    await copyBetweenUsers({ path: resolve(path), owner }, { path: copy, owner: currentUser() })
+    return await work(copy)
+  })
 }
 
 /** Runs `look` as the owner of the program at `path`. For a name such as `python3`, it looks as root. */
 export async function lookAsOwner<T>(path: string | undefined, look: () => Promise<T>): Promise<T> {
-  const owner = path === undefined ? null : await findOtherOwner(path, 0)
+  const owner = path === undefined ? null : await findOtherOwner(path, () => 0)
   return await (owner === null ? look() : asAccount(owner, look))
 }
 

@@ -5,7 +5,7 @@
  * The owner of a node chooses its program, and can put a link in place of any file. As that owner, the command can do
  * nothing that the owner could not do alone, so no later link or rename matters. owners.ts finds the owner.
  */
-import { constants } from 'node:fs'
+import { constants, existsSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { giveUpRoot } from '../../system/credentials.js'
@@ -14,17 +14,19 @@ import { PathWalk, withWalk } from '../../system/path-walk.js'
 import { dirsOf, replaceDir } from '../default-dir.js'
 import { CliError } from '../errors.js'
 import { explainNoNode, markAsNoNode } from '../options.js'
-import { DEV_NETWORK } from '../project/build.js'
+import { DEV_NETWORK, EXAMPLES } from '../project/build.js'
 import { listServiceDirs } from '../service/places.js'
 import { accountOf } from '../service/tools.js'
 import { pathOf } from '../start/help-layout.js'
-import { become, mayAccess } from './become.js'
+import { become, mayAccess, mustStayRoot } from './become.js'
 import {
   findNodeOwner,
   findPlaceOwner,
   findProgramOwner,
   findSquatted,
+  findStandIn,
   isFixed,
+  isSudo,
   isTrusted,
   nameUser,
   type Ownership,
@@ -33,8 +35,11 @@ import {
 
 type Rule = (command: Command) => Promise<void>
 
-async function goOnAs({ uid }: Ownership, options?: { builds: boolean }): Promise<void> {
-  if (uid !== 0) become(await accountOf(uid), options)
+/** For a project or a new directory. */
+async function goOnAs(uid: number, options: { builds: boolean }): Promise<void> {
+  if (uid === 0) return
+  const account = await accountOf(uid)
+  if (!(await mustStayRoot(account))) become(account, options)
 }
 
 /** A stranger could put a node there right after this look, so the command must not take another. */
@@ -43,7 +48,10 @@ async function refuseAbsent({ way, uid }: Ownership, dir: string): Promise<void>
 }
 
 /** The rule of every command that has no other. */
-async function enterNodes(command: Command, { takesFile = false, needsPath = false } = {}): Promise<void> {
+async function enterNodes(
+  command: Command,
+  { takesFile = false, takesFolder = false, needsPath = false } = {}
+): Promise<void> {
   const walk = new PathWalk()
   let isPinned = false
   try {
@@ -53,13 +61,15 @@ async function enterNodes(command: Command, { takesFile = false, needsPath = fal
     for (const node of nodes) {
       if (node.found === 'folder') warnOfStranger(node, node.dir)
       else if (node.found === 'file' && takesFile) markAsNoNode(node.dir)
+      // A folder that is only read has no program and gets no file.
+      else if (node.way.isWhole && takesFolder) return markAsNoNode(node.dir)
       else await refuseAbsent(node, node.dir)
     }
     const first = nodes.find(({ uid }) => uid !== 0)
     if (first === undefined) return
     if (nodes.some(({ uid }) => uid !== first.uid))
       setOwners(await Promise.all(nodes.map(async ({ dir, uid }) => [dir, await accountOf(uid)] as const)))
-    await goOnAs(first)
+    become(await accountOf(first.uid))
     // The owner may be unable to get there by this path, as to the volume of a container.
     for (const { dir, way, found, uid, isService } of needsPath ? [] : nodes) {
       if (found !== 'folder' || isService || uid !== first.uid || mayAccess(dir, constants.F_OK)) continue
@@ -80,31 +90,33 @@ function enterPlace(dir: string, { getsSecrets = false, builds = false } = {}): 
       throw new CliError(
         `${squatted.path} belongs to ${nameUser(squatted.uid)}, who would get the node's key and data: name another place`
       )
-    await goOnAs(owner, { builds })
+    if (owner.isService) become(await accountOf(owner.uid), { builds })
+    else await goOnAs(owner.uid, { builds })
   })
 }
 
 /** For a command that runs a program, perhaps on the network that `networkDir` keeps. */
-function enterProgram(path: string | undefined, networkDir?: string, { mustExist = false } = {}): Promise<void> {
-  return withWalk(async (walk) => {
-    const node = networkDir === undefined ? undefined : findNodeOwner(walk, join(networkDir, 'node1'))
-    const program = path === undefined ? undefined : findProgramOwner(walk, path)
-    if (
-      mustExist &&
-      program?.found === 'absent' &&
-      !isFixed(program.way) &&
-      !isTrusted(program.stranger ?? program.uid)
-    )
-      throw new CliError(`there is no file or folder ${path}`)
-    const place = networkDir === undefined ? undefined : findPlaceOwner(walk, networkDir)
-    const owner = [node?.found === 'folder' && node, program?.found !== 'absent' && program?.uid && program, place]
-    const [chosen] = owner.filter((each) => typeof each === 'object')
-    if (chosen !== undefined && chosen.uid !== 0) return await goOnAs(chosen, { builds: true })
-    if (node?.found === 'folder') warnOfStranger(node, networkDir as string)
-    if (program !== undefined && program.found !== 'absent')
-      warnOfStranger({ uid: 0, stranger: isTrusted(program.uid) ? program.stranger : program.uid }, path as string)
-  })
+async function enterProgram(path: string | undefined, networkDir?: string): Promise<void> {
+  const { node, program, place } = await withWalk(async (walk) => ({
+    node: networkDir === undefined ? undefined : findNodeOwner(walk, join(networkDir, 'node1')),
+    program: path === undefined ? undefined : findProgramOwner(walk, path),
+    place: networkDir === undefined ? undefined : findPlaceOwner(walk, networkDir)
+  }))
+  const author = (program?.found === 'absent' ? findStandIn(program) : program?.uid) ?? 0
+  if (node?.found === 'folder') {
+    if (node.uid !== 0) return become(await accountOf(node.uid), { builds: true })
+    if (isSudo() && !isTrusted(author))
+      throw new CliError(
+        `${networkDir} belongs to root, so the program of ${nameUser(author)} would run as root: remove that network, or give it to that user`
+      )
+    warnOfStranger(node, networkDir as string)
+  } else if (author || place?.uid) return await goOnAs(author || (place?.uid as number), { builds: true })
+  if (program !== undefined && program.found !== 'absent')
+    warnOfStranger({ uid: 0, stranger: isTrusted(author) ? program.stranger : author }, path as string)
 }
+
+/** For `devnet`, the name of an example never means a file. */
+const isExample = (name = ''): boolean => /^[a-z0-9-]+$/.test(name) && existsSync(join(EXAMPLES, name, 'contract.json'))
 
 /** systemd sets INVOCATION_ID for the service itself, which an operator's own unit may start as root. */
 function refuseOutsideUnit(dir: string): void {
@@ -126,6 +138,7 @@ const RULES: Record<string, Rule> = {
   },
   query: (command) => enterNodes(command, { takesFile: true }),
   'ledger verify': (command) => enterNodes(command, { takesFile: true }),
+  'state hash': (command) => enterNodes(command, { takesFolder: true }),
   new: (command) => enterPlace(argumentOf(command), { builds: true }),
   init: (command) => enterPlace(argumentOf(command), { builds: true }),
   restore: (command) => enterPlace(argumentOf(command, 1), { getsSecrets: true }),
@@ -133,9 +146,16 @@ const RULES: Record<string, Rule> = {
     await enterPlace(argumentOf(command), { getsSecrets: true })
     giveUpRoot()
   },
-  check: (command) => enterProgram(argumentOf(command), undefined, { mustExist: !command.opts().adapter }),
-  dev: (command) => enterProgram(argumentOf(command), join(argumentOf(command), DEV_NETWORK), { mustExist: true }),
-  devnet: (command) => enterProgram(command.opts().contract, command.opts().dir),
+  check: (command) => enterProgram(argumentOf(command)),
+  dev: async (command) => {
+    await enterProgram(argumentOf(command), join(argumentOf(command), DEV_NETWORK))
+    giveUpRoot()
+  },
+  devnet: async (command) => {
+    const { contract, dir } = command.opts()
+    await enterProgram(isExample(contract) ? undefined : contract, dir)
+    giveUpRoot()
+  },
   'service install': staysRoot,
   'service remove': staysRoot
 }

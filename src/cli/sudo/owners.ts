@@ -9,6 +9,7 @@
  * - Whatever is reached through /var/lib/hp-p2p is the service's account's, whoever owns the files.
  */
 import { resolve } from 'node:path'
+import { isWithin } from '../../base/is-within.js'
 import { shellWord } from '../../base/shell-word.js'
 import { type Entry, isSticky, MANY_USERS, type PathWalk, type Way, writersOf } from '../../system/path-walk.js'
 import { CliError } from '../errors.js'
@@ -25,11 +26,15 @@ export interface Ownership {
   isService: boolean
 }
 
+const NOBODY = 65_534
+
 /** The user who has called sudo, or else root. */
 export function findCaller(): { uid: number; gid: number } {
   const read = (text = '') => (/^\d{1,10}$/.test(text) ? Number(text) : 0)
   return { uid: read(process.env.SUDO_UID), gid: read(process.env.SUDO_GID) }
 }
+
+export const isSudo = (): boolean => findCaller().uid !== 0
 
 export const isTrusted = (uid: number): boolean => uid === 0 || uid === findCaller().uid
 
@@ -79,6 +84,7 @@ const kindOf = ({ isWhole, last }: Way): Ownership['found'] =>
 /**
  * The owner of cfg/ chooses the program, so that comes first. A node may also keep its settings under root and its
  * ledgers under its user. The top folder counts last, because a mounted one often has another owner than its content.
+ * If both that folder and the ledgers are root's, only root can have put the rest there, as with a mounted cfg/.
  */
 export function findNodeOwner(walk: PathWalk, dir: string): Ownership {
   const way = walk.follow(resolve(dir))
@@ -87,14 +93,18 @@ export function findNodeOwner(walk: PathWalk, dir: string): Ownership {
   const [cfg, hist, ...others] = ['cfg', 'hist', 'bin', 'state'].map((name) => walk.follow(name, way))
   const parts = [cfg, hist, config, ...others].filter((part): part is Way => part?.isWhole === true)
   const isAllRoots = parts.every(({ last }) => last.uid === 0)
+  const isRunByRoot = hist?.isWhole && [way.last, hist.last].flatMap(writersOf).every((uid) => uid === 0)
+  if (isRunByRoot && isFixed(hist)) return settle(walk, way, 'folder', 0, parts)
   const owner = cfg?.last.uid || (hist?.isWhole && hist.last.uid) || (isAllRoots ? 0 : way.last.uid)
   return settle(walk, way, 'folder', owner, parts)
 }
 
 /** No other user gets past such a folder, so what an archive has left below it is root's, whatever its owner. */
 function isClosedByRoot(passed: Entry[]): boolean {
-  const first = passed.find(({ uid, kind, mode }) => uid !== 0 || kind === 'link' || (mode & 0o011) === 0)
-  return first?.uid === 0 && first.kind === 'folder'
+  const at = passed.findIndex(({ uid, kind, mode }) => uid !== 0 || kind === 'link' || (mode & 0o011) === 0)
+  const first = passed[at]
+  // A link below it may lead out again.
+  return first?.uid === 0 && first.kind === 'folder' && passed.slice(at).every(({ path }) => isWithin(path, first.path))
 }
 
 /** For a project, or the file or folder of a program. Its owner chooses what a build runs. */
@@ -104,6 +114,14 @@ export function findProgramOwner(walk: PathWalk, path: string): Ownership {
   if (isClosedByRoot(way.passed)) return { uid: 0, way, found, stranger: undefined, isService: false }
   const parts = found === 'folder' ? [walk.follow('contract.json', way)].filter(({ isWhole }) => isWhole) : []
   return settle(walk, way, found, way.last.uid || (parts[0]?.last.uid ?? 0), parts)
+}
+
+/**
+ * A stranger could put a program at an absent path right after the look at it. Returns the user who may run into that,
+ * or undefined if no stranger can.
+ */
+export function findStandIn({ uid, stranger }: Ownership): number | undefined {
+  return isTrusted(uid) && stranger === undefined ? undefined : uid || findCaller().uid || NOBODY
 }
 
 /** A new directory goes to the owner of its place. In a folder such as /tmp, it goes to the caller of sudo. */

@@ -74,6 +74,58 @@ describe('root', NEEDS_USERS, () => {
     expect(fs.readdirSync(machine.at('vault'))).toEqual(['node'])
   })
 
+  it('reads a backup and an export of the caller’s that lie in root’s folder', async () => {
+    const folder = machine.folder('closed', 0, 0o700)
+    for (const [name, line] of [
+      ['node.hpb', 'query FILE --paths'],
+      ['ledgers.hpl', 'ledger verify FILE']
+    ] as const) {
+      fs.copyFileSync(machine.at(name), `${folder}/${name}`)
+      giveTo(OPERATOR, `${folder}/${name}`)
+      const { code, err } = await sudo(line.replace('FILE', `${folder}/${name}`))
+      expect(code, err).toBe(0)
+    }
+  })
+
+  it('hashes another user’s folder that is no node', async () => {
+    const { code, err } = await sudo(`state hash ${machine.folder('stranger/data', STRANGER, 0o755)}`)
+    expect(code, err).toBe(0)
+  })
+
+  it('builds another user’s project as that user, away from the terminal, also behind a link in a closed folder', async () => {
+    const project = machine.makeProject('stranger/app', STRANGER)
+    fs.appendFileSync(`${project}/bin/contract.sh`, `echo $$ $(cut -d' ' -f6 /proc/$$/stat) > session\n`)
+    fs.symlinkSync(project, `${machine.folder('links', 0, 0o700)}/app`)
+    machine.takeStarts()
+    await machine.run(['new', machine.at('links/node'), '--binary', machine.at('links/app')])
+    expect(machine.takeStarts()).not.toContain(0)
+    await machine.run(['new', machine.at('links/other'), '--binary', project])
+    const [pid, session] = fs.readFileSync(`${project}/session`, 'utf8').trim().split(' ')
+    expect([machine.takeStarts(), session]).toEqual([[STRANGER], pid])
+  })
+
+  it('says as whom a failed build has run', async () => {
+    const project = machine.makeProject('stranger/app', STRANGER)
+    fs.appendFileSync(`${project}/bin/contract.sh`, `ls ${machine.at('vault')}\n`)
+    const { err } = await machine.run(['new', machine.at('failed'), '--binary', project])
+    expect(err).toContain(`the build ran as user ${STRANGER}, and not as root`)
+  })
+
+  it.each(['closed Node.js', 'no CAP_SETUID'] as const)(
+    'works on a mounted project itself, and warns, but never on another user’s node: %s',
+    async (limit) => {
+      const [project, dir] = [machine.makeProject('stranger/app', STRANGER), machine.at('stranger/made')]
+      fs.rmSync(dir, { recursive: true, force: true })
+      const { code, err } = await machine.run(['new', dir, '--binary', project], { limit })
+      expect([code, ownersOf(dir)], err).toEqual([0, [0]])
+      expect(err).toContain(`works as root on files of user ${STRANGER}`)
+      machine.takeStarts()
+      await machine.run(['new', `${dir}2`, '--binary', project], { limit, isSudo: true })
+      await machine.run(['replay', await machine.copyNode('stranger/node', STRANGER)], { limit })
+      expect(machine.takeStarts()).not.toContain(0)
+    }
+  )
+
   it('runs its own node in another user’s folder, as in a container, and warns', async () => {
     const dir = await machine.copyNode('stranger/roots', 0)
     fs.chownSync(dir, STRANGER, STRANGER)
