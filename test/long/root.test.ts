@@ -1,7 +1,7 @@
 /** Every command of the program, as root, in every scene of the oracle. */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { judge, LINES, listCommands, SCENES } from '../helpers/root-oracle.js'
@@ -91,6 +91,18 @@ describe('root', NEEDS_USERS, () => {
     machine.takeStarts()
     const { err } = await machine.run(['dev', project, '--once', '--nodes', '1'], { isSudo: true })
     expect([machine.takeStarts(), err]).toEqual([[], expect.stringContaining('would run as root')])
+  })
+
+  it('keeps no way back to root while it serves another user’s project', async () => {
+    const project = machine.makeProject('stranger/served', STRANGER)
+    machine.takeStarts()
+    const child = machine.start(['devnet', '--contract', project, '--nodes', '1'])
+    const closed = once(child, 'close')
+    await waitUntil('the build', () => machine.takeStarts().length > 0)
+    const status = readFileSync(`/proc/${child.pid}/status`, 'utf8')
+    child.kill()
+    await closed
+    expect(/^Uid:(.*)/m.exec(status)?.[1]?.trim().split('\t')).toEqual(Array(4).fill(`${STRANGER}`))
   })
 
   it('keeps running its own node whose settings are mounted from another user', async () => {
