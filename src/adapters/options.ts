@@ -251,6 +251,7 @@ export function parseArguments([given, ...rest]: readonly string[]): AdaptedComm
   if (data.length > 0) options.data = data
   for (const pair of pairs.filter((each) => !/^(data|writes|local)=/.test(each))) {
     const [, key = '', text = ''] = /^(\w+)=(\w+)$/.exec(pair) ?? []
+    if (key === 'keepreader') return null
     if (key === 'portrule' && PORT_RULES.some((rule) => rule === text)) {
       options[key] = text
       continue
