@@ -34,8 +34,7 @@ def _parse_address(given: str) -> _Address:
     except ValueError:
         advice = "write it like http://localhost:8080 or https://node.example"
         raise ClientError("connect_failed", f'"{url}" is not the address of a node: {advice}') from None
-    # /v1 is the beginning of the node's own routes, and no proxy's prefix.
-    prefix = urllib.parse.quote(re.sub(r"(/v1)?/*$", "", parts.path, count=1), safe="/%:@!$&'()*+,;=")
+    prefix = urllib.parse.quote(parts.path.rstrip("/"), safe="/%:@!$&'()*+,;=")
     login = urllib.parse.unquote_to_bytes(f"{parts.username or ''}:{parts.password or ''}")
     headers = {} if login == b":" else {"Authorization": f"Basic {base64.b64encode(login).decode()}"}
     return _Address(url, is_secure, parts.hostname, port, prefix, headers)

@@ -78,7 +78,9 @@ class _Node:
         headers: Mapping[str, str | int],
         wait: float,
         connection: http.client.HTTPConnection | None = None,
+        prefix: str | None = None,
     ) -> _Reply:
+        target = (self._prefix if prefix is None else prefix) + path
         connection, is_reusable = connection or self.connect(wait), False
         transfer = _Transfer(connection.sock, wait)
         content: bytes | Iterator[bytes] | None = body
@@ -88,7 +90,7 @@ class _Node:
             is_sent = False
             # A proxy may refuse a large body and hang up before it has all of it. Its reply can still be read.
             try:
-                connection.request("GET" if body is None else "POST", self._prefix + path, content, {**self._login, **headers})
+                connection.request("GET" if body is None else "POST", target, content, {**self._login, **headers})
                 is_sent = True
             except OSError as error:
                 if isinstance(error, socket.timeout):
@@ -129,10 +131,21 @@ class _Node:
         message = f"{self.url} answered with HTTP status {words}: {advice}"
         return _Retry(ClientError(code, message, status=status), _is_transient(status), _pause_of(reply))
 
+    def _ask_for_info(self, wait: float) -> _Reply:
+        """A /v1 at the end of an address may belong to a proxy's path, or be the beginning of the node's own routes."""
+        prefix = self._prefix
+        reply = self.call("/v1/info", None, {}, wait)
+        if reply.status == 404 and prefix.endswith("/v1"):
+            shorter = prefix[: -len("/v1")]
+            reply = self.call("/v1/info", None, {}, wait, prefix=shorter)
+            if reply.status == 200:
+                self._prefix = shorter
+        return reply
+
     def info(self, network: str | None, wait: float) -> _Info:
         info = self._info
         if info is None or time.monotonic() > info.until:
-            reply = self.call("/v1/info", None, {}, wait)
+            reply = self._ask_for_info(wait)
             if reply.status in (404, 426):
                 advice = "it has no HTTP routes, so use a pubport of release 0.3 or later"
                 raise self._foreign(reply, "unsupported", advice)
