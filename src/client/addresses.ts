@@ -33,8 +33,9 @@ export function checkUrls(urls: string | string[]): string[] {
 /** True if two addresses differ only in spelling. A query counts, because a proxy may choose the node by it. */
 export function hasTwins(urls: string[]): boolean {
   const places = urls.map((url) => {
-    const { protocol, host, pathname, search } = new URL(url)
-    return `${protocol}${host}${pathname.replace(/(\/v1)?\/*$/, '')}${search}`
+    const { hostname, port, pathname, search } = new URL(url)
+    const name = hostname.replace(/\.$/, '').replace(/^localhost$/, '127.0.0.1')
+    return `${name}:${port}${pathname.replace(/(\/v1)?\/*$/, '')}${search}`
   })
   return new Set(places).size < urls.length
 }

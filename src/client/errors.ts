@@ -68,6 +68,9 @@ export interface ClientErrorDetails {
   makeTicket?: () => string
 }
 
+/** Messages end up in logs, so they name an address without the login for its proxy. */
+export const withoutLogins = (text: string): string => text.replace(/:\/\/[^\s/?#]*@/g, '://')
+
 /** The error with which calls fail. Test its `code`, because its `message` is meant for people. */
 export class HotPocketClientError extends Error {
   override readonly name = 'HotPocketClientError'
@@ -88,7 +91,8 @@ export class HotPocketClientError extends Error {
   readonly #makeTicket: (() => string) | undefined
 
   constructor(code: ClientErrorCode, message: string, details: ClientErrorDetails = {}) {
-    super(message, details.cause === undefined ? undefined : { cause: details.cause })
+    const shown = code === 'contract_error' ? message : withoutLogins(message)
+    super(shown, details.cause === undefined ? undefined : { cause: details.cause })
     this.code = code
     this.url = details.url
     this.closeCode = details.closeCode

@@ -216,7 +216,9 @@ export class QuorumClient {
         most = Math.max(most, alike.length)
         // The lowest number counts, or one liar could make all further reads wait for a ledger that never comes.
         if (alike.length === this.agree) this.#seen.raise(Math.min(...alike.map(({ seq }) => seq ?? 0)))
-        if (most >= this.agree) return void (vote instanceof Error ? reject(vote) : resolve(vote))
+        // The last vote may be that of a liar, who gives the old answer of a node that is cut off without its mark.
+        const marked = alike.find((other) => 'cutOff' in other) as Answer | undefined
+        if (most >= this.agree) return void (vote instanceof Error ? reject(vote) : resolve(marked ?? vote))
         if (most + answers.length - votes.length >= this.agree) return
         const errors = votes.flatMap((each) => (each instanceof Error ? [each.message] : []))
         const message = [`fewer than ${this.agree} nodes gave the same answer`, ...new Set(errors)].join('; ')

@@ -34,6 +34,8 @@ export interface Faults {
   login?: string
   /** All that the node sends comes this much later. */
   lagMs?: number
+  /** A read on a WebSocket reaches the node this much later. */
+  readLagMs?: number
   /** What becomes of a request or a read. With `report`, the proxy keeps saying that it is still arriving. */
   call?: 'cut' | 'stall' | 'report' | 'cut the answer' | 'stall the answer'
   /** The proxy gives these in the node's place. */
@@ -134,7 +136,7 @@ class Relay {
   }
 
   serveSocket(user: WebSocket): void {
-    const { call, ageMs, lagMs } = this.faults
+    const { call, ageMs, lagMs, readLagMs } = this.faults
     const node = new WebSocket(`ws://127.0.0.1:${this.nodePort}`)
     const send = (data: Uint8Array, binary = true) =>
       void (lagMs ? setTimeout(() => user.send(data, { binary }), lagMs) : user.send(data, { binary }))
@@ -159,7 +161,8 @@ class Relay {
       if (fault === 'stall' || fault === 'report') return
       const write = (json: string) => send(Buffer.concat([head, Uint8Array.of(REPLY.part), Buffer.from(`${json}\n`)]))
       open.set(head.toString('hex'), { route, edit: this.#editor(write, () => user.close(1011)) })
-      node.send(data, { binary })
+      if (route === 'read' && readLagMs !== undefined) setTimeout(() => node.send(data, { binary }), readLagMs)
+      else node.send(data, { binary })
     })
 
     node.on('message', (data: Buffer, binary) => {

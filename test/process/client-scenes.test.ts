@@ -3,6 +3,7 @@
  * real node, through proxies of its own, and all must see the same.
  */
 import { describe, expect, it } from 'vitest'
+import { HotPocketClientError } from '../../src/client/errors.js'
 import { callCli } from '../helpers/call-cli.js'
 import { runCli } from '../helpers/cli.js'
 import { type Call, COMMAND_USER, JAVASCRIPT_USER, type Seen, startPythonUser } from '../helpers/client-users.js'
@@ -53,6 +54,11 @@ const ADDRESSES: Record<string, Scene> = {
   'spaces and a line end': { ...READ, address: (port) => ` ws://127.0.0.1:${port} \r\n` },
   'a query and a fragment': { ...READ, address: (port) => `http://127.0.0.1:${port}/?from=mail#top` },
   "a proxy's path": { ...READ, nodes: [{ prefix: '/b%C3%BCro' }], address: (port) => `http://127.0.0.1:${port}/büro/` },
+  "a proxy's path that ends like the API's": {
+    ...READ,
+    nodes: [{ prefix: '/shop/v1' }],
+    address: (port) => `http://127.0.0.1:${port}/shop/v1`
+  },
   "a proxy's login": {
     ...READ,
     nodes: [{ login: 'ann:p@ss:ä' }],
@@ -288,11 +294,27 @@ describe('the command', () => {
     })
   })
 
+  it('keeps the mark if a slow node agrees with one that is cut off', async () => {
+    const urls = await urlsOf(CUT_OFF, { readLagMs: 1500 })
+    expect((await command(urls, '--agree', '2', '--read', 'answer text')).stderr).toContain('cut off')
+  })
+
+  it("shows no proxy's password, but all of a contract's refusal", async () => {
+    for (const url of [DEAD_URL, 'https://127.0.0.1:port']) {
+      const { stderr } = await command([url.replace('//', '//ann:se@cret@')], '--read', 'a')
+      expect(stderr).toContain(url)
+      expect(stderr).not.toContain('cret')
+    }
+    expect(new HotPocketClientError('contract_error', 'no ws://ann@host').message).toBe('no ws://ann@host')
+  })
+
   it('refuses an --agree that would mean less than it says', async () => {
     const { url, port } = await proxyTo()
     for (const [urls, words, ...args] of [
       [[url], 'at least 2 nodes', '--read', 'a'],
       [[url, `http://127.0.0.1:${port}/v1/`], 'named twice', '--read', 'a'],
+      [[url, `ws://localhost:${port}`], 'named twice', '--read', 'a'],
+      [['ws://localhost.:1', 'wss://localhost:1'], 'named twice', '--read', 'a'],
       [[url, DEAD_URL], '--agree needs', '--subscribe', 'news', '--read', 'a'],
       [[url, DEAD_URL], '--agree needs', '--send', 'a']
     ] as [string[], string, ...string[]][])

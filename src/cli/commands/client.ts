@@ -14,6 +14,7 @@ import { PACKAGE_DIR } from '../../base/package.js'
 import { shellWord } from '../../base/shell-word.js'
 import { errorCodeOf, messageOf } from '../../base/thrown.js'
 import { hasTwins, notAnAddress, toSocketUrl } from '../../client/addresses.js'
+import { withoutLogins } from '../../client/errors.js'
 import type { Message } from '../../client/frames.js'
 import type { KeyPair } from '../../client/keys.js'
 import {
@@ -258,7 +259,7 @@ async function runLink(urls: string[], message: string, options: ClientOptions):
 
 async function runInteractive(urls: string[], options: ClientOptions): Promise<void> {
   const client = await connect(urls, options, true)
-  printNote(`connected to ${client.url} as ${client.publicKey}; type a line to send it, Ctrl-D ends`)
+  printNote(withoutLogins(`connected to ${client.url} as ${client.publicKey}; type a line to send it, Ctrl-D ends`))
   const { prompt, session } = openInteractiveSession(client, '\n', signingOf(options))
   client.on('close', ({ reason, willReconnect }) => {
     prompt.show(
@@ -280,7 +281,7 @@ async function runSubscription(urls: string[], options: ClientOptions): Promise<
 
 function readAddress(given: string): string {
   const url = toSocketUrl(readUrl(given))
-  if (url === null) throw usageError(notAnAddress(given))
+  if (url === null) throw usageError(withoutLogins(notAnAddress(given)))
   return url
 }
 
