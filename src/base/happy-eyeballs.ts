@@ -13,24 +13,34 @@ const ATTEMPT_DELAY_MS = 250
 /** Whoever owns a name chooses its addresses, and each attempt takes a descriptor. */
 const ATTEMPTS_MAX = 8
 
+interface Steps {
+  /** Is called when the name is resolved, and when TCP has connected. */
+  onStep?: () => void
+  onProxyFailure?: (error: unknown) => void
+  mayUseProxy?: boolean
+}
+
 /**
  * Returns the option `createConnection` for a WebSocket of the ws library. It falls back to the proxy in `HTTPS_PROXY`.
  *
  * @param signal ends the attempts that are still open
- * @param onStep is called when the name is resolved, and when TCP has connected
  */
-export function happyEyeballs(url: string, signal: AbortSignal, onStep = (): void => {}, mayUseProxy = true) {
+export function happyEyeballs(
+  url: string,
+  signal: AbortSignal,
+  { onStep, onProxyFailure, mayUseProxy = true }: Steps = {}
+) {
   const open = async (options: TcpNetConnectOpts): Promise<Socket> => {
     const { host = 'localhost' } = options
     const directly = async (ending: AbortSignal): Promise<Socket> => {
       const addresses = await resolve(host, options)
-      onStep()
+      onStep?.()
       const attempt = (address: string) => connect({ ...options, host: address })
       return await connectFirst(alternate(addresses).slice(0, ATTEMPTS_MAX), attempt, ending)
     }
     const target = { ...options, host, port: Number(options.port) }
-    const socket = await (mayUseProxy ? connectOrTunnel(target, directly, signal) : directly(signal))
-    onStep()
+    const socket = await (mayUseProxy ? connectOrTunnel(target, directly, signal, onProxyFailure) : directly(signal))
+    onStep?.()
     if (!/^wss:/i.test(url)) return socket
     return layerOver(socket, connectTls({ servername: isIP(host) ? '' : host, ...options, socket }))
   }

@@ -2,7 +2,7 @@
  * Opens a TCP connection directly, or else through a tunnel (CONNECT) of the HTTP proxy in `HTTPS_PROXY`.
  *
  * A firewall may drop packets in silence, so the proxy cannot wait until the direct attempt has failed. The direct attempt
- * gets a head start, and the first connection wins.
+ * gets a head start, and the first connection wins. Only the caller ends a direct attempt, which may be merely slow.
  */
 import { EventEmitter } from 'node:events'
 import type { ClientRequest } from 'node:http'
@@ -12,8 +12,8 @@ import { findProxy, type HttpProxy } from './proxy-settings.js'
 import { errorCodeOf, messageOf } from './thrown.js'
 
 const HEAD_START_MS = 1500
-/** After one attempt has failed, the other ends at this age, before a caller's timeout would hide the cause. */
-const SILENCE_MS = { direct: 4500, tunnel: 9500 }
+/** After the direct attempt has failed, the proxy's ends at this age, before a caller's timeout would hide the cause. */
+const SILENCE_MS = 9500
 /** A host that has needed the proxy gives the direct attempt no head start for this long. */
 const REMEMBERED_MS = 300_000
 
@@ -59,22 +59,29 @@ function explainStatus(status: number, port: number): string {
 }
 
 /** What the proxy has to say follows the direct attempt's error, whose code stays. */
-function combine(direct: unknown, byProxy: unknown): Error {
+export function combineFailures(direct: unknown, byProxy: unknown): Error {
   return Object.assign(new Error(`${messageOf(direct)}, and ${messageOf(byProxy)}`), { code: errorCodeOf(direct) })
 }
 
 /** Splits the message of a failure of `connectOrTunnel` into those of the direct attempt and of the proxy. */
 export const splitFailure = (message: string): string[] => message.split(/, and (?=the proxy |HTTPS_PROXY )/)
 
-/** @param connectDirectly must give up when its signal is aborted */
+/**
+ * @param connectDirectly must give up when its signal is aborted
+ * @param onProxyFailure is called if only the direct attempt is left, so that the caller's timeout can name the cause
+ */
 export function connectOrTunnel(
   target: Target,
   connectDirectly: (signal: AbortSignal) => Promise<Socket>,
-  signal: AbortSignal
+  signal: AbortSignal,
+  onProxyFailure: (error: unknown) => void = () => {}
 ): Promise<Socket> {
   const proxy = findProxy(target.host)
   if (proxy === null) return connectDirectly(signal)
-  if (proxy instanceof Error) return connectDirectly(signal).catch((error) => Promise.reject(combine(error, proxy)))
+  if (proxy instanceof Error) {
+    onProxyFailure(proxy)
+    return connectDirectly(signal).catch((error) => Promise.reject(combineFailures(error, proxy)))
+  }
   const name = `${target.host} ${target.port}`
   const startMs = performance.now()
   const isRemembered = startMs - (tunnelledMs.get(name) ?? -REMEMBERED_MS) < REMEMBERED_MS
@@ -111,12 +118,12 @@ export function connectOrTunnel(
       const other = way === 'direct' ? 'tunnel' : 'direct'
       if (failures[other] !== undefined) {
         settle()
-        return void reject(combine(failures.direct, failures.tunnel))
+        return void reject(combineFailures(failures.direct, failures.tunnel))
       }
+      if (way === 'tunnel') return void onProxyFailure(error)
       startTunnel()
-      const words = other === 'direct' ? 'a direct connection timed out' : `the proxy ${proxy.origin} gives no answer`
-      const silence = Object.assign(new Error(words), { code: 'ETIMEDOUT' })
-      timer = setTimeout(() => fail(other, silence), Math.max(0, startMs + SILENCE_MS[other] - performance.now()))
+      const silence = new Error(`the proxy ${proxy.origin} gives no answer`)
+      timer = setTimeout(() => fail('tunnel', silence), Math.max(0, startMs + SILENCE_MS - performance.now()))
     }
     const startTunnel = (): void => {
       if (isTunnelStarted) return

@@ -123,7 +123,8 @@ function receive<Result>(
       settle()
     }
     const timer = setTimeout(() => {
-      const message = `${url} did not ${duty} within ${timeoutMs} ms`
+      const byProxy = socket.readyState !== OPEN && socket.proxyFailure ? `, and ${socket.proxyFailure}` : ''
+      const message = `${url} did not ${duty} within ${timeoutMs} ms${byProxy}`
       finish(() => reject(new HotPocketClientError('timeout', message, { url })))
     }, timeoutMs)
     const abort = (): void =>

@@ -4,6 +4,7 @@ import type { Socket } from 'node:net'
 import { unescape as decodeEscapes } from 'node:querystring'
 import { type ClientOptions as SocketOptions, WebSocket } from 'ws'
 import { happyEyeballs } from '../base/happy-eyeballs.js'
+import { messageOf } from '../base/thrown.js'
 import { createKeyPair, Signer, verifySignature } from '../crypto/keys.js'
 import { type ClientOptions, HotPocketClient as WebClient } from './client.js'
 import type { KeyPair, KeyTools } from './keys.js'
@@ -44,6 +45,7 @@ const NEVER_MS = 2 ** 31 - 1
 class IdleTimeoutWebSocket extends WebSocket {
   #socket: Socket | null = null
   #watch: NodeJS.Timeout | undefined
+  proxyFailure: string | undefined
 
   constructor(
     url: string,
@@ -52,7 +54,12 @@ class IdleTimeoutWebSocket extends WebSocket {
     private readonly closingMs: number
   ) {
     const dial = new AbortController()
-    const createConnection = happyEyeballs(url, dial.signal)
+    // An unusable setting is reported before `super` returns.
+    const onProxyFailure = (error: unknown): void =>
+      queueMicrotask(() => {
+        this.proxyFailure = messageOf(error)
+      })
+    const createConnection = happyEyeballs(url, dial.signal, { onProxyFailure })
     super(url, { createConnection, ...options, closeTimeout: NEVER_MS } as SocketOptions)
     this.once('close', () => dial.abort())
     this.once('upgrade', ({ socket }) => {

@@ -14,6 +14,8 @@ export interface WebSocketLike {
   close(code?: number, reason?: string): void
   /** Cuts the connection without waiting for the other side. Only `ws` has it. */
   terminate?(): void
+  /** Why the proxy in `HTTPS_PROXY` has not helped to open it. */
+  readonly proxyFailure?: string | undefined
 }
 
 /** Opens a socket to a node. The option `openWebSocket` takes such a function. */

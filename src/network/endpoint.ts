@@ -52,7 +52,9 @@ export class Endpoint {
     const deadline = new HandshakeDeadline(this.#context.limits.dialTimeoutMs, parent)
     const { signal, onProgress } = deadline
     const opening = this.#open(address, { signal, onProgress, force, ...(isUrgent ? { priority: URGENT } : {}) })
-    return await raceAbort(opening, signal).finally(() => deadline.clear())
+    return await raceAbort(opening, signal)
+      .catch((error: unknown) => Promise.reject(parent.aborted ? error : deadline.explain(error)))
+      .finally(() => deadline.clear())
   }
 
   /** Tests whether the address leads to the node that it names. The connection is closed immediately. */

@@ -56,7 +56,7 @@ describe('behind a real proxy', NEEDS_OFFICE, () => {
     expect(await inOffice(['python3', '-c', DIAL], exempt)).toEqual(failed('unreachable'))
     expect(tunnels()).toHaveLength(before)
     const wrong = { https_proxy: PROXY.replace('clerk', 'guest') }
-    expect(await byCommand(`${SILENT}:8080`, wrong)).toEqual(failed('check the user and the password'))
+    expect(await byCommand(`${UNROUTED}:8080`, wrong)).toEqual(failed('check the user and the password'))
     expect(await inOffice(['python3', '-c', DIAL], wrong)).toEqual(failed('check the user and the password'))
 
     const joinAt = (address: string) => inOffice([...HP, 'join', second, address, '--no-start'])

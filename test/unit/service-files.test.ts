@@ -11,6 +11,11 @@ it('the systemd unit has an exposure of at most 4', NEEDS_SYSTEMD, () => {
   expect(status, stdout + stderr).toBe(0)
 })
 
+it('the unit reads the optional file in which the manual puts the proxy', () => {
+  const path = /^EnvironmentFile=-(.+)$/m.exec(readFileSync('cfg/hp-p2p@.service', 'utf8'))?.[1]
+  expect(readFileSync('docs/operation.md', 'utf8')).toContain(`sudoedit ${path}\n`)
+})
+
 it("the image's build sees every source of the package", () => {
   const { files }: { files: string[] } = JSON.parse(readFileSync('package.json', 'utf8'))
   const sources = files.filter((path) => !/^(!|dist\b)/.test(path)).map((path) => `!${path.split('/')[0]}`)

@@ -7,9 +7,10 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import { internalsOf } from '../../base/internals.js'
 import { connectOrTunnel } from '../../base/proxy-tunnel.js'
 import { lookup, TCP_DIAL_OPTIONS } from '../addresses/dns-lookup.js'
+import { ProxyFailure } from '../wire/deadline.js'
 
 interface Dialer {
-  _connect(address: Multiaddr, options: { signal: AbortSignal }): Promise<Socket>
+  _connect(address: Multiaddr, options: { signal: AbortSignal; onProgress?: (event: Event) => void }): Promise<Socket>
 }
 
 /**
@@ -30,7 +31,8 @@ export function repairedTcp(
       if (!mayUseProxy(address)) return connect(address, steps)
       const [host = '', port] = address.getComponents().map(({ value }) => value)
       const directly = (signal: AbortSignal) => connect(address, { ...steps, signal })
-      return connectOrTunnel({ host, port: Number(port), lookup }, directly, steps.signal)
+      const onProxyFailure = (error: unknown) => steps.onProgress?.(new ProxyFailure(error))
+      return connectOrTunnel({ host, port: Number(port), lookup }, directly, steps.signal, onProxyFailure)
     }
     return transport
   }

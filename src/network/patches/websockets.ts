@@ -21,6 +21,7 @@ import { happyEyeballs } from '../../base/happy-eyeballs.js'
 import { internalsOf } from '../../base/internals.js'
 import { toError } from '../../base/thrown.js'
 import { lookup } from '../addresses/dns-lookup.js'
+import { ProxyFailure } from '../wire/deadline.js'
 
 const LIBRARY = '@libp2p/websockets'
 
@@ -88,7 +89,8 @@ export function repairedWebSockets(
 async function connect(url: string, { signal, onProgress }: DialSteps, mayUseProxy: boolean): Promise<WebSocket> {
   signal.throwIfAborted()
   const onStep = () => onProgress?.(new Event('websockets:open-connection'))
-  const createConnection = happyEyeballs(url, signal, onStep, mayUseProxy)
+  const onProxyFailure = (error: unknown) => onProgress?.(new ProxyFailure(error))
+  const createConnection = happyEyeballs(url, signal, { onStep, onProxyFailure, mayUseProxy })
   const socket = new PeerSocket(url, [], { ...LIMITS, perMessageDeflate: false, lookup, createConnection })
   socket.binaryType = 'arraybuffer'
   try {

@@ -190,7 +190,7 @@ export async function askForInvitation(
     if (signal?.aborted === true) throw signal.reason
     if (error instanceof NetworkError) throw error
     const remedy = 'is that node running, and is this its port for peers? `hp-p2p id` prints its addresses there'
-    const words = `${address} does not tell its network (${wordsOf(error)}): ${remedy}`
+    const words = `${address} does not tell its network (${wordsOf(deadline.explain(error))}): ${remedy}`
     throw new NetworkError('unreachable', words, { cause: error })
   } finally {
     deadline.clear()

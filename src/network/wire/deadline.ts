@@ -5,6 +5,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { activeNow } from '../../base/active-clock.js'
+import { combineFailures } from '../../base/proxy-tunnel.js'
 import { TimeCredit } from '../../base/rates/pace.js'
 
 /** A transfer's earlier bytes pay for a pause of three timeouts, and at most for this. */
@@ -101,14 +102,31 @@ export async function withDeadline<T>(
  */
 export class HandshakeDeadline extends Deadline {
   readonly #startMs = activeNow()
+  #proxyFailure: ProxyFailure | null = null
 
   constructor(timeoutMs: number, parent?: AbortSignal) {
     super(timeoutMs, parent, true)
   }
 
-  readonly onProgress = (): void => {
+  readonly onProgress = (event?: unknown): void => {
+    if (event instanceof ProxyFailure) {
+      this.#proxyFailure = event
+      return
+    }
     const slackMs = Math.min(STEP_FACTOR * (activeNow() - this.#startMs), HANDSHAKE_SLACK_MAX_MS)
     this.allowing(() => slackMs)
+  }
+
+  /** Adds the proxy's failure to the error of a dial that has run out of time. */
+  explain(error: unknown): unknown {
+    return this.signal.aborted && this.#proxyFailure ? combineFailures(error, this.#proxyFailure.error) : error
+  }
+}
+
+/** Tells a dial's `onProgress` that the proxy has failed, while the direct attempt goes on. */
+export class ProxyFailure extends Event {
+  constructor(readonly error: unknown) {
+    super('proxy:failure')
   }
 }
 

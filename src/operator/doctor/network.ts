@@ -62,7 +62,7 @@ function describeRealms({ observed, addresses }: ReachabilityInfo): string {
   return realms.includes('private') ? 'within its private network' : 'on this machine'
 }
 
-async function examineReach(reach: ReachabilityInfo, peers: PeerInfo[]): Promise<DoctorCheck> {
+export async function examineReach(reach: ReachabilityInfo, peers: PeerInfo[]): Promise<DoctorCheck> {
   const { state, source, addresses, relays, portMappingError } = reach
   const how = { config: 'as hp.cfg says', announce: 'as announced', peers: 'as peers found' }[source]
   const at = addresses.length === 0 ? 'no address' : addresses.join(', ')
@@ -73,6 +73,11 @@ async function examineReach(reach: ReachabilityInfo, peers: PeerInfo[]): Promise
   if (state === 'public') return await examineClaimed(reach)
   if (state === 'unknown') {
     const isAlone = !peers.some(({ connected }) => connected)
+    // Only a peer that has seen this node's IP address can dial it back, so waiting would not help.
+    if (!isAlone && reach.observed.length === 0) {
+      const found = `not known, because its peers are behind a reverse proxy or a relay, and do not see its address: ${at}`
+      return check('reachable', 'note', found, 'if others can dial this node, set `announce`; otherwise it uses relays')
+    }
     const why = isAlone
       ? 'no peer is connected that could try to dial this node'
       : 'peers have not tried to dial this node yet'

@@ -5,6 +5,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { DialBack } from '../../../src/codec/pb/network.js'
 import { createKeyPair } from '../../../src/crypto/index.js'
 import { examineClaimed } from '../../../src/operator/doctor/announced.js'
+import { examineReach } from '../../../src/operator/doctor/network.js'
 import { findFreePort } from '../../helpers/ports.js'
 import { openDeadPort, startNode, until } from '../../unit/network/helpers.js'
 
@@ -38,6 +39,16 @@ it.each([
   expect(node.network.peer(network.publicKey).addresses.length > 0).toBe(isLocal)
   const dialBack = network.request(node.network.publicKey, 'dial-back', DialBack.encode({ addresses: [service] }))
   expect(await dialBack.then(() => 'dialled').catch(({ code }) => code)).toBe(isLocal ? 'dialled' : 'refused')
+})
+
+it('doctor does not tell a node behind a reverse proxy to wait for a dial-back that never comes', async () => {
+  const wsPort = await findFreePort()
+  await startNode(createKeyPair(), { listen: { wsPort } })
+  const peers = [await openForwarder(wsPort, 'Via: caddy\r\n')]
+  const { network } = await startNode(createKeyPair(), { peers, reachability: 'auto' })
+  await until('they meet', () => network.connected().length === 1)
+  const { found } = await examineReach(network.reachability(), network.peers())
+  expect(found).toContain('do not see its address')
 })
 
 it('doctor confirms an announced address only when a peer has come in by it', async () => {

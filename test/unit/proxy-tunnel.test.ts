@@ -1,0 +1,49 @@
+/** A machine whose HTTPS_PROXY is of no use must connect as well as one without the variable. */
+import { Socket } from 'node:net'
+import { afterEach, expect, it, vi } from 'vitest'
+import { connectOrTunnel } from '../../src/base/proxy-tunnel.js'
+import { HotPocketClient, wsOpener } from '../../src/client/node.js'
+import { classifyDialError } from '../../src/network/dial-outcome.js'
+import { describeDialError } from '../../src/network/errors.js'
+import { HandshakeDeadline, ProxyFailure, raceAbort } from '../../src/network/wire/deadline.js'
+import { findFreePort } from '../helpers/ports.js'
+
+afterEach(() => {
+  vi.useRealTimers()
+  vi.unstubAllEnvs()
+})
+
+function setProxy(value: string): void {
+  vi.stubEnv('https_proxy', value)
+  vi.stubEnv('no_proxy', 'other.invalid')
+}
+
+it('waits for a slow direct connection after the proxy has failed', async () => {
+  setProxy(`127.0.0.1:${await findFreePort()}`)
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
+  const socket = new Socket()
+  const slowly = () => new Promise<Socket>((resolve) => setTimeout(resolve, 20_000, socket))
+  const onProxyFailure = vi.fn(() => queueMicrotask(() => vi.advanceTimersByTime(20_000)))
+  const target = { host: 'node.invalid', port: 443 }
+  const connecting = connectOrTunnel(target, slowly, new AbortController().signal, onProxyFailure)
+  vi.advanceTimersByTime(1500)
+  expect(await connecting).toBe(socket)
+  expect(onProxyFailure).toHaveBeenCalledWith(expect.objectContaining({ message: expect.stringMatching(/REFUSED/) }))
+})
+
+it("a client's timeout names the proxy's failure", async () => {
+  setProxy('socks5://ann:secret@127.0.0.1:1')
+  // The name is never resolved, so no socket is opened.
+  const openWebSocket = wsOpener({ lookup: () => {} } as object)
+  await expect(HotPocketClient.connect('ws://node.invalid', { openWebSocket, connectTimeoutMs: 50 })).rejects.toThrow(
+    /^(?!.*secret).*within 50 ms, and HTTPS_PROXY is not used/
+  )
+})
+
+it("a dial's timeout names the proxy's failure", async () => {
+  const deadline = new HandshakeDeadline(1)
+  deadline.onProgress(new ProxyFailure(new Error('the proxy http://p:1 answers with the status 407')))
+  const error = await raceAbort(new Promise(() => {}), deadline.signal).catch((error) => deadline.explain(error))
+  expect(describeDialError(error)).toContain('status 407')
+  expect(classifyDialError(describeDialError(error))).toBe('proxy-failed')
+})
