@@ -3,7 +3,6 @@
  * The password is kept apart from the URL, so that no message or library can show it.
  */
 import { BlockList, isIP } from 'node:net'
-import { unescape as decodePercents } from 'node:querystring'
 
 export interface HttpProxy {
   /** Has no user name and no password. */
@@ -29,7 +28,13 @@ export function readProxy(env: Environment = process.env): HttpProxy | Error | n
   if (host === undefined || !/^https?$/i.test(scheme) || !URL.canParse(origin)) return new Error(UNUSABLE)
   if (!credentials) return { origin }
   const pair = decodePercents(credentials.includes(':') ? credentials : `${credentials}:`)
-  return { origin, authorization: `Basic ${Buffer.from(pair).toString('base64')}` }
+  return { origin, authorization: `Basic ${pair.toString('base64')}` }
+}
+
+/** Gives bytes, because a proxy may expect a password in Latin-1. */
+function decodePercents(text: string): Buffer {
+  const pieces = text.split(/%([\da-f]{2})/i)
+  return Buffer.concat(pieces.map((piece, at) => Buffer.from(piece, at % 2 === 1 ? 'hex' : 'utf8')))
 }
 
 /** Like `readProxy`, but also null for a host that is only ever dialled directly. */

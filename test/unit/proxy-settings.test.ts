@@ -14,6 +14,7 @@ it.each([
   ['https://[2001:db8::1]', 'https://[2001:db8::1]:443', undefined],
   ['http://ann@p:80', 'http://p:80', basic('ann:')],
   ['http://ann:a%40b@p:1', 'http://p:1', basic('ann:a@b')],
+  ['http://ann:b%E4r@p:1', 'http://p:1', basic('ann:bär')],
   ['http://ann:12/a@b#100%@p:1', 'http://p:1', basic('ann:12/a@b#100%')]
 ])('reads %s', (text, origin, authorization) => {
   expect(readProxy({ HTTPS_PROXY: text })).toEqual({ origin, authorization })
