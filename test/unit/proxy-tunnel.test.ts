@@ -2,7 +2,8 @@
 import { Socket } from 'node:net'
 import { afterEach, expect, it, vi } from 'vitest'
 import { connectOrTunnel } from '../../src/base/proxy-tunnel.js'
-import { HotPocketClient, wsOpener } from '../../src/client/node.js'
+import { connectUser } from '../../src/cli/user/connect.js'
+import { wsOpener } from '../../src/client/node.js'
 import { classifyDialError } from '../../src/network/dial-outcome.js'
 import { describeDialError } from '../../src/network/errors.js'
 import { HandshakeDeadline, ProxyFailure, raceAbort } from '../../src/network/wire/deadline.js'
@@ -31,11 +32,11 @@ it('waits for a slow direct connection after the proxy has failed', async () => 
   expect(onProxyFailure).toHaveBeenCalledWith(expect.objectContaining({ message: expect.stringMatching(/REFUSED/) }))
 })
 
-it("a client's timeout names the proxy's failure", async () => {
+it("a command's timeout names the proxy's failure", async () => {
   setProxy('socks5://ann:secret@127.0.0.1:1')
   // The name is never resolved, so no socket is opened.
   const openWebSocket = wsOpener({ lookup: () => {} } as object)
-  await expect(HotPocketClient.connect('ws://node.invalid', { openWebSocket, connectTimeoutMs: 50 })).rejects.toThrow(
+  await expect(connectUser('ws://node.invalid', { openWebSocket, connectTimeoutMs: 50 })).rejects.toThrow(
     /^(?!.*secret).*within 50 ms, and HTTPS_PROXY is not used/
   )
 })

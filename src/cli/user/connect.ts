@@ -56,6 +56,10 @@ class EitherSocket implements WebSocketLike {
     }
   }
 
+  get proxyFailure(): string | undefined {
+    return this.#socket.proxyFailure
+  }
+
   get readyState(): number {
     return this.#socket.readyState
   }
