@@ -128,16 +128,32 @@ function surveyForChange(node: SurveyView, voters: Voters, { unl }: Unl): Networ
   return { ...map, votes: (...question) => map.votes(...question) ?? false }
 }
 
-function explainLostPaths(map: NetworkMap, { unl }: Unl): string {
-  const shutOut = map.shutOut(unl)
+/** Finds a guest that would be shut out with its host, and whose relay would keep the validators in touch. */
+function findGuestToKeep(map: NetworkMap, next: Unl, shutOut: PublicKey[]): PublicKey | undefined {
+  const known = new Set([...map.reports.values()].flatMap(({ relays }) => relays ?? []).map(({ relay }) => relay))
+  return shutOut
+    .filter((key) => known.has(key) && !map.validators.includes(key))
+    .find(
+      (guest) => judgeChange({ ...map, shutOut: () => shutOut.filter((key) => key !== guest) }, next).closes !== false
+    )
+}
+
+function explainLostPaths(map: NetworkMap, next: Unl): string {
+  const shutOut = map.shutOut(next.unl)
   const relays = listRelays(map).filter((key) => shutOut.includes(key))
   const names = (keys: PublicKey[]): string =>
     keys
       .slice(0, NAMED_MAX)
       .map((key) => abbreviate(key))
       .join(', ')
-  if (relays.length > 0)
-    return `, because the closed network would shut out their relay ${names(relays)}: first ${SECOND_RELAY}`
+  if (relays.length > 0) {
+    const guest = findGuestToKeep(map, next, shutOut)
+    const remedy =
+      guest === undefined
+        ? SECOND_RELAY
+        : `keep a guest as their relay, with \`hp-p2p peers admit <dir> ${guest.slice(0, 16)}\` on a validator that stays`
+    return `, because the closed network would shut out their relay ${names(relays)}: first ${remedy}`
+  }
   return `, because they lack links to each other, and only validators forward messages: first ${SECOND_RELAY}`
 }
 

@@ -52,6 +52,18 @@ describe('the removal of the only relay', () => {
     await expect(approve(node, { wish: remove(1) })).rejects.toThrow(/shut out their relay 9999/)
   })
 
+  it('is refused with advice that works if the second relay is its guest', async () => {
+    const { node, config, guests, facts, network } = await createStar(3)
+    config.network.restrict = true
+    const spare = { relay: key(9), carries: [], isUsable: true }
+    network.relayUses = () => [spare]
+    facts[key(2)] = { ...facts[key(2)], relays: [{ relay: RELAY, carries: [SELF], isUsable: true }, spare] }
+    guests.lists.list = () => [{ key: key(9), host: RELAY }]
+    await expect(approve(node, { wish: remove(1) })).rejects.toThrow(/peers admit <dir> 9999/)
+    guests.lists.list = () => [RELAY, SELF].map((host) => ({ key: key(9), host }))
+    expect(await approve(node, { wish: remove(1) })).toMatchObject({ outcome: 'pending' })
+  })
+
   it('is held back if the second relay is lost after the approval', async () => {
     const { node, config, facts } = await createStar(3)
     config.network.restrict = true
