@@ -13,7 +13,10 @@ const COMMENT = /^\s*(\/\/|\/?\*)/
 const KNOWN: Record<string, [lines: number, why: string]> = {
   'backup/archive.ts': [1, 'names the command that reads a backup; a restore overwrites nothing [backup]'],
   'base/storage-format.ts': [1, 'only for a newer format, and into a new directory [storage-format]'],
-  'cli/commands/backup.ts': [3, 'help; forget-votes only for a lone validator, if no backup is newer'],
+  'cli/commands/backup.ts': [
+    4,
+    'help; a spare directory; forget-votes only for a lone validator, if no backup is newer'
+  ],
   'cli/commands/directory.ts': [2, 'help'],
   'cli/commands/recover.ts': [6, 'help, and the next steps of a recovery that the operator has begun [lost-quorum]'],
   'cli/operator/new-key.ts': [1, 'only if the quorum needs a key that is gone [new-key]'],
